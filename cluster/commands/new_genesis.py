@@ -144,6 +144,7 @@ class _Gift(ValueType[Gift]):
     gas_limit="that of a base file of yours, or 120,000 for each millisecond between blocks",
     coinbase="the base file's if it is a real one, else the faucet or the first funded account",
     children_at_home="the base file's, or else yes, unless that has same_key or a common key",
+    live_spreading="the base file's, or else yes, unless that has same_key",
 )
 @admin_option("sender", "Only accounts with a role may send transactions. These")
 @admin_option("deployer", "Only accounts with a role may create contracts. These")
@@ -320,6 +321,7 @@ def _set_rules(fields: dict[str, Any], options: dict[str, Any]) -> None:
         fields["transaction_gas_limit"] = hex(options["transaction_gas_limit"])
     _set_fees(fields, options)
     _set_children(fields, options["children_at_home"])
+    _set_live_spreading(fields, options["live_spreading"])
     if denied := options["deny_sender"]:
         listed = [data(read_address(each)) for each in fields.get("denied_senders") or ()]
         fields["denied_senders"] = edited_denials(listed, denied)
@@ -339,6 +341,18 @@ def _set_children(fields: dict[str, Any], at_home: bool | None) -> None:
         fields["children_at_home"] = at_home
     elif is_any_key and fields["contract_key"] == "home":
         fields.setdefault("children_at_home", True)
+
+
+def _set_live_spreading(fields: dict[str, Any], is_wanted: bool | None) -> None:
+    is_any_key = fields["contract_calls"] == "any_key"
+    if is_wanted and not is_any_key:
+        raise click.UsageError(
+            "--live-spreading needs a base file with any_key: under same_key, calls stay in their contracts' shards"
+        )
+    if is_wanted is not None:
+        fields["live_spreading"] = is_wanted
+    elif is_any_key:
+        fields.setdefault("live_spreading", True)
 
 
 def _set_fees(fields: dict[str, Any], options: dict[str, Any]) -> None:

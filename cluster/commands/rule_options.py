@@ -105,6 +105,12 @@ def rule_options(**defaults: str) -> Callable[[Callable[..., None]], Callable[..
             "instead of its key.",
             show_default=defaults.get("children_at_home"),
         ),
+        block_option(
+            "--live-spreading/--no-live-spreading",
+            default=None,
+            help="Let the node spread the storage of an existing contract over all shards when it limits the chain.",
+            show_default=defaults.get("live_spreading"),
+        ),
         _fee_option(
             "--coinbase",
             type=Account(),

@@ -7,10 +7,11 @@ from functools import partial
 from itertools import groupby
 from typing import Final, NamedTuple
 
+from quarkparsec.chain.live_spreading import Spreading
 from quarkparsec.interfaces.store import Reader
 from quarkparsec.state.account import Account, Spread
 from quarkparsec.state.history import table_as_of
-from quarkparsec.state.spreading import PREFIX_BYTES, gather, prefix_of
+from quarkparsec.state.spreading import PREFIX_BYTES, gather, outbox_of, prefix_of
 from quarkparsec.state.stored import decode_account, decode_word, read_code, read_place
 from quarkparsec.state.tables import ACCOUNT, STORAGE, storage_prefix
 from quarkparsec.state.visibility import is_contract
@@ -34,13 +35,20 @@ class WholeAccount(NamedTuple):
 class AllAccounts:
     """The accounts of all shards after one block."""
 
-    def __init__(self, shards: Mapping[ShardId, Reader], epoch: Epoch) -> None:
+    def __init__(
+        self, shards: Mapping[ShardId, Reader], epoch: Epoch, spreading: Spreading | None = None
+    ) -> None:
+        """`spreading`: the block's progress. The parts and the outbox of that contract have only copies."""
         self._shards: Final = shards
         self._epoch: Final = epoch
         self._at_home: Final[dict[Recipient, ShardKey]] = {}
         """The keys of contracts without code. Only their homes know that they are contracts."""
         self.spread_prefixes: Final[set[bytes]] = set()
         """For each spread contract, how the addresses of its parts begin."""
+        self._copy_prefixes: Final[set[bytes]] = set()
+        if spreading is not None:
+            outbox = outbox_of(spreading.contract, spreading.shard_key)
+            self._copy_prefixes.update((prefix_of(spreading.contract), outbox[:PREFIX_BYTES]))
         for reader in shards.values():
             place = read_place(reader)
             for recipient, account in self._entries(reader):
@@ -62,7 +70,8 @@ class AllAccounts:
                 group = next(groups, None)
             if not place.owns(account.shard_key):
                 continue
-            is_part, storage = recipient[:PREFIX_BYTES] in self.spread_prefixes, {}
+            prefix, storage = recipient[:PREFIX_BYTES], {}
+            is_part = prefix in self.spread_prefixes or prefix in self._copy_prefixes
             if account.spread is Spread.STORAGE:
                 storage = gather(recipient, len(self._shards), self.storage_in)
             elif group and group[0] == recipient and not is_part:

@@ -32,7 +32,13 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from functools import cached_property
 from typing import Final, NamedTuple
 
-from quarkparsec.audit.bodies import BodyAudit, check_fees, check_list_roots, read_block
+from quarkparsec.audit.bodies import (
+    BodyAudit,
+    check_fees,
+    check_list_roots,
+    check_spreading,
+    read_block,
+)
 from quarkparsec.audit.catching_up import catch_up
 from quarkparsec.audit.findings import Findings
 from quarkparsec.audit.legs import EpochLegs
@@ -281,6 +287,7 @@ class Auditor:
                         blocks = self._blocks(root)
                         EpochLegs(blocks, parent.shard_count).check(report)
                         check_fees(fees_credited(root, parent), blocks.values(), report)
+                        check_spreading(root, parent, blocks, report)
 
     def _check_epoch(self, root: RootBlock, parent: RootBlock) -> None:
         summaries = undivided(root, parent)

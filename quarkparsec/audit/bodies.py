@@ -15,12 +15,14 @@ from quarkparsec.chain.block import RootBlock, ShardBlock, ShardSummary, extra_d
 from quarkparsec.chain.block_order import outline_of
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.impersonation import impersonated_in
+from quarkparsec.chain.live_spreading import step_for
 from quarkparsec.chain.log import EMPTY_BLOOM, union
 from quarkparsec.chain.receipt import Receipt, in_one_block
 from quarkparsec.chain.rules import ChainRules
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.errors import Corrupt, Rejected, ReportFinding
 from quarkparsec.migration.blocks import current_legs
+from quarkparsec.root.live_spreading import step_of
 from quarkparsec.runners.trial import abandonment_fault
 from quarkparsec.shard.blocks.rows import StoredTransaction, TransactionPlace
 from quarkparsec.shard.blocks.store import BlockStore
@@ -44,6 +46,16 @@ def check_fees(due: Wei, blocks: Iterable[ShardBlock], report: ReportFinding) ->
     credited = sum(block.fees for block in blocks)
     if credited != due:
         report(f"all shards together credited the coinbase {credited}, but {due} was due")
+
+
+def check_spreading(
+    root: RootBlock, parent: RootBlock, blocks: Mapping[ShardId, ShardBlock], report: ReportFinding
+) -> None:
+    """Report the shard blocks whose step in spreading a contract doesn't follow from the root chain."""
+    step = step_of(root, parent)
+    for shard_id, block in blocks.items():
+        if block.legs.spreading != step_for(step, shard_id, parent.shard_count):
+            report(f"shard {shard_id} has another step of spreading than the root chain")
 
 
 def check_list_roots(

@@ -85,7 +85,9 @@ class Export:
         self._for_geth: Final = for_geth
         self._added: Final = Counter({self._rules.coinbase: self.block.fees_pending})
         """Wei that a recipient gets on top of its balance."""
-        self._accounts: Final = AllAccounts(shards, self.block.number)
+        self._accounts: Final = AllAccounts(
+            shards, self.block.number, self.block.spreading_under_way
+        )
         self._written: Final[set[Recipient]] = set()
         """Well-known contracts that have their own section."""
         self._forks: Final = FORKS[: FORKS.index(self._rules.fork) + 1]
@@ -211,7 +213,7 @@ class Export:
         for name in ("denied_senders", "role_admins"):
             if accounts := getattr(rules, name):
                 fields[name] = list(map(data, sorted(accounts)))
-        flags = "sender_roles", "deployer_roles", "children_at_home"
+        flags = "sender_roles", "deployer_roles", "children_at_home", "live_spreading"
         fields |= {name: True for name in flags if getattr(rules, name)}
         # A development chain ignores the doubling time of its file, but the new chain is none.
         if seconds := (self._genesis if self._genesis.development else rules).base_fee_doubling_s:

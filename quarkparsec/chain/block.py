@@ -32,6 +32,7 @@ from msgspec import Struct
 from quarkparsec.chain.block_order import BlockOrder, Offsets, check_outline, plain_outline
 from quarkparsec.chain.header import Header
 from quarkparsec.chain.legs import Legs
+from quarkparsec.chain.live_spreading import Spreading
 from quarkparsec.chain.rules import ChainRules, RuleChange, decode_rules, encode_rules, revision_of
 from quarkparsec.chain.serial_order import SerialOrder, serial_order
 from quarkparsec.codec import columns, rlp
@@ -39,6 +40,7 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import InvalidInput
 from quarkparsec.limits import SHARDS_MAX
 from quarkparsec.state.sweeping import FIRST
+from quarkparsec.structures.named_only import NamedOnly
 from quarkparsec.types import (
     RECIPIENT_BYTES,
     Address,
@@ -226,9 +228,7 @@ _hash_header: Final = lru_cache(maxsize=2 * SHARDS_MAX)(keccak)
 """Cached, because every root block commits to the headers of the shards that are idle."""
 
 
-class ShardSummary(NamedTuple):
-    """One shard in a root block."""
-
+class _SummaryTuple(NamedTuple):
     shard_id: ShardId
     header: bytes
     """The encoded header of the shard's last block."""
@@ -248,6 +248,14 @@ class ShardSummary(NamedTuple):
     outline: bytes = b""
     """Where its transactions belong in a true block (`block_order`)."""
 
+
+class ShardSummary(NamedOnly, _SummaryTuple):
+    """One shard in a root block."""
+
+    named_only = ("spreading",)
+    spreading: Spreading | None = None
+    """The progress of a contract of this shard that is being spread."""
+
     @property
     def is_small(self) -> bool:
         """Whether caches may keep it. The summary of an idle shard is small."""
@@ -263,13 +271,17 @@ class ShardSummary(NamedTuple):
 
     def carried_over(self) -> ShardSummary:
         """The summary for the next epoch if the shard doesn't take part in it."""
-        return _carried_over(self.shard_id, self.header, self.sweep)
+        carried = _carried_over(self.shard_id, self.header, self.sweep)
+        goes_on = self.spreading is not None and not self.spreading.has_ended
+        return carried._replace(spreading=self.spreading) if goes_on else carried
 
     def encode(self) -> bytes:
-        """rlp([shard id, header, transactions, logs, tips, burned, [created …], sweep, minted, outline]).
+        """rlp([shard id, header, transactions, logs, tips, burned, [created …], sweep, minted, outline, spreading]).
 
-        An empty outline is left out, and then so is a minted amount of 0.
+        The last three fields are left out as far as they are empty, from the end.
         """
+        spreading = self.spreading.encode() if self.spreading else b""
+        outline = rlp.encode_bytes(self.outline) if self.outline or spreading else b""
         return rlp.wrap_list(
             rlp.encode_scalar(self.shard_id)
             + rlp.encode_bytes(self.header)
@@ -279,8 +291,9 @@ class ShardSummary(NamedTuple):
             + rlp.encode_scalar(self.burned)
             + rlp.encode_sequence([b"\x98" + address.encode() for address in self.created])
             + rlp.encode_bytes(self.sweep)
-            + (rlp.encode_scalar(self.minted) if self.minted or self.outline else b"")
-            + (rlp.encode_bytes(self.outline) if self.outline else b"")
+            + (rlp.encode_scalar(self.minted) if self.minted or outline else b"")
+            + outline
+            + spreading
         )
 
     @classmethod
@@ -294,14 +307,15 @@ class ShardSummary(NamedTuple):
     def from_item(cls, item: rlp.Item) -> ShardSummary:
         """Read a decoded summary. Raises InvalidInput."""
         fields, minted, outline = _list(item).copy(), Wei(0), b""
+        spreading = Spreading.from_item(fields.pop()) if len(fields) == 11 else None
         if len(fields) == 10:
             outline = _bytes(fields.pop())
             check_outline(outline)
-            if not outline:
+            if not (outline or spreading):
                 raise InvalidInput("a block has no outline, and says so")
         if len(fields) == 9:
             minted = Wei(rlp.scalar(fields.pop()))
-            if not (minted or outline):
+            if not (minted or outline or spreading):
                 raise InvalidInput("a block has minted nothing, and says so")
         shard_id, header, transaction_count, log_count, tips, burned, created, sweep = _list(
             fields, 8
@@ -317,6 +331,7 @@ class ShardSummary(NamedTuple):
             decode_sweep(sweep),
             minted,
             outline,
+            spreading=spreading,
         )
 
 
@@ -390,6 +405,16 @@ class RootBlock:
         """The rules of the next block. If there are none, that block may still be the first true one."""
         is_due = self.upcoming and self.upcoming[0].block == self.number + 1
         return self.rules.changed(self.upcoming[0]) if self.rules and is_due else self.rules
+
+    @cached_property
+    def spreading(self) -> Spreading | None:
+        """The progress of the contract that is being spread, or whose spreading has ended in this block."""
+        return next(filter(None, map(attrgetter("spreading"), self.summaries)), None)
+
+    @property
+    def spreading_under_way(self) -> Spreading | None:
+        """The progress from which the next block goes on."""
+        return None if self.spreading is None or self.spreading.has_ended else self.spreading
 
     @cached_property
     def order(self) -> BlockOrder:

@@ -22,10 +22,12 @@ from enum import IntEnum
 from functools import cached_property
 from typing import Final, NamedTuple
 
+from quarkparsec.chain.live_spreading import Spreading
 from quarkparsec.chain.rules import ChainRules
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import InvalidInput
+from quarkparsec.structures.named_only import NamedOnly
 from quarkparsec.types import (
     RECIPIENT_BYTES,
     SLOT_BYTES,
@@ -173,8 +175,12 @@ class _LegFields(NamedTuple):
     """In a block from before a migration: what its header commits to, in the encoding of that time."""
 
 
-class Legs(_LegFields):
+class Legs(NamedOnly, _LegFields):
     """Lanes 2 to 4 of one block, the transactions themselves aside."""
+
+    named_only = ("spreading",)
+    spreading: Spreading | None = None
+    """The block's step in spreading an existing contract."""
 
     @cached_property
     def calls(self) -> tuple[ExecutionLeg, ...]:
@@ -195,7 +201,7 @@ class Legs(_LegFields):
         return keccak(self.original or rlp.wrap_list(self.encode() + rlp.encode_bytes(sweep)))
 
     def encode(self) -> bytes:
-        """rlp([[leg …], transfers, [[source, [credit …]] …], [row credit …]]), and the original if any."""
+        """rlp([[leg …], transfers, [[source, [credit …]] …], [row credit …]]), and any original or step."""
         return self._encoded
 
     @cached_property
@@ -208,6 +214,7 @@ class Legs(_LegFields):
                 rlp.encode_sequence([each.encode() for each in self.credits]),
                 rlp.encode_sequence([_encode_credit(credit) for credit in self.row_credits]),
                 rlp.encode_bytes(self.original) if self.original else b"",
+                self.spreading.encode() if self.spreading else b"",
             ]
         )
 
@@ -215,6 +222,8 @@ class Legs(_LegFields):
     def from_item(cls, item: rlp.Item) -> Legs:
         """Read what `encode` wrote. Raises InvalidInput for anything else."""
         fields = _fields(item)
+        if len(fields) == 5 and isinstance(fields[4], list):
+            return cls.from_item(fields[:4])._replace(spreading=Spreading.from_item(fields[4]))
         original = _bytes(fields[4]) if len(fields) == 5 else b""
         tickets, transfer_count, credits_, row_credits = _fields(
             fields[:4] if original else item, 4

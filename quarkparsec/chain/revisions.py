@@ -58,6 +58,9 @@ GROWING_LIMITS: Final = 6
 """The revision from which the highest number of an appointment, and of a refill, grows with every block. So a signer
 who skips to the highest number leaves higher ones to later signers."""
 
+LIVE_SPREADING: Final = 6
+"""The revision from which the rules can let the producer spread an existing contract (`live_spreading`)."""
+
 LATEST_REVISION: Final = GROWING_LIMITS
 """The revision to which this release takes a chain."""
 

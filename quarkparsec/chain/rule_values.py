@@ -12,6 +12,19 @@ from quarkparsec.codec import rlp
 from quarkparsec.errors import InvalidInput
 from quarkparsec.types import RECIPIENT_BYTES, Epoch, Gas, Recipient
 
+TRANSACTION_GAS_MIN: Final = 21_000
+"""The lowest limit that still lets a payment through."""
+
+CODE_SIZE_LIMIT_MAX: Final = 122_880
+"""The highest limit for a contract's code. With a constructor, so much still fits into a transaction."""
+
+ALLOWED_MAX: Final = 1_000
+"""Accounts in an allow-list, or in the deny-list. The rules travel with every block and every call."""
+
+PRICE_MAX: Final = 2**63 - 1
+"""The highest fixed or lowest base fee: about nine ether for a gas."""
+
+
 Value = int | bytes | frozenset[Recipient] | Members
 
 REFILL_BITS: Final = 72

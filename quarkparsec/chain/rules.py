@@ -30,11 +30,16 @@ from quarkparsec.chain.revisions import CHECKED_PLACES as CHECKED_PLACES
 from quarkparsec.chain.revisions import CHILDREN_AT_HOME as CHILDREN_AT_HOME
 from quarkparsec.chain.revisions import FEE_RULES as FEE_RULES
 from quarkparsec.chain.revisions import LATEST_REVISION as LATEST_REVISION
+from quarkparsec.chain.revisions import LIVE_SPREADING as LIVE_SPREADING
 from quarkparsec.chain.revisions import MEMBERS_AND_ROLES as MEMBERS_AND_ROLES
 from quarkparsec.chain.revisions import ONLY_GAS_DECIDES as ONLY_GAS_DECIDES
 from quarkparsec.chain.revisions import RUNS_ANYWHERE as RUNS_ANYWHERE
 from quarkparsec.chain.revisions import SHARED_CALLS as SHARED_CALLS
 from quarkparsec.chain.revisions import upgrade_advice as upgrade_advice
+from quarkparsec.chain.rule_values import ALLOWED_MAX as ALLOWED_MAX
+from quarkparsec.chain.rule_values import CODE_SIZE_LIMIT_MAX as CODE_SIZE_LIMIT_MAX
+from quarkparsec.chain.rule_values import PRICE_MAX as PRICE_MAX
+from quarkparsec.chain.rule_values import TRANSACTION_GAS_MIN as TRANSACTION_GAS_MIN
 from quarkparsec.chain.rule_values import (
     NamedField,
     decode_account,
@@ -55,18 +60,6 @@ from quarkparsec.versions import FIRST_FORMAT, FORMAT_ROW, TRUE_BLOCKS_FORMAT
 UPCOMING_CHANGES_MAX: Final = 16
 """Changes that wait for their blocks. Every root block lists them."""
 
-TRANSACTION_GAS_MIN: Final = 21_000
-"""The lowest limit that still lets a payment through."""
-
-CODE_SIZE_LIMIT_MAX: Final = 122_880
-"""The highest limit for a contract's code. With a constructor, so much still fits into a transaction."""
-
-ALLOWED_MAX: Final = 1_000
-"""Accounts in an allow-list, or in the deny-list. The rules travel with every block and every call."""
-
-PRICE_MAX: Final = 2**63 - 1
-"""The highest fixed or lowest base fee: about nine ether for a gas."""
-
 USUAL_DOUBLING_S: Final = 72
 """The doubling time of a new chain's base fee. Ethereum's, an eighth more in every 12 s, is 70.6 s."""
 
@@ -83,6 +76,7 @@ _LATER_RULES: Final = {
     "reserve_refills": RESERVE_REFILLS,
     "direct_mints": DIRECT_MINTS,
     "children_at_home": CHILDREN_AT_HOME,
+    "live_spreading": LIVE_SPREADING,
 }
 """The fields without a position, in the order of their encoding, and the revision that has brought each."""
 
@@ -162,6 +156,9 @@ class ChainRules(NamedOnly, _RulesTuple):
 
     children_at_home: bool = False
     """Whether the contracts that a call creates get their home keys, and not the call's (`contract_keys`)."""
+
+    live_spreading: bool = False
+    """Whether the producer may begin to spread an existing contract (`live_spreading`)."""
 
     members_since: Epoch = Epoch(0)
     """The first block with these members and this threshold."""
@@ -363,6 +360,7 @@ class RuleChange(NamedOnly, _ChangeTuple):
     reserve_refills: int | None = None
     direct_mints: bool | None = None
     children_at_home: bool | None = None
+    live_spreading: bool | None = None
 
     next_revision: int | None = None
     """The revision to which a chain with members switches."""

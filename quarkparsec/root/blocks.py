@@ -67,6 +67,8 @@ def check_summary(summary: ShardSummary, plan: EpochPlan, parent: RootBlock, tip
     """Raise InvalidInput unless the summarized block belongs to this plan."""
     header = summary.shard_header()
     previous = parent.summaries[summary.shard_id]
+    step, progress = plan.spreading, summary.spreading
+    step = step if step and step.shard(parent.shard_count) == summary.shard_id else None
     expected = {
         "number": (header.number, plan.round.epoch),
         "parent": (header.parent_hash, previous.block_hash),
@@ -78,6 +80,7 @@ def check_summary(summary: ShardSummary, plan: EpochPlan, parent: RootBlock, tip
         "gas limit": (header.gas_limit, (plan.rules or previous.shard_header()).gas_limit),
         "tips": (summary.tips, tips),
         "outline": (bool(summary.outline), plan.is_true and summary.transaction_count > 0),
+        "contract to spread": (progress and progress.contract, step and step.contract),
     }
     for name, (found, wanted) in expected.items():
         if found != wanted:
@@ -221,14 +224,27 @@ def divide(summaries: tuple[ShardSummary, ...]) -> tuple[ShardSummary, ...]:
         each.carried_over()._replace(shard_id=ShardId(each.shard_id + len(summaries)))
         for each in summaries
     ]
-    return tuple(each._replace(sweep=SWEEP_BEGINS) for each in (*summaries, *children))
+    halves = [each._replace(sweep=SWEEP_BEGINS) for each in (*summaries, *children)]
+    return _with_spreading(halves, summaries)
 
 
 def undivided(block: RootBlock, parent: RootBlock) -> tuple[ShardSummary, ...]:
     """The summaries of the shards that ran the epoch of `block`, before a possible split."""
     if block.shard_count == parent.shard_count:
         return block.summaries
-    return tuple(each._replace(sweep=SWEPT) for each in block.summaries[: parent.shard_count])
+    wholes = [each._replace(sweep=SWEPT) for each in block.summaries[: parent.shard_count]]
+    return _with_spreading(wholes, block.summaries)
+
+
+def _with_spreading(
+    summaries: Sequence[ShardSummary], sources: Sequence[ShardSummary]
+) -> tuple[ShardSummary, ...]:
+    """Return `summaries` with the progress of spreading from `sources`, in the shard that has the contract."""
+    found = filter(None, [source.spreading for source in sources])
+    by_shard = {progress.shard(len(summaries)): progress for progress in found}
+    return tuple(
+        summary._replace(spreading=by_shard.get(summary.shard_id)) for summary in summaries
+    )
 
 
 def swept_percent(sweep: bytes) -> int:

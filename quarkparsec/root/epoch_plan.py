@@ -37,6 +37,7 @@ from typing import Final, NamedTuple
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.fees import base_fee_after
+from quarkparsec.chain.live_spreading import Spreading
 from quarkparsec.chain.rules import RUNS_ANYWHERE, ChainRules, revision_of
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.root.load.leg_plan import plan_legs
@@ -80,6 +81,9 @@ class EpochPlan(NamedTuple):
 
     summed_calls_min: int = 0
     """From so many calls on, lane 2 runs them by sums; 0 for never."""
+
+    spreading: Spreading | None = None
+    """The step in spreading an existing contract."""
 
     @property
     def is_true(self) -> bool:

@@ -127,6 +127,7 @@ class RootMachine:
         )
         self.pace: Final = self._schedule.pace
         self.minute: Final = self._schedule.minute
+        self.spreader: Final = self._schedule.spreader
 
     # --- what can be read
 
@@ -227,7 +228,7 @@ class RootMachine:
         """Like `request`. If it has shown a block that the chain must reach, drop all work that can't lead there."""
         self._now_ms, has_produced = now_ms, not self.role.follows
         if act(*arguments) and (has_produced or not self.leads_on(())):
-            self._rule_changes.wanted = None
+            self._rule_changes.wanted = self.spreader.wanted = None
             self.importer.clear()
             if isinstance(self._state, InRound):
                 self._state = self._abort(self._state)
@@ -364,8 +365,7 @@ class RootMachine:
 
     def _join(self, now: State, event: Join) -> State:
         """Answer a join attempt; rule 3."""
-        shard = self._shards[event.shard_id]
-        sealed = event.sealed
+        shard, sealed = self._shards[event.shard_id], event.sealed
         if event.genesis_hash != self._genesis.hash:
             return self._exclude(now, shard, "it has a different genesis file")
         is_past = event.join_attempt < shard.join_attempt or (

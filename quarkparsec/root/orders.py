@@ -18,6 +18,7 @@ from msgspec.structs import replace
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.fees import base_fee_after
+from quarkparsec.chain.live_spreading import step_for
 from quarkparsec.chain.rules import RUNS_ANYWHERE, encode_rules
 from quarkparsec.interfaces.effects import Effects
 from quarkparsec.limits import DORMANT_BLOCKS_MAX
@@ -34,6 +35,7 @@ from quarkparsec.wire.amounts import to_amount
 
 def open_order(head: RootBlock, plan: EpochPlan, shard_id: ShardId) -> wire.Open:
     """Begin the epoch after `head`, as planned."""
+    step = step_for(plan.spreading, shard_id, head.shard_count)
     return wire.Open(
         shard_id,
         plan.round,
@@ -51,6 +53,7 @@ def open_order(head: RootBlock, plan: EpochPlan, shard_id: ShardId) -> wire.Open
         shard_id == plan.turn,
         plan.turn_gas,
         summed_calls_min=plan.summed_calls_min,
+        spreading=step.encode() if step else b"",
     )
 
 

@@ -4,8 +4,9 @@ An epoch opens when there is work: `min_epoch_ms` after the last one if a transa
 waiting transactions are priced below the base fee (empty blocks lower the base fee) or need a shard that is away.
 If the genesis file sets a heartbeat, an epoch also opens at that interval, unless every shard is away or the disk is
 nearly full. After a block with transactions, the next few come sooner, because clients may wait for confirmations. A
-requested split or change of rules opens an epoch, too. So does a new lowest or fixed base fee, because wallets take
-their price from the latest block. None opens while a shard that is awake lags behind.
+requested split or change of rules opens an epoch, too, and so does a contract that is being spread. So does a new
+lowest or fixed base fee, because wallets take their price from the latest block. None opens while a shard that is
+awake lags behind.
 
 Some clients miss the events of a block if more than ten others follow before they poll again. So empty blocks only
 fill the chain up to two blocks a second, as a leaky bucket: after a burst of blocks with transactions, they wait.
@@ -52,6 +53,7 @@ from quarkparsec.interfaces.effects import Effects
 from quarkparsec.limits import POLLED_EPOCH_MS
 from quarkparsec.root.blocks import coinbase_home
 from quarkparsec.root.epoch_plan import EpochPlan, plan_epoch
+from quarkparsec.root.live_spreading import Spreader, shards_of_step
 from quarkparsec.root.load import leg_plan
 from quarkparsec.root.load.minute import LastMinute
 from quarkparsec.root.rearrangement import Rearrangement
@@ -352,6 +354,7 @@ class Schedule:
         self._genesis: Final = genesis
         self.pace: Final = Pace(genesis)
         self.minute: Final = LastMinute(genesis.min_epoch_ms)
+        self.spreader: Final = Spreader(genesis)
         self._term: Final = term
         self._tickets: Final = tickets
         self._shards: Final = shards
@@ -372,11 +375,12 @@ class Schedule:
         awake = self._shards.awake
         rules = head.next_rules if head.number else self._genesis.rules
         misleads = is_outdated(head.header.base_fee, rules) and bool(self._shards.present)
+        spreads = self.has_room and self.spreader.can_go_on(head, self._shards)
         return self.pace.due_ms(
             awake,
             head.number,
             heartbeat_ms=None if self.has_room else 0,
-            is_awaited=self._is_awaited or misleads,
+            is_awaited=self._is_awaited or misleads or spreads,
             has_dormant=len(awake) < len(self._shards),
         )
 
@@ -399,10 +403,14 @@ class Schedule:
         is_idle = not (head.fees_pending or has_work)
         if is_idle and not self._is_awaited and rules is not None:
             taking_part = ()
+        step = self.spreader.next_step(now_ms, head, self._shards, has_room=self.has_room)
+        if step is not None and not (step.quota or taking_part):
+            step = None  # an empty block changes no word
+        taking_part = tuple(sorted({*taking_part, *shards_of_step(step, head.shard_count)}))
         topology = self._rearrangement.topology
         slow = self.pace.slow_work(now_ms, self._shards.present, topology)
         plan = plan_epoch(head, epoch_round, taking_part, tickets, clock_ms, slow.takes_heavy)
-        plan = plan._replace(turn=slow.turn, turn_gas=slow.turn_gas)
+        plan = plan._replace(turn=slow.turn, turn_gas=slow.turn_gas, spreading=step)
         has_sums = allows_sums(
             revision_of(rules), any_key=self._genesis.contract_calls == "any_key"
         )
@@ -426,6 +434,7 @@ class Schedule:
     def committed(self, now_ms: int, block: RootBlock) -> None:
         """The attempt has produced a block."""
         self._attempt = 0
+        self.spreader.committed(now_ms, block)
         for shard_id in block.participants:
             self._shards[shard_id].has_kept_up(now_ms, now_ms - self.pace.opened_ms)
         count = sum(block.summaries[shard].transaction_count for shard in block.participants)

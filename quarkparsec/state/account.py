@@ -38,7 +38,7 @@ class Spread(IntEnum):
 
     NOTHING = 0
     STORAGE = 1
-    """A contract whose storage is spread, from its creation on."""
+    """A contract whose storage is spread. That is never undone."""
     CREATIONS = 2
     """A user whose transactions create spread contracts."""
 

@@ -277,6 +277,11 @@ class Journal:
         self.dirty.add(entry.recipient)
         self.version = object()
 
+    def clear_words(self, entry: Entry, committed: Mapping[Slot, int]) -> None:
+        """Like `overwrite`, with zeros for a resident's slots that had these words when the epoch began."""
+        entry.loaded.update(committed)
+        self.adopt_words(entry, dict.fromkeys(committed, 0))
+
     def spread_creations(self, user: Recipient, *, is_on: bool) -> None:
         """Choose whether the contracts are spread that a user's later transactions create."""
         entry = self._written(user)

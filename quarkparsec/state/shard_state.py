@@ -22,6 +22,7 @@ from collections.abc import Iterable, Mapping
 from itertools import islice
 from typing import Final, NamedTuple
 
+from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
 from quarkparsec.errors import Corrupt, invariant
 from quarkparsec.interfaces.progress import Track, untracked
 from quarkparsec.interfaces.store import Reader, Store, WriteBatch, prefix_stop, write_in_pieces
@@ -219,11 +220,18 @@ class ShardState:
                 self._codes.put(code_hash, code)
         return code
 
-    def slots_after(self, recipient: Recipient, last: bytes, count: int) -> list[Slot]:
-        """Up to `count` slots of an account that follow `last`. After a split, they may be garbage."""
+    def words_after(self, recipient: Recipient, last: bytes, count: int) -> dict[Slot, int]:
+        """Up to `count` slots of an account that follow `last`, in order, with their words."""
+        account = self.account(recipient)
+        if account is None or account.storage_root == EMPTY_TRIE_ROOT:
+            return {}  # any rows are garbage of a split
         prefix = storage_prefix(recipient)
         rows = self._store.scan(prefix + last + b"\0", prefix_stop(prefix))
-        return [Slot(key[len(prefix) :]) for key, _ in islice(rows, count)]
+        return {Slot(key[len(prefix) :]): decode_word(word) for key, word in islice(rows, count)}
+
+    def slots_after(self, recipient: Recipient, last: bytes, count: int) -> list[Slot]:
+        """The slots of `words_after`."""
+        return [*self.words_after(recipient, last, count)]
 
     # --- epochs
 

@@ -26,6 +26,7 @@ from quarkparsec.types import (
     RECIPIENT_BYTES,
     Recipient,
     ShardId,
+    ShardKey,
     Slot,
     home_key,
     shard_of,
@@ -60,6 +61,16 @@ def part_of(contract: Recipient, slot: Slot) -> Recipient:
     """The account that has a slot of a spread contract. Cached, because a transaction asks several times."""
     deciding = slot if contract in (SENDER_LIST, DEPLOYER_LIST) else keccak(contract + slot)
     return Recipient(prefix_of(contract) + _ENDINGS[deciding[-1]])
+
+
+def outbox_of(contract: Recipient, shard_key: ShardKey) -> Recipient:
+    """The account with the changes that a contract's parts still lack (`shard.lanes.live_spreading`).
+
+    Its last byte keeps it in the contract's shard through all splits.
+    """
+    return Recipient(
+        keccak(b"outbox" + contract)[:PREFIX_BYTES] + _ENDINGS[shard_key % len(_ENDINGS)]
+    )
 
 
 def gather(

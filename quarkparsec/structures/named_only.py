@@ -41,7 +41,11 @@ class NamedOnly:
         raise AttributeError(f"{name} of a tuple can't be set")
 
     def __eq__(self, other: object) -> bool:
-        return super().__eq__(other) is True and vars(self) == getattr(other, "__dict__", {})
+        if super().__eq__(other) is not True:
+            return False
+        own, others = vars(self), getattr(other, "__dict__", {})
+        # Cached properties are there, too.
+        return own == others or all(own.get(name) == others.get(name) for name in self.named_only)
 
     def __ne__(self, other: object) -> bool:
         return not self == other

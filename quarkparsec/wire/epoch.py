@@ -291,6 +291,9 @@ class Open(Struct, frozen=True, tag=True):
     summed_calls_min: CountField = 0
     """From so many calls on, lane 2 runs them by sums. 0 if the rules or older processes don't allow that."""
 
+    spreading: bytes = b""
+    """The encoded step in spreading an existing contract, if that concerns this shard."""
+
 
 class OpenLane(Struct, frozen=True, tag=True):
     """All participants have finished the last lane: run lane 2 or 3."""

@@ -41,6 +41,7 @@ VALUES = {
     "reserve_refills": 2,
     "direct_mints": True,
     "children_at_home": True,
+    "live_spreading": True,
     "next_revision": 4,
 }
 """A value for each rule, other than its default."""

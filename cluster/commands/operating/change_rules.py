@@ -81,6 +81,7 @@ _NAMES: Final = {
     "reserveRefills": "refills of the reserve",
     "directMints": "a mint",
     "childrenAtHome": "a factory's children",
+    "liveSpreading": "existing contracts",
     "revision": "revision",
 }
 _LATER: Final = {
@@ -91,6 +92,7 @@ _LATER: Final = {
     "reserveRefills": "reserve_refills",
     "directMints": "direct_mints",
     "childrenAtHome": "children_at_home",
+    "liveSpreading": "live_spreading",
     "revision": "revision",
     "expires": "expires",
 }
@@ -100,6 +102,7 @@ _FLAG_WORDS: Final = {
     "spreadContracts": ("not allowed", "allowed"),
     "directMints": ("runs its recipient's code", "only adds to a balance"),
     "childrenAtHome": ("get its key", "get their own keys"),
+    "liveSpreading": ("stay as they are", "may be spread"),
 }
 
 _LISTS: Final = ("senders", "deployers", "deniedSenders")
@@ -219,7 +222,7 @@ def main(
             "name a new --gas-limit, --transaction-gas-limit, --fork, --coinbase, --code-size-limit, "
             "--producer, --owner, --approver, --threshold, --revision or --spread-contracts, "
             "members to add or remove, --sender-roles, --deployer-roles, --role-admins, --reserve-refills, "
-            "--direct-mints or --children-at-home, "
+            "--direct-mints, --children-at-home or --live-spreading, "
             "a --base-fee-doubling, --min-base-fee or --fixed-base-fee, or accounts to allow, revoke or deny"
         )
     with Rollback() as rollback:

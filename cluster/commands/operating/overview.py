@@ -55,6 +55,7 @@ _RULES: Final = {
     "reserveRefills": "refills of the reserve up to number {:,}",
     "directMints": "{} direct mints",
     "childrenAtHome": "{} children at home",
+    "liveSpreading": "{} live spreading",
     "revision": "revision {:,}",
 }
 
@@ -174,6 +175,7 @@ def _rules(view: View) -> Iterator[tuple[str, str]]:
     )
     has_blocks = int(view["epoch"], 16) > 0
     usual |= {"reserveRefills": "0x0", "childrenAtHome": False}
+    usual |= {"reserveRefills": "0x0", "liveSpreading": False}
     usual["directMints"] = has_blocks  # a new chain gets them with block 1
     yield (
         "rules",

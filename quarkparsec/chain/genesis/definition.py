@@ -128,6 +128,8 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
     """How many of the members must sign."""
     children_at_home: bool = False
     """Whether the contracts that a call creates get their home keys."""
+    live_spreading: bool = False
+    """Whether the producer may spread an existing contract."""
 
     @property
     def empty_until(self) -> int:
@@ -160,6 +162,7 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
             members=self.members,
             threshold=self.threshold,
             children_at_home=self.children_at_home,
+            live_spreading=self.live_spreading,
             **{name: getattr(self.permissions, name) for name in Permissions.named_only},
         )
 

@@ -42,6 +42,9 @@ FIELDS: Final[Mapping[str, str]] = {
     "children_at_home": """`true` gives [a factory's children](../concepts/contracts.md#a-factorys-children) their own
         home keys, so that they end up on all shards. It has no effect with `same_key`. `new-genesis` sets it. If it
         is left out, they get the factory's key.""",
+    "live_spreading": """`true` lets the node [spread an existing contract](../how-to/spreading.md) whose storage
+        limits the chain. It has no effect with `same_key`. `new-genesis` sets it. If it is left out, it is
+        `false`.""",
     "shuffle": """The order of a shard's own transactions within a block. With `"none"`, the highest tip comes
         first, and the earlier arrival if tips are equal. Once the calls of one contract fill half a block's gas,
         other transactions get ahead of them. With `"seeded"`, the order is random, except that a crowded shard takes

@@ -57,6 +57,7 @@ _FLAGS: Final = (
     "deployer_roles",
     "direct_mints",
     "children_at_home",
+    "live_spreading",
 )
 
 

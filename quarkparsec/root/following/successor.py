@@ -41,6 +41,7 @@ from quarkparsec.root.blocks import (
 )
 from quarkparsec.root.epoch_plan import EpochPlan, plan_epoch
 from quarkparsec.root.following.authority import Authority
+from quarkparsec.root.live_spreading import step_of
 from quarkparsec.types import Demand, Epoch, Wei
 from quarkparsec.wire.epoch import Round
 
@@ -64,6 +65,7 @@ def check_successor(
         _check_halves(block, divide(summaries), report)
     plan = plan_of(block, parent)
     check_rules(block, parent, genesis, report)
+    _check_switch(plan, parent, report)
     if block.number <= genesis.first_block:
         plan = plan._replace(base_fee=block.header.base_fee)
     if genesis.development:  # its owner may choose both
@@ -106,6 +108,12 @@ def _check_load(
         report(f"the block states a load of {load}, but its shards allow {least} to {most}")
 
 
+def _check_switch(plan: EpochPlan, parent: RootBlock, report: ReportFinding) -> None:
+    """A shard that stayed away would keep a reference that calls the contract plain."""
+    if plan.spreading and plan.spreading.switches and len(plan.participants) < parent.shard_count:
+        report("a contract becomes spread, but not all shards take part")
+
+
 def _check_halves(
     block: RootBlock, wanted: tuple[ShardSummary, ...], report: ReportFinding
 ) -> None:
@@ -122,7 +130,7 @@ def plan_of(block: RootBlock, parent: RootBlock) -> EpochPlan:
     if base_fee != plan.base_fee and has_open_demand(parent):
         fees = (base_fee_after(replace(parent, demand=each)) for each in Demand)
         plan = plan._replace(base_fee=base_fee) if base_fee in fees else plan
-    return plan.under(block.rules, parent)
+    return plan.under(block.rules, parent)._replace(spreading=step_of(block, parent))
 
 
 def has_open_demand(block: RootBlock) -> bool:

@@ -68,8 +68,10 @@ class BuiltBlock(NamedTuple):
 def build_block(state: ShardState, draft: BlockDraft, fees: Wei, opening: Opening) -> BuiltBlock:
     """Run lane 4 on the draft's journal, and build the block. `state` doesn't change."""
     context = opening.context
+    draft.end_calls()
     apply_credits(draft)
     credit_fees(draft.state, context.coinbase, fees)
+    progress = draft.spreading and draft.spreading.finish()
     has_members = opening.rules is not None and bool(opening.rules.members)
     sealed = state.seal(draft.state, Epoch(context.number), draft.swept, has_members=has_members)
     legs = draft.legs
@@ -88,6 +90,7 @@ def build_block(state: ShardState, draft: BlockDraft, fees: Wei, opening: Openin
         sweep=sealed.sweep,
         minted=Wei(draft.minted + draft.journal.minted),
         outline=draft.outline if opening.is_true else b"",
+        spreading=progress,
     )
     return BuiltBlock(
         block,

@@ -76,6 +76,7 @@ def replay(
     """
     state.begin_block(checks_places=opening.context.checks_places)
     draft = BlockDraft(opening.context.working_state(state, state.place), opening.context)
+    draft.begin_spreading(opening.spreading, state)
     try:
         with own_faults(block.header.number):
             sweep(draft, state)

@@ -14,6 +14,7 @@ from quarkparsec.chain.block_order import outline_of
 from quarkparsec.chain.fees import effective_gas_price
 from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.chain.legs import Credit, CreditsFrom, ExecutionLeg, Legs, TicketLeg
+from quarkparsec.chain.live_spreading import Spreading
 from quarkparsec.chain.log import EMPTY_BLOOM, bloom
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.serial_order import SerialOrder
@@ -23,6 +24,8 @@ from quarkparsec.errors import invariant
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.outcome import Done
 from quarkparsec.runners.permits import role_needs
+from quarkparsec.shard.lanes.live_spreading import SpreadingRun
+from quarkparsec.state.shard_state import ShardState
 from quarkparsec.state.sweeping import Piece
 from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import WORD_MAX, Epoch, Gas, Hash32, LockType, Recipient, ShardId, ShardKey
@@ -66,6 +69,22 @@ class BlockDraft:
         """recipient ‖ slot → what this block's transactions add to rows when it ends."""
         self.credits: dict[ShardId, tuple[Credit | RowCredit, ...]] = {}
         """What other shards have sent."""
+        self.spreading: SpreadingRun | None = None
+        self._final_row_credits: tuple[RowCredit, ...] | None = None
+
+    def begin_spreading(self, step: Spreading | None, committed: ShardState) -> None:
+        """Give the block its step in spreading an existing contract, if it has one."""
+        if step is not None:
+            self.spreading = SpreadingRun(step, committed, self.state, self.context)
+
+    def end_calls(self) -> None:
+        """Add the words for a contract's parts to the row credits. No call may run afterwards."""
+        if self.spreading is not None and self._final_row_credits is None:
+            amounts = self.spreading.row_credits.items()
+            self._row_credits.update(
+                {key: word for key, amount in amounts if (word := amount & WORD_MAX)}
+            )
+            self._final_row_credits = self.sent_row_credits
 
     @property
     def gas_left(self) -> int:
@@ -93,7 +112,9 @@ class BlockDraft:
 
     @property
     def sent_row_credits(self) -> tuple[RowCredit, ...]:
-        """What this block's transactions add to rows when it ends, one for each row."""
+        """What this block adds to rows when it ends, one for each row."""
+        if self._final_row_credits is not None:
+            return self._final_row_credits
         return tuple([RowCredit.of(*credit) for credit in sorted(self._row_credits.items())])
 
     @property
@@ -106,6 +127,7 @@ class BlockDraft:
             self.transfer_count,
             tuple([CreditsFrom(source, self.credits[source]) for source in sources]),
             self.sent_row_credits,
+            spreading=self.spreading and self.spreading.step,
         )
 
     def include(self, transaction: Transaction, frame_key: ShardKey, done: Done) -> None:

@@ -12,7 +12,9 @@ from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.contract_keys import ContractKeys
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.header import ZERO_HASH
+from quarkparsec.chain.live_spreading import Spreading
 from quarkparsec.chain.rules import ChainRules, decode_rules, rules_in_force
+from quarkparsec.codec import rlp
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.types import Gas, Hash32, Wei
 from quarkparsec.wire import epoch as wire
@@ -36,6 +38,9 @@ class Opening(NamedTuple):
     rules: ChainRules | None = None
     """The rules that a true block names."""
 
+    spreading: Spreading | None = None
+    """The block's step in spreading an existing contract."""
+
     @property
     def is_true(self) -> bool:
         """Whether the block is a part of a true block."""
@@ -54,7 +59,8 @@ def open_block(
         prevrandao=seed,
     )
     order_seed = seed if genesis.shuffle == "seeded" else None
-    return Opening(parent_hash, Hash32(message.parent_hash), context, order_seed, rules)
+    step = Spreading.from_item(rlp.decode(message.spreading)) if message.spreading else None
+    return Opening(parent_hash, Hash32(message.parent_hash), context, order_seed, rules, step)
 
 
 def open_block_again(
@@ -72,7 +78,14 @@ def open_block_again(
         base_fee=header.base_fee,
         prevrandao=header.prevrandao,
     )
-    return Opening(parent_hash, header.parent_beacon_block_root, context, None, block.rules)
+    return Opening(
+        parent_hash,
+        header.parent_beacon_block_root,
+        context,
+        None,
+        block.rules,
+        block.legs.spreading,
+    )
 
 
 def _context(

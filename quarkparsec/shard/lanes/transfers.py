@@ -16,8 +16,9 @@ Debits and credits are only drafts until the root block of the epoch is durable.
 A transfer within this shard is part of the plan if it comes after one that leaves the shard. So each sender's nonces
 stay in order.
 
-The lane also sends row credits: what transactions of lanes 1 and 2 have left to be added to rows (`chain.rows`).
-Nobody refuses them. A shard that must take part in the epoch although it gets nothing is sent an empty list.
+The lane also sends row credits: what transactions of lanes 1 and 2 have left to be added to rows (`chain.rows`),
+and the words for the parts of a contract that is being spread (`live_spreading`). Nobody refuses them. A shard that
+must take part in the epoch although it gets nothing is sent an empty list.
 """
 
 from __future__ import annotations
@@ -41,7 +42,7 @@ from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.worklist import Worklist
 from quarkparsec.state.missing import KeysNeeded
 from quarkparsec.state.readers.shard import ShardReader
-from quarkparsec.types import Address, Hash32, Lane, Recipient, ShardId, ShardKey, Wei
+from quarkparsec.types import Address, Hash32, Lane, Recipient, ShardId, ShardKey, Wei, home_key
 from quarkparsec.wire.amounts import to_amount
 from quarkparsec.wire.borrowing import RowCredit
 from quarkparsec.wire.lanes import (
@@ -103,12 +104,6 @@ class TransferLane:
         self._has_ended = False
         self._row_credits: Final[dict[ShardId, list[RowCredit]]] = {}
         """The row credits of this block, by destination. They are complete when the lane begins."""
-        for key in sorted(work.witnesses):
-            if lane_router.is_other(witness := lane_router.shard_of_key(key)):
-                self._row_credits[witness] = []
-        for credit in work.draft.sent_row_credits:
-            destination = lane_router.shard_of_key(credit.need.shard_key)
-            self._row_credits.setdefault(destination, []).append(credit)
 
     # --- interface
 
@@ -131,6 +126,7 @@ class TransferLane:
         """Process messages from other shards, and return messages for them."""
         said: list[Outgoing] = []
         if not self._version:
+            self._sort_row_credits()
             said += self._make_plan(now_ms)
         for source, item in items:
             said += self._hear(now_ms, source, item)
@@ -185,6 +181,16 @@ class TransferLane:
         self._calls[transfer.transaction.hash] = replace(transfer, frame_key=key, runs_code=True)
 
     # --- the plan
+
+    def _sort_row_credits(self) -> None:
+        lane_router = self._lane_router
+        for key in sorted(self._work.witnesses):
+            if lane_router.is_other(witness := lane_router.shard_of_key(key)):
+                self._row_credits[witness] = []
+        self._draft.end_calls()
+        for credit in self._draft.sent_row_credits:
+            destination = lane_router.shard_of_key(home_key(credit.recipient))
+            self._row_credits.setdefault(destination, []).append(credit)
 
     def _make_plan(self, now_ms: int) -> list[Outgoing]:
         """Debit all senders that can pay. The journal can undo the debits for the next plan."""

@@ -34,6 +34,7 @@ VALUES = {
     "reserve_refills": 2,
     "direct_mints": True,
     "children_at_home": True,
+    "live_spreading": True,
     "next_revision": 4,
 }
 WHOLE = Proposal(b"\7" * 32, 3, RuleChange(9, expires=1_801_396_800, **VALUES))

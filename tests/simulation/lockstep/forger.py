@@ -181,6 +181,7 @@ class Forger:
             self.chain.hash_of,
         )
         draft = BlockDraft(opening.context.working_state(state, state.place), opening.context)
+        draft.begin_spreading(opening.spreading, state)
         for _ in run_lanes(draft, block, watch):
             pass
         draft.credits = {each.source: each.credits for each in block.legs.credits}

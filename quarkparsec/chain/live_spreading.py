@@ -1,0 +1,109 @@
+"""How far the spreading of an existing contract has got. A chain spreads one contract at a time.
+
+    COPYING <──> COPIED ──> CLEARING ──> DONE
+       └──> REFUSED
+
+The contract stays plain while its slots are copied into its parts, and becomes spread at the end of a single block.
+So no reader ever meets a contract that is half spread (docs/specification/spreading.md).
+
+The record has two uses. In a shard block, it is the *step*: the progress before the block, and the block's quota. In
+the summary of the contract's shard, it is the progress after the block. No shard's database keeps it otherwise, so
+whatever brings a node to a root block also brings it to the right step.
+"""
+
+from __future__ import annotations
+
+from enum import IntEnum
+from typing import Final, NamedTuple
+
+from quarkparsec.codec import rlp
+from quarkparsec.errors import InvalidInput
+from quarkparsec.types import RECIPIENT_BYTES, SLOT_BYTES, Recipient, ShardId, ShardKey, shard_of
+
+QUOTA_MAX: Final = 8_192
+"""The highest quota. Nobody pays gas for these slots, and clearing so many takes a shard about two seconds."""
+
+LAST_SLOT: Final = b"\xff" * SLOT_BYTES
+
+
+class Stage(IntEnum):
+    """What the next step does."""
+
+    COPYING = 0
+    """The contract is plain. Its parts get the next slots, and all changes of the earlier ones."""
+    COPIED = 1
+    """The parts have every word, so the next step with a quota makes the contract spread."""
+    CLEARING = 2
+    """The contract is spread. Its own storage, which nobody reads any more, is being deleted."""
+    DONE = 3
+    REFUSED = 4
+    """The account can't be spread, and nothing has changed."""
+
+
+class Spreading(NamedTuple):
+    """The progress of one contract."""
+
+    contract: Recipient
+    shard_key: ShardKey
+    stage: Stage = Stage.COPYING
+    cursor: bytes = b""
+    """The last slot that this stage has covered; b"" before the first."""
+    copied: int = 0
+    """How many slots have been copied."""
+    quota: int = 0
+    """How many slots the block may copy or clear. With 0, the step is paused, and needs no other shard."""
+
+    @property
+    def has_ended(self) -> bool:
+        return self.stage >= Stage.DONE
+
+    @property
+    def is_plain(self) -> bool:
+        """Whether the contract's own storage still counts, so that its parts are only a copy."""
+        return self.stage <= Stage.COPIED
+
+    @property
+    def switches(self) -> bool:
+        """Whether this step makes the contract spread, in all shards."""
+        return self.stage is Stage.COPIED and self.quota > 0
+
+    @property
+    def percent(self) -> int:
+        """The progress of the stage. Most slots are hashes, and so are evenly distributed."""
+        return (int.from_bytes(self.cursor) + 1) * 100 >> 8 * SLOT_BYTES
+
+    def shard(self, shard_count: int) -> ShardId:
+        """The shard in which the contract lives."""
+        return shard_of(self.shard_key, shard_count)
+
+    def encode(self) -> bytes:
+        """rlp([contract, shard key, stage, cursor, copied, quota])."""
+        return rlp.encode_sequence(
+            rlp.encode_bytes(field) if isinstance(field, bytes) else rlp.encode_scalar(field)
+            for field in self
+        )
+
+    @classmethod
+    def from_item(cls, item: rlp.Item) -> Spreading:
+        """Read what `encode` wrote. Raises InvalidInput for anything else."""
+        match item:
+            case [bytes(contract), key, stage, bytes(cursor), copied, quota] if (
+                len(contract) == RECIPIENT_BYTES
+                and len(cursor) in (0, SLOT_BYTES)
+                and rlp.scalar(stage) <= max(Stage)
+                and rlp.scalar(quota) <= QUOTA_MAX
+            ):
+                return cls(
+                    Recipient(contract),
+                    ShardKey(rlp.scalar(key, bits=32)),
+                    Stage(rlp.scalar(stage)),
+                    cursor,
+                    rlp.scalar(copied, bits=64),
+                    rlp.scalar(quota),
+                )
+        raise InvalidInput("the record of a contract's spreading is malformed")
+
+
+def step_for(step: Spreading | None, shard_id: ShardId, shard_count: int) -> Spreading | None:
+    """Return an epoch's step if the block of this shard must record it."""
+    return step if step and (step.switches or step.shard(shard_count) == shard_id) else None

@@ -1,0 +1,108 @@
+"""The master's part in spreading an existing contract (`chain.live_spreading`): the step of each epoch.
+
+A request lives in memory until a block has taken its first step. From then on, the root chain has the progress.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.live_spreading import QUOTA_MAX, Spreading
+from quarkparsec.codec.quantities import data
+from quarkparsec.errors import Rejected
+from quarkparsec.root.shard_tracker import ShardTracker
+from quarkparsec.types import Address, ShardId
+
+QUOTA_MIN: Final = 64
+"""The least quota beside transactions. At a slow pace, it is a slot for each millisecond between two blocks."""
+
+IDLE_FACTOR: Final = 8
+"""A chain without transactions has so many times the least quota. That takes about as long as a busy epoch."""
+
+IDLE_MS: Final = 2_000
+"""A chain is idle if it has had no transaction for this long."""
+
+
+class Spreader:
+    """Chooses the steps of a producer."""
+
+    def __init__(self, genesis: Genesis) -> None:
+        self._genesis: Final = genesis
+        self.wanted: Spreading | None = None
+        """What the next epoch with all shards begins."""
+        self._idle_from_ms = 0
+
+    def check_rules(self, head: RootBlock) -> None:
+        """Raise Rejected unless the block after `head` may begin to spread a contract."""
+        if self._genesis.contract_calls != "any_key":
+            raise Rejected("a chain with same_key can't spread an existing contract")
+        if not (head.next_rules or self._genesis.rules).live_spreading:
+            raise Rejected(
+                "this chain's rules don't let an existing contract spread; "
+                "allow it with `quarkparsec change-rules --live-spreading`"
+            )
+
+    def want(self, head: RootBlock, contract: Address) -> None:
+        """Spread a contract, unless that is under way already. Raises Rejected."""
+        if (other := head.spreading_under_way or self.wanted) is None:
+            self.check_rules(head)
+            self.wanted = Spreading(*contract)
+        elif other.contract != contract.recipient:
+            raise Rejected(
+                f"{data(other.contract)} is still being spread, and a chain spreads one contract at a time"
+            )
+
+    def can_go_on(self, head: RootBlock, shards: ShardTracker) -> bool:
+        """Whether a contract waits for a step, and the shards for that are present."""
+        if (progress := head.spreading_under_way or self.wanted) is None:
+            return False
+        if progress.is_plain:
+            return not shards.away
+        return shards[progress.shard(head.shard_count)].joined
+
+    def next_step(
+        self, now_ms: int, head: RootBlock, shards: ShardTracker, *, has_room: bool
+    ) -> Spreading | None:
+        """Return the step of the epoch after `head`. `has_room`: whether the disk has room for optional work."""
+        progress = head.spreading_under_way
+        if has_room and self.can_go_on(head, shards) and (progress := progress or self.wanted):
+            return progress._replace(quota=self._quota(now_ms, head, progress))
+        is_present = progress is not None and shards[progress.shard(head.shard_count)].joined
+        return progress._replace(quota=0) if progress and is_present else None
+
+    def committed(self, now_ms: int, block: RootBlock) -> None:
+        """Note a new root block."""
+        if block.header.gas_used:
+            self._idle_from_ms = now_ms + IDLE_MS
+        if block.spreading or not (block.next_rules and block.next_rules.live_spreading):
+            self.wanted = None
+
+    def _quota(self, now_ms: int, head: RootBlock, progress: Spreading) -> int:
+        """One slot for each transaction. A slot costs less than a transaction, so the rate stays above half.
+
+        All shards share the copying, but the contract's shard clears alone, while the others wait.
+        """
+        least = max(QUOTA_MIN, self._genesis.min_epoch_ms)
+        least *= IDLE_FACTOR if now_ms >= self._idle_from_ms else 1
+        counts = [summary.transaction_count for summary in head.summaries]
+        return min(QUOTA_MAX, max(least, sum(counts) if progress.is_plain else max(counts)))
+
+
+def shards_of_step(step: Spreading | None, shard_count: int) -> list[ShardId]:
+    """Return the shards that a producer lets take part for a step."""
+    if step is None:
+        return []
+    needs_all = step.is_plain and step.quota
+    return [*map(ShardId, range(shard_count))] if needs_all else [step.shard(shard_count)]
+
+
+def step_of(block: RootBlock, parent: RootBlock) -> Spreading | None:
+    """Return the step that a valid block has taken. Its producer chooses only the quota, and when to begin."""
+    before, after = parent.spreading_under_way, block.spreading
+    if before is None and after and block.rules and block.rules.live_spreading:
+        before = Spreading(after.contract, after.shard_key)
+    if before is None or before.shard(parent.shard_count) not in block.participants:
+        return None
+    return before._replace(quota=after.quota if after else 0)

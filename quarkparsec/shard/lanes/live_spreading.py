@@ -1,0 +1,128 @@
+"""One shard's part in spreading an existing contract (`chain.live_spreading`).
+
+Words reach the parts as row credits, which lane 3 delivers and followers check. While the contract is plain, this
+holds after every block, modulo 2^256:
+
+    word in the part + word in the outbox  =  the contract's word, for a slot up to the cursor
+                                              0,                   for any later slot
+
+The *outbox* is an account in the contract's shard. It collects the changes while the step is paused, so a plain
+contract never waits for another shard. A step changes nothing but ordinary accounts and words. So history, proofs,
+rewinds and state sync need not know of it.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Container
+from functools import cached_property
+from typing import Final
+
+from quarkparsec.chain.live_spreading import LAST_SLOT, Spreading, Stage
+from quarkparsec.chain.permissions.roles import ROLE_CONTRACTS
+from quarkparsec.runners.block_context import BlockContext
+from quarkparsec.state.account import RESERVED_BYTE, Spread
+from quarkparsec.state.history_contract import HISTORY_ADDRESS
+from quarkparsec.state.shard_state import ShardState
+from quarkparsec.state.spreading import outbox_of, part_of
+from quarkparsec.state.working_state import WorkingState
+from quarkparsec.types import Recipient, Slot
+
+
+def why_unspreadable(
+    contract: Recipient, spread: Spread, code: bytes, everywhere: Container[Recipient]
+) -> str | None:
+    """Return why an account with this code can't be spread, or None if it can."""
+    if contract in ROLE_CONTRACTS or contract == HISTORY_ADDRESS or contract in everywhere:
+        return "is one of the chain's own contracts"
+    if not code:
+        return "has no code"
+    if spread is Spread.STORAGE:
+        return "is spread already"
+    if code[0] == RESERVED_BYTE:
+        return "is a contract in Lua, or a user who delegates to code"
+    return None
+
+
+class SpreadingRun:
+    """The step of one block in one shard."""
+
+    def __init__(
+        self, step: Spreading, committed: ShardState, working: WorkingState, context: BlockContext
+    ) -> None:
+        self.step: Final = step
+        self._committed: Final = committed
+        self._working: Final = working
+        self._context: Final = context
+        self._has_contract: Final = committed.place.owns(step.shard_key)
+        self.sends_words: Final = self._has_contract and step.is_plain
+        """Whether the block needs lane 3."""
+
+    @property
+    def row_credits(self) -> Counter[bytes]:
+        """What the step adds to words, by account ‖ slot. All calls of the block must have run."""
+        return self._copy[0] if self.sends_words else Counter()
+
+    def finish(self) -> Spreading | None:
+        """End the step in lane 4. Returns the new progress if the contract lives in this shard."""
+        step = self.step
+        if step.switches:
+            self._switch()
+        if not self._has_contract:
+            return None
+        if step.switches:
+            return step._replace(stage=Stage.CLEARING, cursor=b"")
+        return self._copy[1] if step.is_plain else self._clear()
+
+    @cached_property
+    def _copy(self) -> tuple[Counter[bytes], Spreading]:
+        step, amounts = self.step, Counter[bytes]()
+        if not (step.cursor or self._can_spread()):
+            return amounts, step._replace(stage=Stage.REFUSED)
+        contract, outbox = step.contract, outbox_of(step.contract, step.shard_key)
+        row = self._working.shard.row(contract)
+        changes = {
+            slot: word - row.loaded[slot]
+            for slot, word in row.storage.items() - row.loaded.items()
+        }
+        if not step.quota:
+            amounts.update(
+                {outbox + slot: changes[slot] for slot in changes if slot <= step.cursor}
+            )
+            return amounts, step._replace(stage=Stage.COPYING) if amounts else step
+        unsent = self._committed.words_after(outbox, b"", step.quota)
+        # Otherwise a contract that grows fast enough would never be copied.
+        new_count = sum([slot > step.cursor and not row.loaded[slot] for slot in changes])
+        words, cursor = self._next_words(step.quota - len(unsent) + new_count)
+        mirrored = {slot: change for slot, change in changes.items() if slot <= cursor}
+        amounts.update({outbox + slot: -word for slot, word in unsent.items()})
+        for slot, amount in (*unsent.items(), *words.items(), *mirrored.items()):
+            amounts[part_of(contract, slot) + slot] += amount
+        stage = Stage.COPIED if cursor == LAST_SLOT and len(unsent) < step.quota else Stage.COPYING
+        return amounts, step._replace(stage=stage, cursor=cursor, copied=step.copied + len(words))
+
+    def _can_spread(self) -> bool:
+        step, context = self.step, self._context
+        account = self._committed.account(step.contract)
+        if account is None or account.shard_key != step.shard_key or not context.any_key:
+            return False
+        code = self._committed.code(account.code_hash) or b""
+        return why_unspreadable(step.contract, account.spread, code, context.everywhere) is None
+
+    def _switch(self) -> None:
+        """Mark the contract as spread, or this shard's reference to it. Calls trust a reference."""
+        if (row := self._working.shard.contract(self.step.contract)) is not None:
+            self._working.journal.overwrite(
+                row, row.to_account()._replace(spread=Spread.STORAGE), {}
+            )
+
+    def _clear(self) -> Spreading:
+        words, cursor = self._next_words(self.step.quota)
+        self._working.journal.clear_words(self._working.shard.row(self.step.contract), words)
+        stage = Stage.DONE if cursor == LAST_SLOT else Stage.CLEARING
+        return self.step._replace(stage=stage, cursor=cursor)
+
+    def _next_words(self, count: int) -> tuple[dict[Slot, int], bytes]:
+        """Return the contract's next words as they were before this block, and the cursor after them."""
+        words = self._committed.words_after(self.step.contract, self.step.cursor, count)
+        return words, LAST_SLOT if len(words) < count else max(words, default=self.step.cursor)
