@@ -41,6 +41,7 @@ SUBCOMMANDS: Final = {
     "replace-secrets": "cluster.commands.access.replace_secrets:main",
     "rebalance": "cluster.commands.operating.rebalance:main",
     "autopilot": "cluster.commands.operating.autopilot:main",
+    "spread": "cluster.commands.operating.spread:main",
     "audit": "cluster.commands.auditing.command:main",
     "backup": "cluster.commands.backups.backup:main",
     "restore": "cluster.commands.backups.restore:main",
@@ -69,6 +70,7 @@ TASKS: Final = {
         "autopilot": "Let the cluster place its replicas itself, or pause that",
         "reshard": "Double the number of shards",
         "rebalance": "Move shards to even out the slaves' load",
+        "spread": "Spread a contract's storage over all shards, or exempt it",
     },
     "Govern a chain": {
         "change-rules": "Change the fork, limits, fees, permissions or members",

@@ -8,9 +8,12 @@ import time
 from collections.abc import Callable
 from typing import Final
 
+from msgspec.structs import replace
+
 from cluster.bus.identity import Identity
 from cluster.master.moves import MasterMoves
 from cluster.master.splits import MasterSplits
+from cluster.master.spreading import MasterSpreading
 from cluster.runtime.driver import Driver, now_ms
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.revisions import allows_sums
@@ -21,7 +24,13 @@ from quarkparsec.root.failover.eligibility import Eligibility
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.wire.autopilot import AutopilotView
 from quarkparsec.wire.health import ClusterHealth
-from quarkparsec.wire.operations import MoveShard, RemoveSlave, Reshard, SetAutopilot
+from quarkparsec.wire.operations import (
+    AutopilotOrder,
+    MoveShard,
+    RemoveSlave,
+    Reshard,
+    SetAutopilot,
+)
 
 POLL_MS: Final = 20
 """How often the master looks whether a move has ended, or new settings are durable."""
@@ -51,6 +60,8 @@ class MasterAutopilot:
         self._driver: Final = driver
         self._moves: Final = moves
         self._splits: Final = splits
+        told = before.spreading if before else None
+        self._spreading: Final = MasterSpreading(machine, driver, told, self._until)
         self._changing: Final = asyncio.Lock()
         self._task: asyncio.Task[None] | None = None
         """Carries out the last step."""
@@ -58,12 +69,15 @@ class MasterAutopilot:
     @property
     def view(self) -> AutopilotView:
         """What operators and the standbys are told."""
-        return self._autopilot.view(self._machine.topology)
+        return replace(
+            self._autopilot.view(self._machine.topology), spreading=self._spreading.view
+        )
 
     def committed(self, block: RootBlock) -> None:
         """Count the transactions of a new root block."""
         counts = {each: block.summaries[each].transaction_count for each in block.participants}
         self._autopilot.committed(counts)
+        self._spreading.committed(block)
 
     def tick(self, status: ClusterHealth, eligibility: Eligibility) -> None:
         """Begin a step if one is due."""
@@ -80,6 +94,7 @@ class MasterAutopilot:
         )
         if step := self._autopilot.look(now_ms(), int(time.time()), situation):
             self._task = asyncio.create_task(self._take(step))
+        self._spreading.tick(has_backlog=self._autopilot.has_backlog)
 
     async def give_way(self, order: MoveShard | RemoveSlave | Reshard) -> None:
         """Make way for an operator's order. Raises Rejected instead of cancelling a copy for one that must fail."""
@@ -90,8 +105,11 @@ class MasterAutopilot:
         self._autopilot.give_way(now_ms())
         await self._end_step("an operator's request goes first")
 
-    async def change(self, order: SetAutopilot) -> None:
+    async def change(self, order: AutopilotOrder) -> None:
         """Change the settings, and wait until they are durable. A pause also ends the move that is under way."""
+        if not isinstance(order, SetAutopilot):
+            await self._spreading.obey(order)
+            return
         async with self._changing:
             machine, settings = self._machine, order.applied_to(self.view.settings)
             self._driver.run(lambda: machine.set_autopilot(now_ms(), settings))

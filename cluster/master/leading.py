@@ -91,6 +91,7 @@ from quarkparsec.wire.network import (
     SigningQuery,
 )
 from quarkparsec.wire.operations import (
+    AutopilotOrder,
     ChangeRules,
     Cleared,
     ClearPools,
@@ -99,7 +100,6 @@ from quarkparsec.wire.operations import (
     Operation,
     RemoveSlave,
     Reshard,
-    SetAutopilot,
 )
 from quarkparsec.wire.queries import Nothing
 from quarkparsec.wire.root_queries import (
@@ -299,7 +299,8 @@ class Master:
                 return await self._measure(connection)
             case ReadLoad():
                 minute, away = self.machine.minute, self.machine.shards.away
-                return report_load(minute, now_ms(), self._topology, away)
+                spreads = not self.machine.spreader.why_forbidden(self.machine.head)
+                return report_load(minute, now_ms(), self._topology, away, spreads=spreads)
             case Follow():
                 self._health.hear(connection, message, self.machine.head.number)
                 self._follow(connection)
@@ -336,7 +337,7 @@ class Master:
             await self._autopilot.give_way(message)
         if isinstance(message, Reshard):
             return await self._splits.split(message.shard_count)
-        if isinstance(message, SetAutopilot):
+        if isinstance(message, AutopilotOrder):
             await self._autopilot.change(message)
             self._tell_health()
         return await self.moves.handle(message)

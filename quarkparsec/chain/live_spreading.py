@@ -13,11 +13,16 @@ whatever brings a node to a root block also brings it to the right step.
 
 from __future__ import annotations
 
+from collections.abc import Container
 from enum import IntEnum
 from typing import Final, NamedTuple
 
+from quarkparsec.chain.permissions.roles import ROLE_CONTRACTS
 from quarkparsec.codec import rlp
+from quarkparsec.codec.plurals import counted
 from quarkparsec.errors import InvalidInput
+from quarkparsec.state.account import RESERVED_BYTE, Spread
+from quarkparsec.state.history_contract import HISTORY_ADDRESS
 from quarkparsec.types import RECIPIENT_BYTES, SLOT_BYTES, Recipient, ShardId, ShardKey, shard_of
 
 QUOTA_MAX: Final = 8_192
@@ -72,6 +77,16 @@ class Spreading(NamedTuple):
         """The progress of the stage. Most slots are hashes, and so are evenly distributed."""
         return (int.from_bytes(self.cursor) + 1) * 100 >> 8 * SLOT_BYTES
 
+    @property
+    def text(self) -> str:
+        """The progress in words, which follow the contract's address."""
+        slots = counted(self.copied, "slot")
+        if self.is_plain:
+            return f"is being copied to all shards: {self.percent} % done, {slots} so far"
+        if self.stage is Stage.CLEARING:
+            return f"is spread, and its old storage is being cleared: {self.percent} % done"
+        return f"is spread: {slots} moved" if self.stage is Stage.DONE else "can't be spread"
+
     def shard(self, shard_count: int) -> ShardId:
         """The shard in which the contract lives."""
         return shard_of(self.shard_key, shard_count)
@@ -107,3 +122,18 @@ class Spreading(NamedTuple):
 def step_for(step: Spreading | None, shard_id: ShardId, shard_count: int) -> Spreading | None:
     """Return an epoch's step if the block of this shard must record it."""
     return step if step and (step.switches or step.shard(shard_count) == shard_id) else None
+
+
+def why_unspreadable(
+    contract: Recipient, spread: Spread, code: bytes, everywhere: Container[Recipient]
+) -> str | None:
+    """Return why an account with this code can't be spread, or None if it can."""
+    if contract in ROLE_CONTRACTS or contract == HISTORY_ADDRESS or contract in everywhere:
+        return "is one of the chain's own contracts"
+    if not code:
+        return "has no code"
+    if spread is Spread.STORAGE:
+        return "is spread already"
+    if code[0] == RESERVED_BYTE:
+        return "is a contract in Lua, or a user who delegates to code"
+    return None

@@ -136,6 +136,11 @@ class Autopilot:
         self._stalls: Final = StallDetector[Replica]()
         self._stalled: Set[Replica] = frozenset()
 
+    @property
+    def has_backlog(self) -> bool:
+        """Whether transactions have had to wait in the last second."""
+        return self._backlog.is_present
+
     def settings(self, topology: Topology) -> AutopilotSettings:
         """The settings in force."""
         return self._defaults.changed_to(topology.autopilot)

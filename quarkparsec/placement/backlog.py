@@ -15,7 +15,7 @@ from collections import Counter, deque
 from collections.abc import Mapping
 from typing import Final, NamedTuple
 
-from quarkparsec.root.load.advice import LENDER_SLAVES, slot_name
+from quarkparsec.root.load.divisibility import WORK_PER_RUN, find_bottleneck
 from quarkparsec.root.load.minute import BUCKET_MS, PAYMENT_US, WINDOW_MS, Period
 from quarkparsec.types import ShardId
 
@@ -33,12 +33,6 @@ SATURATED_CORES: Final = 0.8
 
 HALF_SHARE_MAX: Final = 0.75
 """Senders divide if no half would have more than this share of the longest backlog."""
-
-SERIAL_SHARE_MAX: Final = 0.5
-"""Calls divide if those that must stay together fit into this share of an average shard's work."""
-
-_WORK_PER_RUN: Final = 2
-"""A slave spends as much again on a call as its run takes."""
 
 
 class _Second(NamedTuple):
@@ -83,6 +77,11 @@ class Backlog:
             self._seconds.popleft()
 
     @property
+    def is_present(self) -> bool:
+        """Whether there was a backlog in the last second."""
+        return bool(self._seconds) and self._seconds[-1].is_backlog
+
+    @property
     def is_lasting(self) -> bool:
         """Whether there has been a backlog for a minute."""
         return self._lasts([each.is_backlog for each in self._seconds])
@@ -96,17 +95,15 @@ class Backlog:
         """The work of each shard, as a multiple of the average."""
         counts = sum((each.committed for each in self._seconds), Counter[ShardId]())
         work_us = [
-            PAYMENT_US * counts[each] + _WORK_PER_RUN * minute.ran_us[each]
+            PAYMENT_US * counts[each] + WORK_PER_RUN * minute.ran_us[each]
             for each in map(ShardId, range(shard_count))
         ]
         return [shard_count * each / max(1, sum(work_us)) for each in work_us]
 
     def why_undivided(self, minute: Period, shard_count: int, *, calls_leave: bool) -> str:
         """Why a split wouldn't divide the load; "" if it would. `calls_leave`: whether calls may run anywhere."""
-        work_us = _WORK_PER_RUN * minute.time_us + PAYMENT_US * minute.payments
-        serial_us, reason = _most_serial(minute, calls_leave=calls_leave)
-        if _WORK_PER_RUN * serial_us > SERIAL_SHARE_MAX * work_us / shard_count:
-            return reason
+        if bottleneck := find_bottleneck(minute, 2 * shard_count, calls_leave=calls_leave):
+            return bottleneck.reason
         # Second by second, because two senders that take turns don't make two shards busy.
         seconds = [
             each.waiting.values() for each in self._seconds if each.waiting and each.is_backlog
@@ -122,23 +119,3 @@ class Backlog:
     def _lasts(self, seconds: list[bool]) -> bool:
         is_whole = bool(seconds) and self._seconds[-1].at_ms >= self._began_ms + WINDOW_MS
         return is_whole and sum(seconds) >= LASTING_SHARE * len(seconds)
-
-
-def _most_serial(minute: Period, *, calls_leave: bool) -> tuple[float, str]:
-    """The time of the largest part of the calls that one slave must run, and why it must."""
-    contracts, home_us = minute.contracts.values(), max(minute.home_us.values(), default=0)
-    slot, slot_us = minute.hottest_slot()
-    lone_us = max([each.lone_us for each in contracts], default=0)
-    serial = "each block has one sender's calls of a contract, which may have to run in turn"
-    if slot_us > lone_us:
-        name = slot_name(slot, minute.holders.get(slot, b""))
-        serial = f"the calls that change {name} run one after another"
-    return max(
-        (slot_us + lone_us, serial),
-        (
-            sum([it.time_us for it in contracts if 2 * it.hindered > it.calls]),
-            "the calls can't be predicted",
-        ),
-        (home_us / LENDER_SLAVES, "one slave lends the state for most calls"),
-        (home_us * (not calls_leave), "this chain's rules keep calls in their contracts' shards"),
-    )

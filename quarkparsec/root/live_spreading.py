@@ -5,15 +5,18 @@ A request lives in memory until a block has taken its first step. From then on, 
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Any, Final
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.live_spreading import QUOTA_MAX, Spreading
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected
+from quarkparsec.interfaces.effects import Effects
+from quarkparsec.interfaces.store import Reader
 from quarkparsec.root.shard_tracker import ShardTracker
-from quarkparsec.types import Address, ShardId
+from quarkparsec.root.store import EXEMPT_ROW
+from quarkparsec.types import RECIPIENT_BYTES, Address, Recipient, ShardId
 
 QUOTA_MIN: Final = 64
 """The least quota beside transactions. At a slow pace, it is a slot for each millisecond between two blocks."""
@@ -25,34 +28,76 @@ IDLE_MS: Final = 2_000
 """A chain is idle if it has had no transaction for this long."""
 
 
+EXEMPT_MAX: Final = 256
+"""The contracts that an operator can exempt. Every report of the cluster's health lists them."""
+
+
 class Spreader:
     """Chooses the steps of a producer."""
 
-    def __init__(self, genesis: Genesis) -> None:
+    def __init__(self, genesis: Genesis, reader: Reader, effects: Effects[Any]) -> None:
         self._genesis: Final = genesis
+        self._effects: Final = effects
+        row = reader.get(EXEMPT_ROW) or b""
+        starts = range(0, len(row), RECIPIENT_BYTES)
+        self.exempt = tuple([Recipient(row[start : start + RECIPIENT_BYTES]) for start in starts])
+        self._writing: Final[set[int]] = set()
         self.wanted: Spreading | None = None
         """What the next epoch with all shards begins."""
         self._idle_from_ms = 0
 
-    def check_rules(self, head: RootBlock) -> None:
-        """Raise Rejected unless the block after `head` may begin to spread a contract."""
-        if self._genesis.contract_calls != "any_key":
-            raise Rejected("a chain with same_key can't spread an existing contract")
-        if not (head.next_rules or self._genesis.rules).live_spreading:
+    @property
+    def is_stored(self) -> bool:
+        """Whether the exemptions are durable."""
+        return not self._writing
+
+    def written(self, token: int) -> None:
+        """Note that a write batch is durable."""
+        self._writing.discard(token)
+
+    def set_exempt(self, head: RootBlock, contract: Recipient, is_exempt: bool) -> None:
+        """Keep a contract from being spread, or allow that again. Raises Rejected."""
+        progress = head.spreading_under_way or self.wanted
+        if is_exempt and progress is not None and progress.contract == contract:
+            raise Rejected(f"{data(contract)} is being spread already, which can't be undone")
+        exempt = {*self.exempt, contract} if is_exempt else {*self.exempt} - {contract}
+        if len(exempt) > EXEMPT_MAX:
             raise Rejected(
+                f"at most {EXEMPT_MAX} contracts can be exempt; "
+                "`quarkparsec change-rules --no-live-spreading` keeps all as they are"
+            )
+        self.exempt = tuple(sorted(exempt))
+        self._writing.add(self._effects.persist({EXEMPT_ROW: b"".join(self.exempt)}, sync=True))
+
+    def why_forbidden(self, head: RootBlock) -> str | None:
+        """Return why the block after `head` may not begin to spread a contract, or None if it may."""
+        if self._genesis.contract_calls != "any_key":
+            return "a chain with same_key can't spread an existing contract"
+        if not (head.next_rules or self._genesis.rules).live_spreading:
+            return (
                 "this chain's rules don't let an existing contract spread; "
                 "allow it with `quarkparsec change-rules --live-spreading`"
             )
+        return None
 
     def want(self, head: RootBlock, contract: Address) -> None:
         """Spread a contract, unless that is under way already. Raises Rejected."""
-        if (other := head.spreading_under_way or self.wanted) is None:
-            self.check_rules(head)
-            self.wanted = Spreading(*contract)
-        elif other.contract != contract.recipient:
+        name, other = data(contract.recipient), head.spreading_under_way or self.wanted
+        if other is not None and other.contract == contract.recipient:
+            return
+        if reason := self.why_forbidden(head):
+            raise Rejected(reason)
+        if contract.recipient in self._genesis.everywhere:
+            raise Rejected(f"{name} has no storage, and runs in every shard already")
+        if contract.recipient in self.exempt:
+            raise Rejected(
+                f"{name} is exempt; allow it with `quarkparsec spread {name} --no-exempt`"
+            )
+        if other is not None:
             raise Rejected(
                 f"{data(other.contract)} is still being spread, and a chain spreads one contract at a time"
             )
+        self.wanted = Spreading(*contract)
 
     def can_go_on(self, head: RootBlock, shards: ShardTracker) -> bool:
         """Whether a contract waits for a step, and the shards for that are present."""
@@ -76,7 +121,7 @@ class Spreader:
         """Note a new root block."""
         if block.header.gas_used:
             self._idle_from_ms = now_ms + IDLE_MS
-        if block.spreading or not (block.next_rules and block.next_rules.live_spreading):
+        if block.spreading or self.why_forbidden(block):
             self.wanted = None
 
     def _quota(self, now_ms: int, head: RootBlock, progress: Spreading) -> int:

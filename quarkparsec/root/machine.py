@@ -45,6 +45,7 @@ from quarkparsec.root.epoch_plan import missing_participants, next_lane
 from quarkparsec.root.failover.shard_failover import has_block
 from quarkparsec.root.following.importer import Importer, lane_fault, named_fault, result_fault
 from quarkparsec.root.following.role import ALONE, NetworkSettings, Role
+from quarkparsec.root.live_spreading import Spreader
 from quarkparsec.root.orders import Orders, seal_order
 from quarkparsec.root.rearrangement import Rearrangement
 from quarkparsec.root.retention.window import Retention, Window
@@ -117,17 +118,11 @@ class RootMachine:
         self._shards: Final = ShardTracker(self._head.shard_count, self.term, self._effects)
         self._orders: Final = Orders(chain, self.term, self._shards, self._effects)
         self._rearrangement: Final = Rearrangement(chain.topology(), self._shards, self._effects)
-        self._schedule: Final = Schedule(
-            genesis,
-            self.term,
-            self._tickets,
-            self._shards,
-            self._rearrangement,
-            self._rule_changes,
-        )
+        self.spreader: Final = Spreader(genesis, store, self._effects)
+        wishes = self._rearrangement, self._rule_changes, self.spreader
+        self._schedule: Final = Schedule(genesis, self.term, self._tickets, self._shards, *wishes)
         self.pace: Final = self._schedule.pace
         self.minute: Final = self._schedule.minute
-        self.spreader: Final = self._schedule.spreader
 
     # --- what can be read
 
@@ -194,6 +189,7 @@ class RootMachine:
             self._tickets.written(event.token)
             self._rule_changes.written(event.token)
             self.role.written(event.token)
+            self.spreader.written(event.token)
             self._rearrangement.written(now_ms, event.token)
         transition = TRANSITIONS[type(event)].get(type(self._state))
         before, head = self._state, self._head

@@ -350,11 +350,12 @@ class Schedule:
         shards: ShardTracker,
         rearrangement: Rearrangement,
         rule_changes: RuleChanges,
+        spreader: Spreader,
     ) -> None:
         self._genesis: Final = genesis
         self.pace: Final = Pace(genesis)
         self.minute: Final = LastMinute(genesis.min_epoch_ms)
-        self.spreader: Final = Spreader(genesis)
+        self._spreader: Final = spreader
         self._term: Final = term
         self._tickets: Final = tickets
         self._shards: Final = shards
@@ -375,7 +376,7 @@ class Schedule:
         awake = self._shards.awake
         rules = head.next_rules if head.number else self._genesis.rules
         misleads = is_outdated(head.header.base_fee, rules) and bool(self._shards.present)
-        spreads = self.has_room and self.spreader.can_go_on(head, self._shards)
+        spreads = self.has_room and self._spreader.can_go_on(head, self._shards)
         return self.pace.due_ms(
             awake,
             head.number,
@@ -403,7 +404,7 @@ class Schedule:
         is_idle = not (head.fees_pending or has_work)
         if is_idle and not self._is_awaited and rules is not None:
             taking_part = ()
-        step = self.spreader.next_step(now_ms, head, self._shards, has_room=self.has_room)
+        step = self._spreader.next_step(now_ms, head, self._shards, has_room=self.has_room)
         if step is not None and not (step.quota or taking_part):
             step = None  # an empty block changes no word
         taking_part = tuple(sorted({*taking_part, *shards_of_step(step, head.shard_count)}))
@@ -426,6 +427,9 @@ class Schedule:
         """The participants of the attempt have ended their last lane."""
         self.pace.lanes_ended(tuple(reports))
         self.minute.add(now_ms, {each.shard_id: each.tallies for each in reports})
+        for report in reports:
+            if report.storage is not None:
+                self.minute.add_storage(report.shard_id, report.storage)
 
     def aborted(self) -> None:
         """The attempt has failed."""
@@ -434,7 +438,7 @@ class Schedule:
     def committed(self, now_ms: int, block: RootBlock) -> None:
         """The attempt has produced a block."""
         self._attempt = 0
-        self.spreader.committed(now_ms, block)
+        self._spreader.committed(now_ms, block)
         for shard_id in block.participants:
             self._shards[shard_id].has_kept_up(now_ms, now_ms - self.pace.opened_ms)
         count = sum(block.summaries[shard].transaction_count for shard in block.participants)

@@ -17,6 +17,7 @@
     SCANNED        → how far this cluster's members have hashed the landmarks (members/landmarks.py)
     HELD_KEYS      → the members' keys that wait for their operator, because the database is a copy
     STAMP          → how one master tells its database from a copy of the files; no other master gets this row
+    EXEMPT         → the contracts that this cluster doesn't spread (live_spreading.py)
     KEPT           → the first kept block, if earlier ones are pruned (retention/)
     HEAD           → the last epoch
     TERM           → how often a master has been started here
@@ -79,6 +80,7 @@ LINKED_ROW: Final = b"ri"
 SCANNED_ROW: Final = b"rj"
 HELD_KEYS_ROW: Final = b"rv"
 STAMP_ROW: Final = b"ry"
+EXEMPT_ROW: Final = b"rE"
 
 _PORTABLE: Final = (
     DEVELOPMENT_ROW,
@@ -86,6 +88,7 @@ _PORTABLE: Final = (
     TERM_ROW,
     KEPT_ROW,
     ROLE_ROW,
+    EXEMPT_ROW,
     TENURE_ROW,
     _LAST_SIGNED,
     CERTIFIED_ROW,

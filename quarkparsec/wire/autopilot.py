@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from quarkparsec.codec.durations import duration_text
 from quarkparsec.errors import InvalidInput
 from quarkparsec.limits import SHARDS_MAX
-from quarkparsec.types import ShardId, is_shard_count
+from quarkparsec.types import Recipient, ShardId, is_shard_count
 
 REPLACE_AFTER_MS: Final = 300_000
 """By default, a slave is lost after so long an absence. A reboot or an upgrade takes less."""
@@ -20,6 +20,11 @@ REPLACE_AFTER_RANGE_MS: Final = (5_000, 365 * 86_400_000)
 
 NO_AUTOPILOT: Final = (
     "there is no autopilot on a development chain, or until masters and gateways are upgraded"
+)
+
+
+NO_SPREADING: Final = (
+    "no existing contract is spread on a development chain, or until the masters are upgraded"
 )
 
 
@@ -58,6 +63,17 @@ class StepView(Struct, frozen=True, array_like=True):
     error: str = ""
 
 
+class SpreadingView(Struct, frozen=True, array_like=True):
+    """What only the master knows about the spreading of existing contracts. The root chain has the progress."""
+
+    contract: bytes = b""
+    """The last one that was begun."""
+    reason: str = ""
+    candidates: tuple[Recipient, ...] = ()
+    """The contracts that are next, or will be if the present load lasts."""
+    exempt: tuple[Recipient, ...] = ()
+
+
 class AutopilotView(Struct, frozen=True, array_like=True):
     """What the autopilot has done and learned."""
 
@@ -70,6 +86,8 @@ class AutopilotView(Struct, frozen=True, array_like=True):
     """The shards' loads by which it spreads the leaders. Empty until the chain has had a lasting backlog."""
     vacated: tuple[tuple[ShardId, str, int], ...] = ()
     """The shards that were lately moved, each with the slave that it has left, and when."""
+    spreading: SpreadingView | None = None
+    """None from a master of release 0.10.0."""
 
 
 def check_max_shards(count: int) -> None:

@@ -48,7 +48,7 @@ from quarkparsec.types import Demand, Epoch, ShardId
 from quarkparsec.wire.amounts import AmountField, to_amount
 from quarkparsec.wire.census import Census, LegPlan
 from quarkparsec.wire.development import AccountChange
-from quarkparsec.wire.routing import Routes, Tally
+from quarkparsec.wire.routing import Routes, StorageTally, Tally
 
 HashField = Annotated[bytes, Meta(min_length=32, max_length=32)]
 CountField = Annotated[int, Meta(ge=0)]
@@ -160,6 +160,9 @@ class LaneEnded(Struct, frozen=True, tag=True):
 
     census: Census | None = None
     """After lane 1 of an epoch that allows sums."""
+
+    storage: StorageTally | None = None
+    """With the tallies, if the rules let a contract spread."""
 
 
 class Enlist(Struct, frozen=True, tag=True):

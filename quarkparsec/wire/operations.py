@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import msgspec
 
-from quarkparsec.types import Recipient, ShardId
+from quarkparsec.types import Recipient, ShardId, ShardKey
 from quarkparsec.wire.autopilot import AutopilotSettings
 from quarkparsec.wire.moves import MoveStage
 from quarkparsec.wire.queries import BusMessage
@@ -95,6 +95,20 @@ class SetAutopilot(BusMessage, frozen=True):
         return msgspec.structs.replace(settings, **given)
 
 
+class SpreadContract(BusMessage, frozen=True):
+    """Spread an existing contract: Moves, once a block has begun. A master of release 0.10.0 doesn't know this."""
+
+    contract: Recipient
+    shard_key: ShardKey
+
+
+class ExemptContract(BusMessage, frozen=True):
+    """Keep a contract from being spread, or allow that again: Moves. A master of release 0.10.0 doesn't know this."""
+
+    contract: Recipient
+    is_exempt: bool
+
+
 class AddSlave(BusMessage, frozen=True):
     """Add a running slave to the cluster. It listens at this address: Moves."""
 
@@ -172,7 +186,8 @@ class PoolsCleared(BusMessage, frozen=True):
     """How long ago that was. A gateway that connects may have missed it."""
 
 
-Operation = MoveShard | AddSlave | RemoveSlave | ReadMoves | SetAutopilot
+AutopilotOrder = SetAutopilot | SpreadContract | ExemptContract
+Operation = MoveShard | AddSlave | RemoveSlave | ReadMoves | AutopilotOrder
 ClockOrder = ReadClock | ConfirmClock
 OperationMessage = (
     Operation

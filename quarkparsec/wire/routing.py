@@ -6,7 +6,7 @@ from typing import Annotated, Final
 
 from msgspec import Meta, Struct
 
-from quarkparsec.types import ShardId
+from quarkparsec.types import Recipient, ShardId, ShardKey
 
 _Count = Annotated[int, Meta(ge=0)]
 
@@ -37,6 +37,15 @@ class Tally(Struct, frozen=True, array_like=True):
     """Whether all are from one sender, so that the block can't show what several would share."""
     is_sum: bool = False
     """Whether the calls only add to their shared slot, so that they can run in several shards at once."""
+
+
+class StorageTally(Struct, frozen=True, array_like=True):
+    """What one shard has changed in one block, wherever the calls ran."""
+
+    changes: _Count
+    """The accounts and the words."""
+    contracts: tuple[tuple[Recipient, ShardKey, _Count], ...]
+    """The plain contracts whose slots would divide, each with its changed words."""
 
 
 class Routes(Struct, frozen=True, array_like=True):

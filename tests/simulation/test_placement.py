@@ -23,7 +23,7 @@ def test_the_cluster_looks_after_itself_for_days(seed):
 PLANTED = {
     "a move lowers what a shard survives": (Sharing, "is_as_safe_as", lambda *_: True),
     "a shard moves back and forth": (autopilot, "RETURN_S", 0),
-    "a split doesn't help": (backlog, "SERIAL_SHARE_MAX", 100),
+    "a split doesn't help": (backlog, "find_bottleneck", lambda *_, **__: None),
     "slaves stay idle under a backlog": (backlog, "LASTING_SHARE", 2),
     "a shard lacks a replica": (autopilot, "RULES", planner.RULES[1:]),
     "a slave stays empty": (autopilot, "RULES", planner.REPAIRS),

@@ -15,6 +15,7 @@ from cluster.commands.members.consequences import unapproved
 from cluster.commands.operating.autopilot import autopilot_lines
 from cluster.commands.operating.busiest import busiest
 from cluster.commands.operating.diagnosis import View, since, warnings
+from cluster.commands.operating.spread import spreading_lines
 from cluster.commands.rule_options import FEE_RULES, shown_fee_rule
 from quarkparsec.chain.rules import (
     LATEST_REVISION,
@@ -99,11 +100,13 @@ def _survival(view: View) -> Iterator[Text]:
 
 
 def _autopilot(view: View, now_s: float) -> Iterator[tuple[str, str]]:
-    """The autopilot, unless a single machine has never used it."""
+    """The autopilot, unless a single machine has never used it, and the contracts that are being spread."""
     autopilot = view.get("autopilot")
     if autopilot and (autopilot["on"] or autopilot["steps"] or len(view["hosts"]) > 1):
         for number, line in enumerate(autopilot_lines(autopilot, now_s, STEPS_SHOWN)):
             yield "" if number else "autopilot", line
+    for number, line in enumerate(spreading_lines(view)):
+        yield "" if number else "spreading", line
 
 
 def _shards(view: View, now_s: float) -> Table:

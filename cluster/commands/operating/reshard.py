@@ -65,7 +65,7 @@ async def _reshard(wanted: int, data_dir: Path, console: Console) -> None:
 async def _spread(admin: RpcClient, console: Console) -> None:
     """Move shards to slaves that hold none. A slave that only has secondaries will lead some of them by
     itself."""
-    status = await _status(admin)
+    status = await patient_status(admin)
     holders = {replica["name"] for shard in status["shards"] for replica in shard["replicas"]}
     if all(slave["name"] in holders for slave in status["slaves"]):
         return
@@ -79,11 +79,11 @@ async def _wait_until_swept(admin: RpcClient, progress: Progress) -> None:
     while (percent := int(status["sweptPercent"], 16)) < SWEPT:
         progress.update(task, completed=percent)
         await asyncio.sleep(POLL_S)
-        status = await _status(admin)
+        status = await patient_status(admin)
     progress.update(task, completed=SWEPT, description=f"{_count(status)} shards, swept")
 
 
-async def _status(admin: RpcClient) -> Any:
+async def patient_status(admin: RpcClient) -> Any:
     """The status of the cluster. Waits for a master that is restarting."""
     deadline = time.monotonic() + PATIENCE_S
     while True:

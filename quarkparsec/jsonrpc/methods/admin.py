@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from types import MappingProxyType
 from typing import Any, Final
 
+from quarkparsec.chain.live_spreading import why_unspreadable
 from quarkparsec.chain.rules import ChainRules, RuleChange
 from quarkparsec.codec import rlp
 from quarkparsec.codec.quantities import data, quantity
@@ -36,22 +37,32 @@ from quarkparsec.jsonrpc.views.cluster import (
     cluster_view,
     moves_view,
     places_view,
+    spreading_view,
 )
 from quarkparsec.jsonrpc.views.marks import transaction_count
 from quarkparsec.jsonrpc.views.rules import values_view
+from quarkparsec.queries.accounts import ReadAccount, ReadCode
+from quarkparsec.state.account import Account, Spread
 from quarkparsec.types import Epoch, Recipient, ShardId
-from quarkparsec.wire.autopilot import NO_AUTOPILOT, check_max_shards, check_replace_after
+from quarkparsec.wire.autopilot import (
+    NO_AUTOPILOT,
+    NO_SPREADING,
+    check_max_shards,
+    check_replace_after,
+)
 from quarkparsec.wire.members import BeginAttesting
 from quarkparsec.wire.network import Appoint, HandOverTo, PauseFollowing, PauseStatus, Resume
 from quarkparsec.wire.operations import (
     AddSlave,
     ConfirmClock,
+    ExemptContract,
     MoveShard,
     ReadClock,
     ReadMoves,
     RemoveSlave,
     RulesChanged,
     SetAutopilot,
+    SpreadContract,
 )
 from quarkparsec.wire.queries import Encoded
 
@@ -173,6 +184,38 @@ async def set_autopilot(
     return autopilot_view(operator.cluster_view().cluster_health.autopilot)
 
 
+async def spread_contract(operator: Operator, contract: Recipient) -> dict[str, Any]:
+    """Spread the storage of an existing contract over all shards. Answers once a root block has begun that."""
+    account = await _account_to_spread(operator, contract)
+    if account is None:
+        raise Rejected(f"there is no contract at {data(contract)}")
+    if account.spread is not Spread.STORAGE:
+        code = await operator.request(ReadCode(contract, operator.head().number))
+        if reason := why_unspreadable(contract, account.spread, code, ()):
+            raise Rejected(f"{data(contract)} can't be spread: it {reason}")
+        await operator.operate(SpreadContract(contract, account.shard_key))
+    return spreading_view(operator.head(), operator.cluster_view())
+
+
+async def exempt_contract(
+    operator: Operator, contract: Recipient, is_exempt: bool
+) -> dict[str, Any]:
+    """Keep this cluster from spreading a contract, which need not exist yet; with false, allow that again."""
+    account = await _account_to_spread(operator, contract)
+    if is_exempt and account is not None and account.spread is Spread.STORAGE:
+        raise Rejected(f"{data(contract)} is spread already, which can't be undone")
+    await operator.operate(ExemptContract(contract, is_exempt))
+    return spreading_view(operator.head(), operator.cluster_view())
+
+
+async def _account_to_spread(operator: Operator, contract: Recipient) -> Account | None:
+    """Read the latest account of a contract. Raises Rejected if the master can't spread any."""
+    autopilot = operator.cluster_view().cluster_health.autopilot
+    if autopilot is None or autopilot.spreading is None:
+        raise Rejected(NO_SPREADING)
+    return await operator.request(ReadAccount(contract, operator.head().number))
+
+
 async def add_slave(operator: Operator, name: str, host: str, port: int) -> dict[str, Any]:
     """Add a slave that is already running and listening at this host and port."""
     return moves_view(await operator.operate(AddSlave(name, host, port)))
@@ -239,6 +282,18 @@ _METHODS: Final = (
             Argument("max shards", parse_count, None),
             Argument("replace after", parse_count, None),
         ),
+        Cost.MEMORY,
+    ),
+    Method(
+        "admin_spreadContract",
+        spread_contract,
+        (Argument("contract", parse_recipient),),
+        Cost.MEMORY,
+    ),
+    Method(
+        "admin_exemptContract",
+        exempt_contract,
+        (Argument("contract", parse_recipient), Argument("exempt", parse_bool, True)),
         Cost.MEMORY,
     ),
     Method(

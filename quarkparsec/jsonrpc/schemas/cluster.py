@@ -189,6 +189,18 @@ _AUTOPILOT: Final = record(
     }
 )
 
+_PROGRESS: Final = record(
+    {
+        "contract": ADDRESS,
+        "stage": TEXT,
+        "percent": QUANTITY,
+        "slots": QUANTITY,
+        "text": TEXT,
+        "reason": or_null(TEXT),
+        "waitsFor": or_null(TEXT),
+    }
+)
+
 _CLUSTER: Final = record(
     {
         "chainId": QUANTITY,
@@ -208,6 +220,13 @@ _CLUSTER: Final = record(
             record({"hosts": QUANTITY, "zones": or_null(QUANTITY), "limit": TEXT})
         ),
         "autopilot": or_null(_AUTOPILOT),
+        "spreading": record(
+            {
+                "current": or_null(_PROGRESS),
+                "candidates": list_of(ADDRESS),
+                "exempt": list_of(ADDRESS),
+            }
+        ),
         "shards": list_of(_SHARD),
         "slaves": list_of(record({"name": TEXT, "connected": BOOLEAN})),
         "processes": list_of(_PROCESS),

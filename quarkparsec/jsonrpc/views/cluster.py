@@ -15,7 +15,7 @@ from quarkparsec.jsonrpc.node import ClusterView, SlaveStatus
 from quarkparsec.jsonrpc.views.block import header_view, transaction_hashes
 from quarkparsec.jsonrpc.views.rules import rules_view
 from quarkparsec.types import Address, ShardId, ShardKey, shard_of
-from quarkparsec.wire.autopilot import AutopilotView
+from quarkparsec.wire.autopilot import AutopilotView, SpreadingView
 from quarkparsec.wire.health import ClusterHealth, ProcessView, ReplicaView, Starving
 from quarkparsec.wire.members import Certification
 from quarkparsec.wire.network import TenureStatus
@@ -47,6 +47,7 @@ def cluster_view(
         "hosts": [{"slaves": list(it), "zone": zones.get(it[0]) or None} for it in cluster.hosts],
         "survives": _survival_view(cluster),
         "autopilot": autopilot_view(cluster.cluster_health.autopilot),
+        "spreading": spreading_view(head, cluster),
         "shards": [
             {
                 "shardId": quantity(shard.shard_id),
@@ -102,6 +103,34 @@ def autopilot_view(autopilot: AutopilotView | None) -> dict[str, Any] | None:
             }
             for each in autopilot.steps
         ],
+    }
+
+
+def spreading_view(head: RootBlock, cluster: ClusterView) -> dict[str, Any]:
+    """The contract that is being spread, those that may follow, and the exempt ones."""
+    autopilot, current = cluster.cluster_health.autopilot, None
+    told = (autopilot and autopilot.spreading) or SpreadingView()
+    if (progress := head.spreading_under_way) is not None:
+        needed = (
+            cluster.shards
+            if progress.is_plain
+            else [cluster.shards[progress.shard(len(cluster.shards))]]
+        )
+        current = {
+            "contract": data(progress.contract),
+            "stage": "copying" if progress.is_plain else "clearing",
+            "percent": quantity(progress.percent),
+            "slots": quantity(progress.copied),
+            "text": progress.text,
+            "reason": told.reason if told.contract == progress.contract else None,
+            "waitsFor": next(
+                (f"shard {shard.shard_id}" for shard in needed if shard.trouble), None
+            ),
+        }
+    return {
+        "current": current,
+        "candidates": [*map(data, told.candidates)],
+        "exempt": [*map(data, told.exempt)],
     }
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from quarkparsec.codec.quantities import data, quantity
-from quarkparsec.root.load.advice import slot_name
+from quarkparsec.root.load.divisibility import slot_name
 from quarkparsec.types import RECIPIENT_BYTES
 from quarkparsec.wire.load import BusyContract, BusySlot, LoadReport
 

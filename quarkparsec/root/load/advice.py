@@ -13,13 +13,11 @@ from collections.abc import Iterable, Mapping
 from statistics import median
 from typing import Final
 
-from quarkparsec.codec.quantities import data
+from quarkparsec.root.load.divisibility import LENDER_SLAVES, contract_name, find_bottleneck
 from quarkparsec.root.load.minute import SLOTS_MAX, LastMinute, Period
 from quarkparsec.root.topology import Topology
-from quarkparsec.state.missing import is_variable
-from quarkparsec.types import RECIPIENT_BYTES, ShardId, Slot
+from quarkparsec.types import ShardId
 from quarkparsec.wire.load import Limit, LoadReport
-from quarkparsec.wire.routing import OTHER_CONTRACTS
 
 ROWS_MAX: Final = 8
 """The contracts that a report names. The rest count for the other contracts."""
@@ -51,18 +49,23 @@ UNEVEN_RATIO: Final = 1.5
 LENT_SHARE: Final = 1 / 3
 """With this share of a slave's calls running elsewhere, they have left it. On two slaves, only half of them do."""
 
-LENDER_SLAVES: Final = 16
-"""With about so many slaves, the one that lends a plain contract's state to the others is full."""
-
 _Verdict = tuple[Limit, str]
 
 _WONT: Final = "More slaves wouldn't help"
 
 
 def report_load(
-    minute: LastMinute, now_ms: int, topology: Topology, away: Iterable[ShardId] = ()
+    minute: LastMinute,
+    now_ms: int,
+    topology: Topology,
+    away: Iterable[ShardId] = (),
+    *,
+    spreads: bool = False,
 ) -> LoadReport:
-    """The busiest contracts of the last minute, and what limits them. `away`: the shards that are down."""
+    """The busiest contracts of the last minute, and what limits them.
+
+    `away`: the shards that are down. `spreads`: whether the chain may spread an existing contract.
+    """
     whole, busy = minute.whole(now_ms), minute.busiest(now_ms)
     whole.trim(ROWS_MAX, SLOTS_MAX * ROWS_MAX)
     if silent := [*map(topology.holder, away), *minute.cores.silent(topology)]:
@@ -70,7 +73,7 @@ def report_load(
         return LoadReport(Limit.UNKNOWN, unknown(reason), whole.rows())
     if not whole.calls and not whole.payments:
         return LoadReport(Limit.NOTHING, f"{_WONT}: no transaction ran in the last minute.")
-    limit, advice = _Analysis(busy, topology).verdict()
+    limit, advice = _Analysis(busy, topology, spreads=spreads).verdict()
     unused = [each.name for each in topology.slaves if each.name not in topology.holders]
     if unused and limit in (Limit.SLAVES, Limit.LENDER):
         limit, advice = Limit.PLACEMENT, f"{_WONT} yet: {unused[0]} leads no shard"
@@ -82,22 +85,11 @@ def unknown(reason: str) -> str:
     return f"This node can't say whether more slaves would help: {reason}."
 
 
-def slot_name(key: bytes, holder: bytes) -> str:
-    """A shared slot in words."""
-    account, slot = data(key[:RECIPIENT_BYTES]), Slot(key[RECIPIENT_BYTES:])
-    if not slot:
-        return f"the balance of {account}"
-    if holder:
-        return f"the entry of {data(holder)} in {account}"
-    if is_variable(slot):
-        return f"slot {int.from_bytes(slot)} of {account}"
-    return f"slot {data(slot[:4])}… of {account}"
-
-
 class _Analysis:
     """The busy seconds of a cluster, slave by slave."""
 
-    def __init__(self, busy: Period, topology: Topology) -> None:
+    def __init__(self, busy: Period, topology: Topology, *, spreads: bool) -> None:
+        self._spreads: Final = spreads
         self._busy: Final = busy
         self._topology: Final = topology
         self._slave_count: Final = len(set(topology.holders))
@@ -116,7 +108,7 @@ class _Analysis:
         """The limit, and a sentence without its full stop."""
         share = self._share(max(self._peak_us, *self._home_us.values()))
         if share >= (BORROWING_SHARE if self._is_pressed else BUSY_SHARE):
-            return self._slot() or self._prediction() or self._lender() or self._divisible()
+            return self._undivided() or self._lender() or self._divisible()
         if reason := self._full_blocks():
             return Limit.GAS, f"{_WONT}, but more gas would: there is time to spare, and {reason}"
         if self._busy.payments <= self._busy.calls:
@@ -134,43 +126,34 @@ class _Analysis:
         # Payments aren't timed, so only the cores say whether there is time for more.
         return "the blocks are full" if self._busy.fill >= full and not self._is_pressed else ""
 
-    def _slot(self) -> _Verdict | None:
-        if not (slots_us := +self._busy.serial_us):
+    def _undivided(self) -> _Verdict | None:
+        """The verdict on calls that wouldn't fill twice as many slaves, wherever their state is."""
+        found = find_bottleneck(self._busy, 2 * self._slave_count)
+        if found is None or found.limit is Limit.LENDER:
             return None
-        (slot, time_us), total_us = self._busy.hottest_slot(), self._busy.time_us
-        name = slot_name(slot, self._busy.holders.get(slot, b""))
-        reason = (
-            f"the calls that change {name} run one after another, "
-            f"and take {round(100 * time_us / total_us)} % of all calls' time"
+        percent = round(100 * found.time_us / self._busy.time_us)
+        gain = (
+            _WONT
+            if found.time_us >= NEARLY_ALL * self._peak_us
+            else "More slaves would help little"
         )
-        # A small slot may be all that a lender runs itself. That limits nothing while other calls can divide.
-        is_large = self._share(time_us) >= BUSY_SHARE or slots_us.total() >= NEARLY_ALL * total_us
-        if is_large and time_us >= NEARLY_ALL * self._peak_us:
-            return Limit.SLOT, f"{_WONT}: {reason}"
-        if 2 * time_us > total_us:
-            return Limit.SLOT, f"More slaves would help little: {reason}"
-        return None
-
-    def _prediction(self) -> _Verdict | None:
-        contracts = self._busy.contracts
-        reason = "they can't be predicted or keep waiting for each other"
-        if 2 * sum(each.hindered for each in contracts.values()) > self._busy.calls:
-            name = _contract_name(max(contracts, key=lambda it: contracts[it].hindered))
-            return (
-                Limit.PREDICTION,
-                f"{_WONT}: the calls of {name} are held up across shards, because {reason}",
-            )
-        return None
+        return found.limit, f"{gain}: {found.reason}, and take {percent} % of all calls' time"
 
     def _lender(self) -> _Verdict | None:
         ((slave, home_us),), contracts = self._home_us.most_common(1), self._busy.contracts
         lent_us = self._by_slave(self._busy.lent_us)[slave]
         if not self._is_uneven(home_us) or lent_us < LENT_SHARE * home_us:
             return None
-        name = _contract_name(max(contracts, key=lambda it: contracts[it].away_us))
+        name = contract_name(max(contracts, key=lambda it: contracts[it].away_us))
         reason = (
             f"the calls of {name} run in other shards, but {slave} lends and seals all their state"
         )
+        if self._spreads:
+            return (
+                Limit.LENDER,
+                f"More slaves{self._needs()} would help, most of all once the state is spread: {reason}",
+            )
+        reason += ", which only `change-rules --live-spreading` lets the node spread"
         if self._slave_count >= LENDER_SLAVES:
             return Limit.LENDER, f"More slaves would hardly help: {reason}"
         on_four = "about 2.5 times one shard's rate on 4 slaves, and 3 to 4 times"
@@ -215,7 +198,3 @@ class _Analysis:
         for shard_id, slave in enumerate(self._topology.holders):
             sums[slave] += times_us.get(ShardId(shard_id), 0)
         return sums
-
-
-def _contract_name(contract: bytes) -> str:
-    return "many small contracts" if contract == OTHER_CONTRACTS else data(contract)

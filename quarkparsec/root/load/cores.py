@@ -33,6 +33,10 @@ class Cores:
         used, total = [each.own for each in self._uses.values()], self.total(topology)
         self.sample = CoreSample(max(used, default=0), total - sum(used), total)
 
+    def used_by(self, slave: str) -> float:
+        """How much of a core a slave uses that has reported."""
+        return self._uses[slave].own
+
     def silent(self, topology: Topology) -> list[str]:
         """The slaves that lead shards, but haven't reported. One of release 0.9.0 never does."""
         return sorted(set(topology.holders) - self._uses.keys())

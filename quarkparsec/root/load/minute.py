@@ -8,9 +8,9 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from quarkparsec.root.load.cores import Cores, CoreSample
-from quarkparsec.types import ShardId
+from quarkparsec.types import Address, ShardId
 from quarkparsec.wire.load import BusyContract, BusySlot
-from quarkparsec.wire.routing import OTHER_CONTRACTS, Tally
+from quarkparsec.wire.routing import OTHER_CONTRACTS, StorageTally, Tally
 
 WINDOW_MS: Final = 60_000
 """Long enough to start a load in one terminal, and to ask in another after it has ended."""
@@ -85,6 +85,10 @@ class Period:
     """For each shard, how many blocks the gas of its calls would fill."""
     cores: list[CoreSample] = field(default_factory=list)
     """A sample for each second."""
+    changes: Counter[ShardId] = field(default_factory=Counter)
+    """The accounts and words that each shard's blocks have changed."""
+    changed_words: Counter[Address] = field(default_factory=Counter)
+    """The part of those that is in each contract whose slots would divide."""
 
     @property
     def calls(self) -> int:
@@ -137,6 +141,8 @@ class Period:
         for shard_id, fill in other.fills.items():
             self.fills[shard_id] += fill
         self.cores += other.cores
+        self.changes.update(other.changes)
+        self.changed_words.update(other.changed_words)
 
     def trim(self, contracts_max: int, slots_max: int) -> None:
         """Keep the busiest contracts and slots. The other contracts become one, so no time is lost."""
@@ -198,6 +204,14 @@ class LastMinute:
         bucket.trim(CONTRACTS_MAX, SLOTS_MAX)
         self._heard_ms = now_ms
 
+    def add_storage(self, shard_id: ShardId, tally: StorageTally) -> None:
+        """Count what a shard has changed in the epoch that was added last."""
+        bucket = self._buckets[-1][1]
+        bucket.changes[shard_id] += tally.changes
+        bucket.changed_words.update(
+            {Address(contract, key): words for contract, key, words in tally.contracts}
+        )
+
     def committed(self, transactions: int, fill: float = 0) -> None:
         """The last epoch has become a block with so many calls and payments, which use this share of its gas."""
         if self._buckets:
@@ -207,6 +221,10 @@ class LastMinute:
     def whole(self, now_ms: int) -> Period:
         """The sums of the minute."""
         return _summed(self._recent(now_ms))
+
+    def latest(self) -> Period:
+        """The sums of the last second with an epoch, which may have just begun, and of the two before it."""
+        return _summed([period for _, period in self._buckets][-3:])
 
     def busiest(self, now_ms: int) -> Period:
         """The sums of the minute's peak, and of all seconds that had at least half as much to do."""

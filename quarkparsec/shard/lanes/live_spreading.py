@@ -14,34 +14,16 @@ rewinds and state sync need not know of it.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Container
 from functools import cached_property
 from typing import Final
 
-from quarkparsec.chain.live_spreading import LAST_SLOT, Spreading, Stage
-from quarkparsec.chain.permissions.roles import ROLE_CONTRACTS
+from quarkparsec.chain.live_spreading import LAST_SLOT, Spreading, Stage, why_unspreadable
 from quarkparsec.runners.block_context import BlockContext
-from quarkparsec.state.account import RESERVED_BYTE, Spread
-from quarkparsec.state.history_contract import HISTORY_ADDRESS
+from quarkparsec.state.account import Spread
 from quarkparsec.state.shard_state import ShardState
 from quarkparsec.state.spreading import outbox_of, part_of
 from quarkparsec.state.working_state import WorkingState
-from quarkparsec.types import Recipient, Slot
-
-
-def why_unspreadable(
-    contract: Recipient, spread: Spread, code: bytes, everywhere: Container[Recipient]
-) -> str | None:
-    """Return why an account with this code can't be spread, or None if it can."""
-    if contract in ROLE_CONTRACTS or contract == HISTORY_ADDRESS or contract in everywhere:
-        return "is one of the chain's own contracts"
-    if not code:
-        return "has no code"
-    if spread is Spread.STORAGE:
-        return "is spread already"
-    if code[0] == RESERVED_BYTE:
-        return "is a contract in Lua, or a user who delegates to code"
-    return None
+from quarkparsec.types import Slot
 
 
 class SpreadingRun:

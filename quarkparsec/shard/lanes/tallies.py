@@ -13,6 +13,7 @@ from typing import Any, Final
 
 from msgspec import Struct
 
+from quarkparsec.chain.live_spreading import why_unspreadable
 from quarkparsec.chain.revisions import allows_sums
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.shard.lanes.draft import BlockDraft
@@ -22,7 +23,7 @@ from quarkparsec.state.entry import Entry
 from quarkparsec.state.missing import is_variable
 from quarkparsec.state.word_table import WordTable
 from quarkparsec.types import RECIPIENT_BYTES, Recipient, ShardId, ShardKey, Slot
-from quarkparsec.wire.routing import OTHER_CONTRACTS, Tally
+from quarkparsec.wire.routing import OTHER_CONTRACTS, StorageTally, Tally
 
 UNSAMPLED_MAX: Final = 128
 """After so many calls, a block looks only at a sample. Looking costs a thirtieth of a simple call."""
@@ -35,6 +36,12 @@ SHARED_MAX: Final = 64
 
 CONTRACTS_MAX: Final = 32
 """A contract gets tallies of its own if it has at least one in so many of a block's calls."""
+
+DIVISIBLE_WORDS_MIN: Final = 16
+"""A contract's slots would divide if a block changes so many different ones. A pool changes about five."""
+
+STORED_CONTRACTS_MAX: Final = 64
+"""The most such contracts that a block reports."""
 
 Changes = Mapping[bytes, ShardKey | None]
 """The slots that a call has changed, and the accounts whose balances it has. Each with the key of its contract,
@@ -141,6 +148,23 @@ class Tallies:
         if len(ranked) > SHARED_MAX:
             ranked = _leading(ranked, [each.changes for each in self._calls])[:SHARED_MAX]
         return {key: rank for rank, key in enumerate(ranked)}
+
+
+def tally_storage(draft: BlockDraft) -> StorageTally:
+    """Count what a block has changed so far in its own shard."""
+    shard, changes, divisible = draft.state.shard, 0, Counter[Entry]()
+    for row in filter(None, map(shard.entries.get, sorted(draft.journal.dirty))):
+        if shard.owns(row.shard_key):
+            words = len(row.storage.items() - row.loaded.items()) if row.storage else 0
+            changes += 1 + words
+            if words >= DIVISIBLE_WORDS_MIN and not why_unspreadable(
+                row.recipient, row.spread, shard.code(row), draft.context.everywhere
+            ):
+                divisible[row] = words
+    busiest = divisible.most_common(STORED_CONTRACTS_MAX)
+    return StorageTally(
+        changes, tuple([(row.recipient, row.shard_key, words) for row, words in busiest])
+    )
 
 
 def _key_of(entry: Entry | None) -> ShardKey | None:

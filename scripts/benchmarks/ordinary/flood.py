@@ -61,6 +61,7 @@ class Flood:
         self.head = 0
         """The number of the last one."""
         self.is_used_up = False
+        self.is_resting = False
         self._unsent: Final = unsent
         self._shares: Final = shares
         self._backlog: Final = backlog
@@ -98,6 +99,11 @@ class Flood:
             await heads.close()
             await self._check_receipts(reader)
 
+    def rest(self, is_resting: bool) -> None:
+        """Send nothing more, or go on."""
+        self.is_resting = is_resting
+        self._progress.set()
+
     def has_room(self) -> bool:
         """Whether another batch may be sent. The slowest kind sets the pace, so that a mixture keeps its shares."""
         if self._sent - min(self._unanswered, default=self._sent) >= self._ahead_max:
@@ -123,7 +129,7 @@ class Flood:
 
     async def _send(self, client: RpcClient) -> None:
         while True:
-            while not self.has_room():
+            while self.is_resting or not self.has_room():
                 self._progress.clear()
                 await self._progress.wait()
             self._unanswered.add(first := self._sent)
@@ -145,7 +151,7 @@ class Flood:
                 async for head in heads:
                     number = head.json()["params"]["result"]["number"]
                     block = await reader.call("eth_getBlockByNumber", number, False)
-                    if block["transactions"]:
+                    if block["transactions"] or self.is_resting:
                         stall.reschedule(asyncio.get_running_loop().time() + STALL_S)
                     elif not self.blocks:
                         continue

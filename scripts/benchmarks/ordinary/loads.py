@@ -78,11 +78,11 @@ class Load(NamedTuple):
         A dapp's `backlog` is about one full block. A busy cluster begins an epoch before its clients have replaced
         the last block, so it commits at most half of its backlog in each. So up to four shards get two blocks each.
         Larger clusters get fewer, because they gain less, and the model's time grows with the backlog. On 16 shards,
-        that allows ten times the rate of one, and a spread variant fourteen times.
+        that allows fourteen times the rate of one.
         """
         if not self.dapp:
             return self.backlog * shards
-        blocks = max(min(2 * shards + 1, shards + 4), 7 * shards // 4 if self.whole else 0)
+        blocks = max(min(2 * shards + 1, shards + 4), 7 * shards // 4)
         gas_share = 1 if min_epoch_ms is None else min(1, max(1 / 2, min_epoch_ms / USUAL_PACE_MS))
         wanted = round(self.backlog * blocks * gas_share)
         return min(wanted, self.dapp.backlog_max or wanted)

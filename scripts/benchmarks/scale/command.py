@@ -192,6 +192,7 @@ def _show(
             f"{each.per_s / one.per_s:.2f}" if one else "",
             f"{each.per_s / one.per_s * one.busy['slave'][0]:.2f}" if one else "",
             f"{each.per_s / one.per_s / setting.slaves:.0%}" if one else "",
+            each.spread,
             f"{each.runs:.2f}",
             *(f"{share:.0%}" for share in busy),
         )
@@ -201,7 +202,15 @@ def _show(
     first = "load", "slaves", "committed/s", *others, "× one shard", "× a busy shard", "of linear"
     results.show(
         title,
-        (*first, "runs each", "slaves busy", "busiest", "master busy", "wait, p50, ms"),
+        (
+            *first,
+            "contracts spread",
+            "runs each",
+            "slaves busy",
+            "busiest",
+            "master busy",
+            "wait, p50, ms",
+        ),
         rows,
     )
 

@@ -11,12 +11,13 @@ import aiohttp
 from benchmarks.ordinary.flood import Flood, rate_of
 from benchmarks.scale.model import Setting, Stage
 from benchmarks.scale.virtual_cluster import VirtualCluster
+from benchmarks.scale.warming import Warming
 from cluster.access.rpc_client import RpcClient
 from quarkparsec.errors import Unavailable
 
 WARM_S: Final = 5
-"""After a move, the routes and the caches need a moment."""
-COUNTED_S: Final = 20
+"""After a move, the caches need a moment."""
+COUNTED_S: Final = 10
 STAGE_S_MAX: Final = 300
 """The autopilot needs a minute of backlog for each split, and some seconds for each move."""
 
@@ -24,11 +25,14 @@ STAGE_S_MAX: Final = 300
 class Growing:
     """The stages of one run."""
 
-    def __init__(self, cluster: VirtualCluster, flood: Flood, setting: Setting) -> None:
+    def __init__(
+        self, cluster: VirtualCluster, flood: Flood, warming: Warming, setting: Setting
+    ) -> None:
         self.stages: Final[list[Stage]] = []
         self.waiting = ""
         self._cluster: Final = cluster
         self._flood: Final = flood
+        self._warming: Final = warming
         self._setting: Final = setting
         self._task: asyncio.Task[None] | None = None
 
@@ -50,14 +54,20 @@ class Growing:
         await self._count(0, shards)
         while (shards := 2 * shards) <= self._setting.slaves + self._setting.joining:
             if not await self._reaches(client, shards):
-                return
+                break
             await self._count(time.monotonic() - began_s, shards)
+        if not self._warming.is_settled:
+            for _ in range(STAGE_S_MAX):
+                await asyncio.sleep(0 if self._warming.is_settled else 1)
+            await self._count(time.monotonic() - began_s, self.stages[-1].shards)
 
     async def _count(self, since_s: float, shards: int) -> None:
         await asyncio.sleep(WARM_S)
         first = len(self._flood.blocks)
         await asyncio.sleep(COUNTED_S)
-        self.stages.append(Stage(since_s, shards, rate_of(self._flood.blocks[first:])))
+        self.stages.append(
+            Stage(since_s, shards, rate_of(self._flood.blocks[first:]), len(self._warming.spread))
+        )
 
     async def _reaches(self, client: RpcClient, leaders: int) -> bool:
         """Wait until so many slaves lead a shard, or the autopilot declines to split."""

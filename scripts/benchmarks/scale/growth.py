@@ -49,6 +49,7 @@ def growth(
                     LOADS[name].title,
                     round(stage.since_s),
                     stage.shards,
+                    stage.spread,
                     stage.per_s,
                     multiple,
                     then,
@@ -57,6 +58,14 @@ def growth(
     results.saved["growth"] = {name: (each.stages, each.waiting) for name, each in found.items()}
     results.show(
         f"one slave, and {slaves - 1} more that are only started, in the model",
-        ("load", "after, s", "shards", "committed/s", "× the first rate", "the autopilot"),
+        (
+            "load",
+            "after, s",
+            "shards",
+            "contracts spread",
+            "committed/s",
+            "× the first rate",
+            "the autopilot",
+        ),
         rows,
     )

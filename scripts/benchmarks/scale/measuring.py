@@ -21,6 +21,7 @@ from benchmarks.scale.stand_ins import SIGNATURE_MARK
 from benchmarks.scale.virtual.loop import VirtualProcess
 from benchmarks.scale.virtual.world import World
 from benchmarks.scale.virtual_cluster import VirtualCluster, scrape
+from benchmarks.scale.warming import Warming
 from cluster.access.rpc_client import RpcClient
 from cluster.commands.loadtest.signing import DYNAMIC_FEE, Signed
 from cluster.disk.open_files import allow_open_files
@@ -72,10 +73,11 @@ async def _load(
     flood = Flood(_transactions(traffic), traffic.load.shares, setting.backlog, len(traffic.users))
     processes = [each for kind in cluster.processes.values() for each in kind]
     marks: list[_Mark] = []
-    growing = Growing(cluster, flood, setting)
+    warming = Warming(flood, setting)
+    growing = Growing(cluster, flood, warming, setting)
 
     def is_over() -> bool:
-        if len(flood.blocks) in (setting.warm, setting.warm + setting.epochs):
+        if len(flood.blocks) in (warming.blocks, warming.blocks + setting.epochs):
             busy_s = {each: each.busy_s for each in processes}
             # a gateway would repeat its answer
             url = cluster.urls[0] if marks else cluster.watched
@@ -87,10 +89,13 @@ async def _load(
         await asyncio.sleep(SETTLING_S)
         await traffic.set_up(RpcClient(session, cluster.watched))
         world.is_timed = True
+        watching = asyncio.create_task(warming.watch(RpcClient(session, cluster.watched)))
         await flood.run(cluster.urls, cluster.watched, is_over)
+        if not watching.cancel():
+            watching.result()
         first, last = marks
         before, after = await first.scrape, await last.scrape
-    counted = flood.blocks[setting.warm - 1 : setting.warm + setting.epochs]
+    counted = flood.blocks[warming.blocks - 1 : warming.blocks + setting.epochs]
     seconds, rate = counted[-1].at_s - counted[0].at_s, rate_of(counted)
     gains = {name: gain for name in after if (gain := after[name] - before.get(name, 0))}
     counted_runs = sum(runs[each] for each in range(first.number + 1, last.number + 1))
@@ -108,6 +113,7 @@ async def _load(
         metrics=gains,
         stages=growing.stages,
         waiting=growing.waiting,
+        spread=len(warming.spread),
     )
 
 

@@ -45,6 +45,8 @@ class Stage(NamedTuple):
     """Since the further slaves were started."""
     shards: int
     per_s: float
+    spread: int = 0
+    """The contracts that the node had begun to spread by its end."""
 
 
 class Modelled(NamedTuple):
@@ -68,6 +70,8 @@ class Modelled(NamedTuple):
     """If further slaves have joined: the time before, and then each one in which every shard had its own slave."""
     waiting: str = ""
     """Why the autopilot went no further, if it didn't use all slaves."""
+    spread: int = 0
+    """The contracts that the node has spread by itself."""
 
     @property
     def slaves_cpu_us(self) -> float:

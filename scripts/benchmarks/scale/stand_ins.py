@@ -93,8 +93,24 @@ def replace_in_node(world: World, *, has_etcd: bool = False) -> Counter[int]:
         from cluster.runtime.core_meter import CoreMeter
         from quarkparsec.wire.routing import CoreUse
 
-        patch.object(CoreMeter, "read", lambda _: CoreUse(own=1, idle=0)).start()
+        measure = _core_meter(world)
+        patch.object(CoreMeter, "read", lambda _: CoreUse(*measure())).start()
     return runs
+
+
+def _core_meter(world: World) -> Callable[[], tuple[float, float]]:
+    """Measures the running slave's busy share, and the idle cores of a host that has one for each slave."""
+    readings: dict[object, tuple[float, float]] = {}
+    shares: dict[object, float] = {}
+
+    def measure() -> tuple[float, float]:
+        slave, now_s = world.running, world.now()
+        then_s, busy_s = readings.get(slave, (now_s, slave.busy_s))
+        readings[slave] = now_s, slave.busy_s
+        shares[slave] = min(1, (slave.busy_s - busy_s) / max(now_s - then_s, 1e-3))
+        return shares[slave], len(shares) - sum(shares.values())
+
+    return measure
 
 
 def _lru_cache_for_each_process(world: World) -> Callable[..., Any]:

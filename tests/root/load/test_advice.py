@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from quarkparsec.root.load.advice import slot_name
+from quarkparsec.root.load.divisibility import slot_name
 from quarkparsec.root.load.minute import LastMinute
 from quarkparsec.wire.load import Limit
 from quarkparsec.wire.routing import CoreUse

@@ -4,7 +4,7 @@ from random import Random
 
 import pytest
 
-from quarkparsec.chain.live_spreading import Stage
+from quarkparsec.chain.live_spreading import Spreading, Stage
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
 from quarkparsec.errors import Rejected
 from quarkparsec.root.load import leg_plan
@@ -203,7 +203,7 @@ def test_an_idle_chain_makes_the_blocks_for_a_spreading_and_then_rests():
 def test_a_shard_refuses_what_cannot_be_spread(contract):
     producer = Producer(genesis_with_token(2))
     before = producer.state
-    producer.spread(contract, home_key(contract))
+    producer.machines[MASTER].spreader.wanted = Spreading(contract, home_key(contract))
     producer.step(5)
     assert producer.progress.stage is Stage.REFUSED
     assert follower_of(producer).state == before

@@ -7,6 +7,7 @@ import { counted, listed, sentence, timeOfDay } from "../words.js";
 import { showAutopilot } from "./autopilot.js";
 import { membersVerdict, showMembers } from "./members.js";
 import { networkVerdict, roleWords, showNetwork } from "./network.js";
+import { showSpreading } from "./spreading.js";
 
 const REMEMBERED_MS = 20_000;
 const USUAL_LAG_MAX = 100; // replicas report once a second, and a chain makes up to 50 blocks meanwhile
@@ -30,6 +31,7 @@ export function showCluster(cluster) {
   showNetwork(cluster.network);
   showMembers(cluster.network.certification);
   showAutopilot(cluster.autopilot);
+  showSpreading(cluster.spreading);
 
   const replicas = Number(cluster.replicaCount);
   const legend = replicas > 1 ? `${replicas} replicas of each shard; the filled one leads` : "the shards of each slave";

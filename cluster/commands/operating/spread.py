@@ -1,0 +1,89 @@
+"""`quarkparsec spread`: spreads an existing contract over all shards, exempts one, or shows the progress."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import Final
+
+import click
+from rich.progress import BarColumn, Progress, TaskProgressColumn, TextColumn, TimeElapsedColumn
+
+from cluster.command_line.command import Command
+from cluster.command_line.options import Account, data_dir_option
+from cluster.commands.operating.diagnosis import View
+from cluster.commands.operating.reshard import POLL_S, patient_status
+from cluster.local.directory.admin_port import admin_client, ask_admin
+from quarkparsec.codec.quantities import data
+from quarkparsec.errors import Rejected
+from quarkparsec.types import Recipient
+from quarkparsec.wire.autopilot import NO_SPREADING
+
+NAMED_MAX: Final = 2
+"""The contracts that a line of `status` names."""
+
+
+@click.command(cls=Command, examples=["spread $TOKEN", "spread $TOKEN --exempt"])
+@click.argument("contract", type=Account(), required=False)
+@click.option(
+    "--exempt/--no-exempt",
+    default=None,
+    help="Keep the node from spreading the contract, or allow that again.",
+)
+@data_dir_option
+def main(contract: Recipient | None, exempt: bool | None, data_dir: Path) -> None:
+    """Spread the storage of a contract over all shards while its calls go on. This can't be undone.
+
+    The node does the same by itself when a contract's storage has limited the chain for a minute. Behind a proxy,
+    name the proxy, because it has the storage. Ctrl-C stops this command but not the spreading. Without a contract,
+    the command shows what is being spread, and what is exempt.
+    """
+    if contract is None and exempt is not None:
+        raise click.UsageError("name the contract to exempt")
+    view = ask_admin(data_dir, "admin_status")
+    if not view.get("spreading"):
+        raise Rejected(NO_SPREADING)
+    if contract is None:
+        click.echo("\n".join(spreading_lines(view)) or "No contract is being spread.")
+        for address in view["spreading"]["exempt"]:
+            click.echo(f"{address} is exempt")
+    elif exempt is None:
+        asyncio.run(_spread(data(contract), data_dir))
+    else:
+        ask_admin(data_dir, "admin_exemptContract", data(contract), exempt)
+        click.echo(f"This cluster {'will not' if exempt else 'may'} spread {data(contract)}.")
+
+
+async def _spread(contract: str, data_dir: Path) -> None:
+    async with admin_client(data_dir) as admin:
+        now = (await admin.call("admin_spreadContract", contract))["current"]
+        columns = TextColumn("{task.description}"), BarColumn(), TaskProgressColumn()
+        with Progress(*columns, TimeElapsedColumn(), transient=True) as progress:
+            task = progress.add_task("", total=100)
+            while now and now["contract"] == contract:
+                stage = now["stage"] + (
+                    f", waits for {now['waitsFor']}" if now["waitsFor"] else ""
+                )
+                progress.update(task, completed=int(now["percent"], 16), description=stage)
+                await asyncio.sleep(POLL_S)
+                now = (await patient_status(admin))["spreading"]["current"]
+    click.echo(f"{contract} is spread over all shards.")
+
+
+def spreading_lines(view: View) -> Iterator[str]:
+    """The contract that is being spread, and those that may follow. `view` is the cluster's status."""
+    spreading = view.get("spreading") or {}
+    if now := spreading.get("current"):
+        waits = f"; this waits for {now['waitsFor']}" if now["waitsFor"] else ""
+        yield f"{now['contract']} {now['text']}{waits}"
+        if now["reason"]:
+            yield f"because {now['reason']}"
+    if watched := spreading.get("candidates"):
+        when = "next" if now else "if this load lasts for a minute"
+        yield f"{_named(watched)} will be spread {when}"
+
+
+def _named(contracts: Sequence[str]) -> str:
+    further = len(contracts) - NAMED_MAX
+    return ", ".join(contracts[:NAMED_MAX]) + (f" and {further} more" if further > 0 else "")

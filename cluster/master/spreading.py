@@ -1,0 +1,126 @@
+"""Spreading in the master's process: begins what the policy or an operator has chosen, and logs the progress."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Awaitable, Callable
+from typing import Final
+
+from cluster.runtime.driver import Driver, now_ms
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.live_spreading import Spreading, Stage
+from quarkparsec.codec.quantities import data
+from quarkparsec.errors import Rejected
+from quarkparsec.placement.spreading import SpreadingPolicy
+from quarkparsec.root.machine import RootMachine
+from quarkparsec.types import Address
+from quarkparsec.wire.autopilot import SpreadingView
+from quarkparsec.wire.operations import ExemptContract, SpreadContract
+
+LOGGED_PERCENT: Final = 10
+"""The log gets a line whenever a stage has advanced by so much."""
+
+log = logging.getLogger("spreading")
+
+
+class MasterSpreading:
+    """The spreading of existing contracts under one leading master."""
+
+    def __init__(
+        self,
+        machine: RootMachine,
+        driver: Driver,
+        before: SpreadingView | None,
+        until: Callable[[Callable[[], bool]], Awaitable[None]],
+    ) -> None:
+        """`before`: what the last leading master has told. `until` waits for a condition while this one leads."""
+        self._machine: Final = machine
+        self._spreader: Final = machine.spreader
+        self._driver: Final = driver
+        self._until: Final = until
+        self._policy: Final = SpreadingPolicy(machine.minute)
+        self._begun = (before.contract, before.reason) if before else (b"", "")
+        """The last contract that was chosen, and why."""
+        self._progress: Spreading | None = None
+
+    @property
+    def view(self) -> SpreadingView:
+        """What operators and the standbys are told."""
+        return SpreadingView(*self._begun, self._policy.watched, self._spreader.exempt)
+
+    @property
+    def _is_allowed(self) -> bool:
+        """Whether this cluster may begin to spread a contract."""
+        return not (self._machine.role.follows or self._spreader.why_forbidden(self._machine.head))
+
+    def tick(self, *, has_backlog: bool) -> None:
+        """Judge the load, and begin the next contract if one is chosen."""
+        machine, policy, exempt = self._machine, self._policy, self._spreader.exempt
+        if not self._is_allowed:
+            policy.chosen.clear()
+        if not self._is_allowed or machine.head.spreading_under_way or self._spreader.wanted:
+            policy.forget_load()
+        elif not policy.chosen:
+            policy.look(
+                now_ms(),
+                machine.topology,
+                exempt,
+                has_backlog=has_backlog and not machine.shards.away,
+            )
+        else:
+            reason = policy.chosen.pop(contract := next(iter(policy.chosen)))
+            if contract.recipient not in exempt:
+                self._begin(contract, reason)
+
+    def committed(self, block: RootBlock) -> None:
+        """Log what a new root block has done."""
+        if (progress := block.spreading) is None:
+            return
+        before, self._progress = self._progress, progress
+        if before is None or _milestone(before) != _milestone(progress):
+            log.info("block %d: %s %s", block.number, data(progress.contract), progress.text)
+
+    async def obey(self, order: SpreadContract | ExemptContract) -> None:
+        """Wait until an operator's order is durable. Raises Rejected, Unavailable."""
+        machine, spreader = self._machine, self._spreader
+        if isinstance(order, ExemptContract):
+            change = machine.head, order.contract, order.is_exempt
+            self._driver.run(lambda: machine.request(now_ms(), spreader.set_exempt, *change))
+            await self._until(lambda: spreader.is_stored)
+            log.info(
+                "%s is %s from spreading",
+                data(order.contract),
+                "exempt" if order.is_exempt else "not exempt",
+            )
+            return
+        machine.role.check_produces()
+        if machine.shards.away and not machine.head.spreading_under_way:
+            raise Rejected(
+                f"spreading needs all shards, but shard {machine.shards.away[0]} is away"
+            )
+        self._begin(Address(order.contract, order.shard_key), "an operator has asked for it")
+        await self._until(lambda: spreader.wanted is None)
+        progress = self._progress or machine.head.spreading
+        if (
+            progress is None
+            or progress.contract != order.contract
+            or progress.stage is Stage.REFUSED
+        ):
+            raise Rejected(
+                f"the chain has changed meanwhile, and no block has begun to spread {data(order.contract)}"
+            )
+
+    def _begin(self, contract: Address, reason: str) -> None:
+        machine, was_wanted = self._machine, self._spreader.wanted
+        self._driver.run(
+            lambda: machine.request(now_ms(), self._spreader.want, machine.head, contract)
+        )
+        if self._spreader.wanted is not was_wanted:
+            self._begun = contract.recipient, reason
+            log.info(
+                "%s will be spread over all shards, because %s", data(contract.recipient), reason
+            )
+
+
+def _milestone(progress: Spreading) -> tuple[bytes, Stage, int]:
+    return progress.contract, progress.stage, progress.percent // LOGGED_PERCENT
