@@ -19,9 +19,12 @@ from quarkparsec.root.store import EXEMPT_ROW
 from quarkparsec.types import RECIPIENT_BYTES, Address, Recipient, ShardId
 
 QUOTA_MIN: Final = 64
-"""The least quota beside transactions. At a slow pace, it is a slot for each millisecond between two blocks."""
+"""The least quota beside transactions."""
 
-IDLE_FACTOR: Final = 8
+SLOTS_PER_MS: Final = 2
+"""At a slow pace, the least quota grows with the time between two blocks. A slot takes up to 0.3 ms."""
+
+IDLE_FACTOR: Final = 4
 """A chain without transactions has so many times the least quota. That takes about as long as a busy epoch."""
 
 IDLE_MS: Final = 2_000
@@ -129,7 +132,7 @@ class Spreader:
 
         All shards share the copying, but the contract's shard clears alone, while the others wait.
         """
-        least = max(QUOTA_MIN, self._genesis.min_epoch_ms)
+        least = max(QUOTA_MIN, SLOTS_PER_MS * self._genesis.min_epoch_ms)
         least *= IDLE_FACTOR if now_ms >= self._idle_from_ms else 1
         counts = [summary.transaction_count for summary in head.summaries]
         return min(QUOTA_MAX, max(least, sum(counts) if progress.is_plain else max(counts)))

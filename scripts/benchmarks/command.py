@@ -23,6 +23,7 @@ COMMANDS: Final = {
     "growth": "scale.growth:growth",
     "handover": "distant.handover:handover",
     "index": "index:index",
+    "live-spreading": "live_spreading:live_spreading",
     "network": "network:network",
     "members": "members:members",
     "picture": "page.picture:picture",

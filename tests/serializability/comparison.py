@@ -13,6 +13,7 @@ from typing import Final
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.limits import BLOCK_HASH_WINDOW
+from quarkparsec.state.spreading import outbox_of, prefix_of
 from quarkparsec.types import RECIPIENT_BYTES, Hash32, Recipient, ShardId
 from tests.serializability.plain_chain import Ending, PlainChain
 from tests.serializability.reexecution import Reexecution
@@ -82,8 +83,16 @@ class Comparison:
         require(plain.nonce(recipient) == account.nonce, f"the nonce of {name} is another")
         code = replica.state.code(account.code_hash) if account.has_code else b""
         require(plain.code(recipient) == code, f"the code of {name} is another")
-        words = replica.storage(recipient)
+        words = {} if _is_unread(recipient, root) else replica.storage(recipient)
         require(not (words and account.spread), f"{name} is spread, but has words of its own")
         owner = self._replicas.contract_of(recipient) if words and not code else recipient
         for slot, word in words.items():
             require(plain.word(owner, slot) == word, f"the storage of {name} is another")
+
+
+def _is_unread(recipient: Recipient, root: RootBlock) -> bool:
+    """Whether an account has the words of a contract that is being spread, but not those that count."""
+    if (progress := root.spreading_under_way) is None:
+        return False
+    copies = prefix_of(progress.contract), outbox_of(progress.contract, progress.shard_key)
+    return recipient.startswith(copies) if progress.is_plain else recipient == progress.contract

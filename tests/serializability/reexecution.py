@@ -39,6 +39,7 @@ class Reexecution:
         self._working: Final = RecordingState(state, opening.context.history_contract)
         self._journal: Final = self._working.journal
         self._draft: Final = BlockDraft(self._working, opening.context)
+        self._draft.begin_spreading(opening.spreading, state)
         self._entries: Final = iter([_decode(block, index) for index in range(len(block.entries))])
 
     @property

@@ -77,7 +77,9 @@ def test_every_rule_names_a_test_or_a_forgery_and_all_of_those_exist():
         assert set(forgeries) - set(named_forgeries()) == set(), f"V{number}"
 
 
-@pytest.mark.parametrize("page", ["commit.md", "replication.md", "failover.md", "sums.md"])
+@pytest.mark.parametrize(
+    "page", ["commit.md", "replication.md", "failover.md", "sums.md", "spreading.md"]
+)
 def test_every_safety_claim_names_a_test_that_exists(page):
     text = (FOLDER / page).read_text()
     claims = CLAIM.findall(text.partition("# Why it is safe")[2])

@@ -44,6 +44,7 @@ _VALUES: Final = (
     "reserveRefills",
     "directMints",
     "childrenAtHome",
+    "liveSpreading",
     "revision",
 )
 _FIELDS: Final = (*_VALUES, "atBlock", "dryRun", "expires", "signatures")

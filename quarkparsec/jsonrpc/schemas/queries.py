@@ -73,6 +73,7 @@ _VALUES: Final = {
     "reserveRefills": QUANTITY,
     "directMints": BOOLEAN,
     "childrenAtHome": BOOLEAN,
+    "liveSpreading": BOOLEAN,
 }
 
 _KEYS: Final = {"producer": RECIPIENT, "owner": RECIPIENT}
