@@ -64,7 +64,7 @@ class Flood:
         self.is_resting = False
         self._unsent: Final = unsent
         self._shares: Final = shares
-        self._backlog: Final = backlog
+        self.backlog = backlog
         self._batch: Final = min(CALLS_PER_BATCH, backlog)
         self._ahead_max: Final = AHEAD_PER_SENDER_MAX * (senders or backlog)
         self._sent = 0
@@ -109,7 +109,7 @@ class Flood:
         if self._sent - min(self._unanswered, default=self._sent) >= self._ahead_max:
             return False
         paced = min(self._committed[kind] / share for kind, share in self._shares.items())
-        return not self._waiting or self._sent + self._batch <= paced + self._backlog
+        return not self._waiting or self._sent + self._batch <= paced + self.backlog
 
     def take_batch(self) -> list[Signed]:
         """The next transactions, which count as sent from now on."""

@@ -36,7 +36,7 @@ from cluster import ROOT
 from quarkparsec.errors import Rejected
 
 BENCH: Final = ROOT / "scripts" / "bench"
-TIMEOUT_S: Final = 3_600
+TIMEOUT_S: Final = 7_200
 """The time that a benchmark may take."""
 
 

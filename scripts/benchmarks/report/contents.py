@@ -39,12 +39,10 @@ def _further_model(name: str, loads: str, options: str) -> dict[str, Source]:
 SOURCES: Final = {
     "sustained": Source("", {"sustained": PagePart()}),
     "scale": Source(
-        "--warm 10 --epochs 5 --chart scale.svg",
+        "--load coin --load shops --load relayers --load safes --load swaps --slaves 1 --slaves 2 --slaves 4 "
+        "--slaves 16 --warm 8 --epochs 4 --chart scale.svg",
         {"scale": _MODELLED},
         pictures=("scale.svg",),
-    ),
-    **_further_model(
-        "scale-spread", "coin-spread safes-spread relayers-spread swaps-spread", "--slaves 16"
     ),
     **_further_model(
         "scale-hot", "mint-spread fee-spread payroll-spread book-spread", "--slaves 4"
@@ -53,7 +51,8 @@ SOURCES: Final = {
     **_further_model("scale-distant", "coin-spread", "--slaves 16 --round-trip-ms 50"),
     **_further_model("scale-replicas", "coin-spread", "--slaves 16 --replicas 3"),
     "call-cost": Source("--load coin-spread", {"call-cost": PagePart()}),
-    "growth": Source("--load swaps --jobs 1", {"growth": PagePart()}),
+    "growth": Source("--load swaps --slaves 16 --patience-s 15 --jobs 1", {"growth": PagePart()}),
+    "live-spreading": Source("", {"live-spreading": PagePart()}),
     "against-anvil": Source(
         "--rounds 5 --only writes --only reads --only single --only token --only v2 --only v3 --only v2-spread",
         {
@@ -113,7 +112,7 @@ SOURCES: Final = {
 }
 """In the order in which they run."""
 
-SLOW: Final = ("scale-64", "growth", "index", "aged")
+SLOW: Final = ("scale-64", "growth", "live-spreading", "index", "aged")
 """What the report runs only if it is asked to."""
 
 PART_NAMES: Final = frozenset(name for each in SOURCES.values() for name in each.parts)

@@ -35,6 +35,8 @@ class Growing:
         self._warming: Final = warming
         self._setting: Final = setting
         self._task: asyncio.Task[None] | None = None
+        if setting.joining:
+            self._offer(setting.slaves)
 
     def is_over(self, session: aiohttp.ClientSession) -> bool:
         """Whether the cluster has stopped growing. The first call lets it begin. Raises Unavailable."""
@@ -61,7 +63,14 @@ class Growing:
                 await asyncio.sleep(0 if self._warming.is_settled else 1)
             await self._count(time.monotonic() - began_s, self.stages[-1].shards)
 
+    def _offer(self, shards: int) -> None:
+        """Keep the backlog of twice as many shards. One txpool would refuse that of the final cluster."""
+        setting = self._setting
+        share = min(1, max(4, 2 * shards) / (setting.slaves + setting.joining))
+        self._flood.backlog = round(share * setting.backlog)
+
     async def _count(self, since_s: float, shards: int) -> None:
+        self._offer(shards)
         await asyncio.sleep(WARM_S)
         first = len(self._flood.blocks)
         await asyncio.sleep(COUNTED_S)

@@ -1,7 +1,7 @@
 """The warm-up of a virtual cluster, which lasts until the node has spread the contracts that it chooses.
 
 A minute of 16 busy slaves takes the model many minutes. So the master decides after a few seconds, and the clients
-rest while slots move. A growing cluster gets neither shortcut.
+rest while slots move. In a growing cluster, the clients never rest, and the setting gives that time.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from cluster.access.rpc_client import RpcClient
 
 DECISION_MS: Final = 3_000
 LOOK_S: Final = 0.25
-SETTLING_BLOCKS: Final = 8
+SETTLING_BLOCKS: Final = 4
 """After a rest, the backlog and the caches need a few blocks."""
 UNDECIDED_BLOCKS_MAX: Final = 16
 """The warm-up ends after so many further blocks if a contract is only a candidate now and then."""
@@ -35,9 +35,11 @@ class Warming:
         """Whether no contract is being spread, and none is a candidate."""
         self._flood: Final = flood
         self._is_growing: Final = bool(setting.joining)
-        if not self._is_growing:
-            with suppress(ImportError, AttributeError):  # a baseline may be too old to spread
-                patch("quarkparsec.placement.spreading.LASTING_MS", DECISION_MS).start()
+        patience_ms = 1_000 * setting.patience_s if self._is_growing else DECISION_MS
+        windows = ["backlog.WINDOW_MS", "autopilot.WINDOW_MS"] if self._is_growing else []
+        with suppress(ImportError, AttributeError):  # a baseline may be too old to spread
+            for name in (*windows, "spreading.LASTING_MS"):
+                patch(f"quarkparsec.placement.{name}", patience_ms).start()
 
     async def watch(self, client: RpcClient) -> None:
         """Run until cancelled."""
