@@ -21,10 +21,13 @@ from quarkparsec.types import RECIPIENT_BYTES, Address, Recipient, ShardId
 QUOTA_MIN: Final = 64
 """The least quota beside transactions."""
 
-SLOTS_PER_MS: Final = 2
-"""At a slow pace, the least quota grows with the time between two blocks. A slot takes up to 0.3 ms."""
+SLOTS_PER_MS: Final = 1.25
+"""What one shard handles for each millisecond between two blocks. Among a million slots, one takes about 0.3 ms."""
 
-IDLE_FACTOR: Final = 4
+GAS_PER_SLOT: Final = 15_000
+"""A slot costs less time than so much gas of ordinary transactions, however slow the machine is."""
+
+IDLE_FACTOR: Final = 6
 """A chain without transactions has so many times the least quota. That takes about as long as a busy epoch."""
 
 IDLE_MS: Final = 2_000
@@ -47,7 +50,9 @@ class Spreader:
         self._writing: Final[set[int]] = set()
         self.wanted: Spreading | None = None
         """What the next epoch with all shards begins."""
-        self._idle_from_ms = 0
+        self._idle_from_ms = self._committed_ms = 0
+        self._interval_ms = 0
+        """The time between the last two blocks."""
 
     @property
     def is_stored(self) -> bool:
@@ -122,20 +127,21 @@ class Spreader:
 
     def committed(self, now_ms: int, block: RootBlock) -> None:
         """Note a new root block."""
+        self._interval_ms, self._committed_ms = now_ms - (self._committed_ms or now_ms), now_ms
         if block.header.gas_used:
             self._idle_from_ms = now_ms + IDLE_MS
         if block.spreading or self.why_forbidden(block):
             self.wanted = None
 
     def _quota(self, now_ms: int, head: RootBlock, progress: Spreading) -> int:
-        """One slot for each transaction. A slot costs less than a transaction, so the rate stays above half.
+        """Return as many slots as leave the transactions more than half of the time.
 
         All shards share the copying, but the contract's shard clears alone, while the others wait.
         """
         least = max(QUOTA_MIN, SLOTS_PER_MS * self._genesis.min_epoch_ms)
         least *= IDLE_FACTOR if now_ms >= self._idle_from_ms else 1
-        counts = [summary.transaction_count for summary in head.summaries]
-        return min(QUOTA_MAX, max(least, sum(counts) if progress.is_plain else max(counts)))
+        by_time = SLOTS_PER_MS * self._interval_ms * (head.shard_count if progress.is_plain else 1)
+        return int(min(QUOTA_MAX, max(least, min(by_time, head.header.gas_used / GAS_PER_SLOT))))
 
 
 def shards_of_step(step: Spreading | None, shard_count: int) -> list[ShardId]:

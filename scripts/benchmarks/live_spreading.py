@@ -33,7 +33,7 @@ LOOK_BLOCKS: Final = 2
 
 @benchmark("live-spreading")
 @count_option("--slots", 1_000_000, "balances in the token")
-@count_option("--users", 4_000, "holders who pay, each with one transaction waiting")
+@count_option("--users", 2_000, "holders who pay, each with one transaction waiting")
 @count_option("--seconds", 30, "seconds of load before and after")
 @shards_option()
 @slaves_option
