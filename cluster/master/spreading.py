@@ -46,7 +46,8 @@ class MasterSpreading:
     @property
     def view(self) -> SpreadingView:
         """What operators and the standbys are told."""
-        return SpreadingView(*self._begun, self._policy.watched, self._spreader.exempt)
+        wanted = (self._spreader.wanted.contract,) if self._spreader.wanted else ()
+        return SpreadingView(*self._begun, wanted + self._policy.watched, self._spreader.exempt)
 
     @property
     def _is_allowed(self) -> bool:

@@ -2,7 +2,7 @@
 
 That can't be undone, so all of this must hold in most seconds of a whole minute:
 
-1. Transactions wait, although the blocks have gas left.
+1. Transactions wait, and more gas wouldn't help: the blocks have some left, or the slave has no more time.
 2. The contract's slave is busy, while other leading slaves have time, and cores on which to use it.
 3. That slave changes far more words and accounts than the others do, most of them in contracts that can be spread.
 4. The contract changes many different slots in each block (`shard.lanes.tallies`).
@@ -15,7 +15,7 @@ from collections import Counter, deque
 from collections.abc import Container
 from typing import Final
 
-from quarkparsec.placement.backlog import LASTING_SHARE
+from quarkparsec.placement.backlog import LASTING_SHARE, SATURATED_CORES
 from quarkparsec.root.load.advice import FULL_SHARE, PRESSED_CORES
 from quarkparsec.root.load.divisibility import PLAIN_GAIN, find_bottleneck
 from quarkparsec.root.load.minute import BUCKET_MS, WINDOW_MS, LastMinute, Period
@@ -85,16 +85,16 @@ class SpreadingPolicy:
         """Return the contracts whose storage limits the chain now, with their slaves."""
         load = self._minute.latest()
         is_full = load.fill >= FULL_SHARE * load.epochs
-        if is_full or find_bottleneck(load, PLAIN_GAIN, is_spread=True):
+        if find_bottleneck(load, PLAIN_GAIN, is_spread=True):
             return {}
         return {
             contract: slave
-            for slave in self._overworked(topology)
+            for slave in self._overworked(topology, SATURATED_CORES if is_full else PRESSED_CORES)
             for contract in _burdens(slave, load, topology, exempt)
         }
 
-    def _overworked(self, topology: Topology) -> list[str]:
-        """Return the slaves that meet condition 2."""
+    def _overworked(self, topology: Topology, use_min: float) -> list[str]:
+        """Return the slaves that meet condition 2, and use at least this much of a core."""
         cores = self._minute.cores
         if (
             cores.sample.total < CORES_MIN
@@ -107,7 +107,7 @@ class SpreadingPolicy:
         return [
             slave
             for slave, use in uses.items()
-            if use >= PRESSED_CORES and use * len(uses) - used >= SPARE_CORES_MIN
+            if use >= use_min and use * len(uses) - used >= SPARE_CORES_MIN
         ]
 
 

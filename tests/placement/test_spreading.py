@@ -58,7 +58,9 @@ def chosen_under(seed, *, seconds=100, is_on=lambda _: True, exempts=False, **ch
 
 @pytest.mark.parametrize("seed", range(8))
 def test_the_busy_tokens_are_chosen_after_a_minute_despite_short_lulls(seed):
-    tokens, chosen, second = chosen_under(seed, is_on=lambda second: second % 10 != 7)
+    tokens, chosen, second = chosen_under(
+        seed, is_on=lambda second: second % 10 != 7, fill=(0.4, 1)[seed % 2]
+    )
     assert (chosen, second) == (tokens, 60)
 
 
@@ -66,7 +68,7 @@ NEVER = {
     "a burst": {"is_on": lambda second: 20 <= second < 75},
     "bursts half of the time": {"is_on": lambda second: second % 20 < 10},
     "nothing waits": {"backlog": False},
-    "gas is the limit": {"fill": 0.95},
+    "gas is the limit": {"fill": 0.95, "own": 0.7, "others": 0.2},
     "a single pool": {"calls": {"slot": COUNTER}},
     "unpredictable calls": {"calls": {"hindered": True}},
     "two cores": {"cores": 2, "others": 0.04},

@@ -51,7 +51,7 @@ SOURCES: Final = {
     **_further_model("scale-distant", "coin-spread", "--slaves 16 --round-trip-ms 50"),
     **_further_model("scale-replicas", "coin-spread", "--slaves 16 --replicas 3"),
     "call-cost": Source("--load coin-spread", {"call-cost": PagePart()}),
-    "growth": Source("--load swaps --slaves 16 --patience-s 15 --jobs 1", {"growth": PagePart()}),
+    "growth": Source("--load swaps --slaves 16 --hurried --jobs 1", {"growth": PagePart()}),
     "live-spreading": Source("", {"live-spreading": PagePart()}),
     "against-anvil": Source(
         "--rounds 5 --only writes --only reads --only single --only token --only v2 --only v3 --only v2-spread",

@@ -15,9 +15,9 @@ from benchmarks.scale.warming import Warming
 from cluster.access.rpc_client import RpcClient
 from quarkparsec.errors import Unavailable
 
-WARM_S: Final = 5
+WARM_S: Final = 4
 """After a move, the caches need a moment."""
-COUNTED_S: Final = 10
+COUNTED_S: Final = 7
 STAGE_S_MAX: Final = 300
 """The autopilot needs a minute of backlog for each split, and some seconds for each move."""
 
@@ -58,10 +58,14 @@ class Growing:
             if not await self._reaches(client, shards):
                 break
             await self._count(time.monotonic() - began_s, shards)
-        if not self._warming.is_settled:
+        if not self._is_settled():
             for _ in range(STAGE_S_MAX):
-                await asyncio.sleep(0 if self._warming.is_settled else 1)
+                await asyncio.sleep(0 if self._is_settled() else 1)
             await self._count(time.monotonic() - began_s, self.stages[-1].shards)
+
+    def _is_settled(self) -> bool:
+        """Whether the master has nothing more to spread. A candidate may be missing from a single look."""
+        return time.monotonic() > self._warming.unsettled_s + WARM_S
 
     def _offer(self, shards: int) -> None:
         """Keep the backlog of twice as many shards. One txpool would refuse that of the final cluster."""
@@ -83,7 +87,10 @@ class Growing:
         for _ in range(STAGE_S_MAX):
             await asyncio.sleep(1)
             view = await client.call("qp_getCluster")
-            if len({shard["slave"] for shard in view["shards"]}) == leaders:
+            if (
+                len({shard["slave"] for shard in view["shards"]}) == leaders
+                and not self._flood.is_resting
+            ):
                 return True
             if "wouldn't help" in (view["autopilot"]["waiting"] or ""):
                 self.waiting = view["autopilot"]["waiting"]

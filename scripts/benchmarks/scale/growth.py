@@ -26,7 +26,12 @@ from benchmarks.scale.running import run_all
     "--slaves", type=click.Choice(SIZES[1:]), default=4, help="Number of slaves in the end."
 )
 @count_option("--backlog", 0, "transactions without a block, for each slave; 0 suits the load", 0)
-@count_option("--patience-s", 60, "seconds for which the master watches a load before it acts", 15)
+@click.option(
+    "--hurried",
+    is_flag=True,
+    help="Save most of the model's time: the master acts after 15 s instead of a minute, and the clients rest "
+    "while shards or slots move.",
+)
 @pace_option
 @count_option("--jobs", os.cpu_count() or 1, "runs at once")
 def growth(
@@ -34,14 +39,14 @@ def growth(
     names: tuple[str, ...],
     slaves: int,
     backlog: int,
-    patience_s: int,
+    hurried: bool,
     min_epoch_ms: int | None,
     jobs: int,
 ) -> None:
     """Model one busy shard on one slave, start further slaves, and leave the rest to the autopilot."""
     sizing = Sizing(0, backlog, 2, 2, ROUND_TRIP_MS, False, min_epoch_ms)
     settings = [
-        sizing.setting(it, slaves)._replace(slaves=1, joining=slaves - 1, patience_s=patience_s)
+        sizing.setting(it, slaves)._replace(slaves=1, joining=slaves - 1, is_hurried=hurried)
         for it in names
     ]
     found, rows = dict(zip(names, run_all(settings, jobs), strict=True)), []

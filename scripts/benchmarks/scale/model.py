@@ -36,8 +36,8 @@ class Setting(NamedTuple):
     """Further slaves, which start after the counted epochs. The autopilot may make a shard for each."""
     replicas: int = 1
     """The copies of each shard. With several, the master also waits as if its log were in etcd."""
-    patience_s: int = 60
-    """For how long a growing cluster's master watches a load before it splits or spreads."""
+    is_hurried: bool = True
+    """Whether the run takes the shortcuts of `warming`."""
 
 
 class Stage(NamedTuple):

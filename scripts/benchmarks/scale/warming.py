@@ -1,14 +1,15 @@
 """The warm-up of a virtual cluster, which lasts until the node has spread the contracts that it chooses.
 
 A minute of 16 busy slaves takes the model many minutes. So the master decides after a few seconds, and the clients
-rest while slots move. In a growing cluster, the clients never rest, and the setting gives that time.
+rest while slots or shards move.
 """
 
 from __future__ import annotations
 
 import asyncio
+import time
 from contextlib import suppress
-from typing import Final
+from typing import Any, Final
 from unittest.mock import patch
 
 from benchmarks.ordinary.flood import Flood
@@ -16,6 +17,8 @@ from benchmarks.scale.model import Setting
 from cluster.access.rpc_client import RpcClient
 
 DECISION_MS: Final = 3_000
+GROWING_DECISION_MS: Final = 15_000
+"""Long enough to count the rate between two splits."""
 LOOK_S: Final = 0.25
 SETTLING_BLOCKS: Final = 4
 """After a rest, the backlog and the caches need a few blocks."""
@@ -31,27 +34,40 @@ class Warming:
         """How many blocks don't count."""
         self.spread: Final[set[str]] = set()
         """The contracts that the node has begun to spread."""
-        self.is_settled = True
-        """Whether no contract is being spread, and none is a candidate."""
+        self.unsettled_s = 0.0
+        """When a contract was last being spread, or was a candidate."""
         self._flood: Final = flood
-        self._is_growing: Final = bool(setting.joining)
-        patience_ms = 1_000 * setting.patience_s if self._is_growing else DECISION_MS
-        windows = ["backlog.WINDOW_MS", "autopilot.WINDOW_MS"] if self._is_growing else []
+        self._setting: Final = setting
+        decision_ms = GROWING_DECISION_MS if setting.joining else DECISION_MS
+        windows = ["backlog.WINDOW_MS", "autopilot.WINDOW_MS"] if setting.joining else []
         with suppress(ImportError, AttributeError):  # a baseline may be too old to spread
-            for name in (*windows, "spreading.LASTING_MS"):
-                patch(f"quarkparsec.placement.{name}", patience_ms).start()
+            for name in (*windows, "spreading.LASTING_MS") if setting.is_hurried else ():
+                patch(f"quarkparsec.placement.{name}", decision_ms).start()
 
     async def watch(self, client: RpcClient) -> None:
         """Run until cancelled."""
         flood, least = self._flood, self.blocks
-        while view := (await client.call("qp_getCluster")).get("spreading"):
-            current, seen = view["current"], len(flood.blocks)
-            self.is_settled = not (current or view["candidates"])
+        while spreading := (view := await client.call("qp_getCluster")).get("spreading"):
+            current, candidates, seen = (
+                spreading["current"],
+                spreading["candidates"],
+                len(flood.blocks),
+            )
+            self.unsettled_s = time.monotonic() if current or candidates else self.unsettled_s
             self.spread.update([current["contract"]] if current else [])
-            if seen < self.blocks and not self._is_growing:
-                flood.rest(bool(current) or (flood.is_resting and not self.is_settled))
-                if flood.is_resting:
+            spreads = bool(current or (flood.is_resting and candidates))
+            if self._setting.joining:
+                flood.rest(self._setting.is_hurried and (spreads or _is_rearranging(view)))
+            elif seen < self.blocks:
+                flood.rest(spreads)
+                if spreads:
                     least = self.blocks = max(self.blocks, seen + SETTLING_BLOCKS)
-                elif not self.is_settled:
+                elif candidates:
                     self.blocks = max(self.blocks, min(seen + 3, least + UNDECIDED_BLOCKS_MAX))
             await asyncio.sleep(LOOK_S)
+
+
+def _is_rearranging(view: dict[str, Any]) -> bool:
+    """Whether a split is still being swept, or two shards still share a slave."""
+    leaders = {shard["slave"] for shard in view["shards"]}
+    return int(view["sweptPercent"], 16) < 100 or len(leaders) < len(view["shards"])

@@ -293,6 +293,19 @@ def test_children_live_at_home_unless_a_flag_or_the_base_file_keeps_contracts_to
     assert run(tmp_path, *FUNDED, *flags)[2].rules.children_at_home == at_home
 
 
+def test_contracts_may_spread_unless_a_flag_forbids_it(tmp_path):
+    for name, flags in {"usual": (), "off": ("--no-live-spreading",)}.items():
+        (tmp_path / name).mkdir()
+        assert run(tmp_path / name, *FUNDED, *flags)[2].rules.live_spreading == (not flags)
+
+
+def test_a_chain_with_same_key_gets_no_live_spreading(tmp_path):
+    (tmp_path / "base.json").write_bytes(text(contract_calls="same_key"))
+    base = "--base", str(tmp_path / "base.json")
+    assert "needs a base file with any_key" in run(tmp_path, *base, "--live-spreading")[1]
+    assert not run(tmp_path, *FUNDED, *base)[2].rules.live_spreading
+
+
 def test_children_at_home_are_refused_where_their_factory_could_not_call_them(tmp_path):
     (tmp_path / "base.json").write_bytes(text(contract_calls="same_key"))
     flags = "--base", str(tmp_path / "base.json"), "--children-at-home"

@@ -149,6 +149,12 @@ def test_the_clock_is_read_and_confirmed_in_seconds(door, cluster) -> None:
     assert cluster.asked == [ReadClock(), ConfirmClock(9_000), ConfirmClock(None)]
 
 
+@pytest.mark.parametrize("method", ["admin_spreadContract", "admin_exemptContract"])
+def test_a_master_that_cannot_spread_is_not_asked_to(door, cluster, method):
+    assert "until the masters are upgraded" in str(door.refusal(method, "0x" + "70" * 20))
+    assert cluster.asked == []
+
+
 def test_the_autopilot_gets_only_valid_settings_and_only_if_the_master_has_one(door, cluster):
     assert "no autopilot" in str(door.refusal("admin_setAutopilot", True))
     status = ClusterHealth([], [], autopilot=AutopilotView(AutopilotSettings(True, 8)))

@@ -27,7 +27,7 @@ class Scene:
         places = tuple(SlavePlace(f"slave-{n}", "host", n) for n in range(slaves))
         self.topology = first_topology(places, shards or slaves)
         self.minute = LastMinute(min_epoch_ms)
-        self.now_ms, self.away = 1_000_000, ()
+        self.now_ms, self.away, self.spreads = 1_000_000, (), False
         self.use_cores(0, idle)
 
     def use_cores(self, own, idle):
@@ -45,4 +45,6 @@ class Scene:
         return self
 
     def report(self):
-        return report_load(self.minute, self.now_ms, self.topology, self.away)
+        return report_load(
+            self.minute, self.now_ms, self.topology, self.away, spreads=self.spreads
+        )

@@ -160,6 +160,13 @@ def test_a_plain_contract_grows_until_its_own_slave_is_full(slaves, beginning):
     says(scene, Limit.LENDER, beginning, f"0x{COIN.hex()}", "slave-0 lends")
 
 
+def test_a_lender_is_no_limit_for_good_where_contracts_may_spread():
+    scene = Scene(16, shards=32, idle=30).run(10, lent(16, 0.8))
+    says(scene, Limit.LENDER, "More slaves would hardly help", "--live-spreading")
+    scene.spreads = True
+    says(scene, Limit.LENDER, "More slaves would help, most of all once the state is spread")
+
+
 def test_a_lender_is_told_what_further_slaves_lack():
     scene = Scene()
     scene.use_cores(0.9, idle=0.1)

@@ -37,6 +37,8 @@ from tests.simulation.lockstep.verdicts import shown_of
 from tests.simulation.spread_tokens import MINT
 from tests.simulation.tokens import order
 
+pytestmark = pytest.mark.slow
+
 
 def entries_of(cluster, recipient):
     views = [StateView(cluster.disks[shard_id], None) for shard_id in cluster.shards]

@@ -47,11 +47,13 @@ test("the advice is text, and a refusal hides only the card", async () => {
   await sees("#status.good", "all working");
 });
 
-test("a step of the autopilot is shown with its reason, as text", async () => {
+test("a step of the autopilot and a spreading are shown with their reasons, as text", async () => {
   await sees("#autopilot[hidden]");
   const result = await provider.send("qp_getCluster", []);
   const step = { time: "0x1", action: "move a replica", reason: "<b>slave-1</b> stays away", error: null };
   Object.assign(result.autopilot, { on: true, steps: [step] });
+  await sees("#spreading[hidden]");
+  result.spreading.current = { contract: "0x70", stage: "copying", text: "is 40 % done", reason: "<b>slave-0</b> is busy" };
   await page.routeWebSocket(/./, (socket) => {
     const node = socket.connectToServer();
     socket.onMessage((text) => {
@@ -62,4 +64,6 @@ test("a step of the autopilot is shown with its reason, as text", async () => {
   });
   await page.reload();
   await sees("#autopilot li", "Move a replica, because <b>slave-1</b> stays away.");
+  await sees("#spreading p", "0x70 is 40 % done.");
+  await sees("#spreading p:nth-child(2)", "The reason: <b>slave-0</b> is busy.");
 });

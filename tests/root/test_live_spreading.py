@@ -1,0 +1,55 @@
+"""On generated machines and loads, the steps of a spreading leave the transactions more than half of the time."""
+
+from random import Random
+from types import SimpleNamespace
+
+import pytest
+
+from quarkparsec.chain.live_spreading import Spreading, Stage
+from quarkparsec.errors import Rejected
+from quarkparsec.interfaces.effects import Effects
+from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.root.live_spreading import EXEMPT_MAX, Spreader
+from quarkparsec.root.shard_tracker import ShardTracker
+
+SLOT_MS = 0.3
+
+
+@pytest.mark.parametrize("stage", [Stage.COPYING, Stage.CLEARING])
+def test_a_step_takes_less_time_than_the_transactions_and_is_never_empty(stage):
+    for random in map(Random, range(100)):
+        pace_ms, count = random.choice((20, 250, 500, 2_000)), random.choice((1, 4, 16, 64))
+        spreader = Spreader(SimpleNamespace(min_epoch_ms=pace_ms), MemoryStore(), Effects())
+        shards, progress = ShardTracker(count, 1, Effects()), Spreading(bytes(20), 0, stage)
+        for shard in shards:
+            shards.include(shard, 0)
+        now_ms, epoch_ms = 1, pace_ms * random.uniform(1, 3)
+        header = SimpleNamespace(gas_used=random.randrange(21_000, count * 60_000_000))
+        head = SimpleNamespace(
+            header=header, shard_count=count, spreading=progress, spreading_under_way=progress
+        )
+        for _ in range(10):
+            spreader.committed(now_ms, head)
+            quota = spreader.next_step(now_ms, head, shards, has_room=True).quota
+            step_ms = SLOT_MS * quota / (count if progress.is_plain else 1)
+            assert 0 < step_ms < epoch_ms
+            now_ms += epoch_ms + step_ms
+        assert spreader.next_step(now_ms, head, shards, has_room=False).quota == 0
+
+
+def test_exemptions_are_limited_and_outlast_a_master():
+    store, effects, head = MemoryStore(), Effects(), SimpleNamespace(spreading_under_way=None)
+    spreader, contracts = (
+        Spreader(None, store, effects),
+        [number.to_bytes(20) for number in range(EXEMPT_MAX)],
+    )
+    for contract in contracts:
+        spreader.set_exempt(head, contract, True)
+    with pytest.raises(Rejected, match="at most"):
+        spreader.set_exempt(head, b"\xff" * 20, True)
+    for write in effects.take():
+        assert not spreader.is_stored
+        store.write(write.batch, sync=write.sync)
+        spreader.written(write.token)
+    assert spreader.is_stored
+    assert [*Spreader(None, store, effects).exempt] == contracts
