@@ -50,7 +50,9 @@ class Spreader:
         self._writing: Final[set[int]] = set()
         self.wanted: Spreading | None = None
         """What the next epoch with all shards begins."""
-        self._idle_from_ms = self._committed_ms = 0
+        self._busy_ms: int | None = None
+        """When the last block had transactions. A new master may face a backlog, so its first block counts, too."""
+        self._committed_ms = 0
         self._interval_ms = 0
         """The time between the last two blocks."""
 
@@ -116,30 +118,30 @@ class Spreader:
         return shards[progress.shard(head.shard_count)].joined
 
     def next_step(
-        self, now_ms: int, head: RootBlock, shards: ShardTracker, *, has_room: bool
+        self, head: RootBlock, shards: ShardTracker, *, has_room: bool
     ) -> Spreading | None:
         """Return the step of the epoch after `head`. `has_room`: whether the disk has room for optional work."""
         progress = head.spreading_under_way
         if has_room and self.can_go_on(head, shards) and (progress := progress or self.wanted):
-            return progress._replace(quota=self._quota(now_ms, head, progress))
+            return progress._replace(quota=self._quota(head, progress))
         is_present = progress is not None and shards[progress.shard(head.shard_count)].joined
         return progress._replace(quota=0) if progress and is_present else None
 
     def committed(self, now_ms: int, block: RootBlock) -> None:
         """Note a new root block."""
         self._interval_ms, self._committed_ms = now_ms - (self._committed_ms or now_ms), now_ms
-        if block.header.gas_used:
-            self._idle_from_ms = now_ms + IDLE_MS
+        if block.header.gas_used or self._busy_ms is None:
+            self._busy_ms = now_ms
         if block.spreading or self.why_forbidden(block):
             self.wanted = None
 
-    def _quota(self, now_ms: int, head: RootBlock, progress: Spreading) -> int:
+    def _quota(self, head: RootBlock, progress: Spreading) -> int:
         """Return as many slots as leave the transactions more than half of the time.
 
         All shards share the copying, but the contract's shard clears alone, while the others wait.
         """
         least = max(QUOTA_MIN, SLOTS_PER_MS * self._genesis.min_epoch_ms)
-        least *= IDLE_FACTOR if now_ms >= self._idle_from_ms else 1
+        least *= IDLE_FACTOR if self._committed_ms >= (self._busy_ms or 0) + IDLE_MS else 1
         by_time = SLOTS_PER_MS * self._interval_ms * (head.shard_count if progress.is_plain else 1)
         return int(min(QUOTA_MAX, max(least, min(by_time, head.header.gas_used / GAS_PER_SLOT))))
 

@@ -404,7 +404,7 @@ class Schedule:
         is_idle = not (head.fees_pending or has_work)
         if is_idle and not self._is_awaited and rules is not None:
             taking_part = ()
-        step = self._spreader.next_step(now_ms, head, self._shards, has_room=self.has_room)
+        step = self._spreader.next_step(head, self._shards, has_room=self.has_room)
         if step is not None and not (step.quota or taking_part):
             step = None  # an empty block changes no word
         taking_part = tuple(sorted({*taking_part, *shards_of_step(step, head.shard_count)}))

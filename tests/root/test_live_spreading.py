@@ -30,11 +30,11 @@ def test_a_step_takes_less_time_than_the_transactions_and_is_never_empty(stage):
         )
         for _ in range(10):
             spreader.committed(now_ms, head)
-            quota = spreader.next_step(now_ms, head, shards, has_room=True).quota
+            quota = spreader.next_step(head, shards, has_room=True).quota
             step_ms = SLOT_MS * quota / (count if progress.is_plain else 1)
             assert 0 < step_ms < epoch_ms
             now_ms += epoch_ms + step_ms
-        assert spreader.next_step(now_ms, head, shards, has_room=False).quota == 0
+        assert spreader.next_step(head, shards, has_room=False).quota == 0
 
 
 def test_exemptions_are_limited_and_outlast_a_master():

@@ -24,7 +24,7 @@ ASKING_MS = 100
 
 
 class SpreadingWorld(World):
-    """Its operator asks until all three contracts are spread."""
+    """A world whose operator asks until all three contracts are spread."""
 
     def _start(self):
         super()._start()

@@ -8,9 +8,8 @@ from pathlib import Path
 from typing import Final
 
 import click
-from rich.progress import BarColumn, Progress, TaskProgressColumn, TextColumn, TimeElapsedColumn
 
-from cluster.command_line.command import Command
+from cluster.command_line.command import Command, confirm
 from cluster.command_line.options import Account, data_dir_option
 from cluster.commands.operating.diagnosis import View
 from cluster.commands.operating.reshard import POLL_S, patient_status
@@ -19,6 +18,9 @@ from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected
 from quarkparsec.types import Recipient
 from quarkparsec.wire.autopilot import NO_SPREADING
+
+SHOWN_PERCENT: Final = 10
+"""The command prints a line whenever a stage has advanced by so much."""
 
 NAMED_MAX: Final = 2
 """The contracts that a line of `status` names."""
@@ -31,8 +33,9 @@ NAMED_MAX: Final = 2
     default=None,
     help="Keep the node from spreading the contract, or allow that again.",
 )
+@click.option("--yes", "-y", is_flag=True, help="Don't ask, even in a terminal.")
 @data_dir_option
-def main(contract: Recipient | None, exempt: bool | None, data_dir: Path) -> None:
+def main(contract: Recipient | None, exempt: bool | None, yes: bool, data_dir: Path) -> None:
     """Spread the storage of a contract over all shards while its calls go on. This can't be undone.
 
     The node does the same by itself when a contract's storage has limited the chain for a minute. Behind a proxy,
@@ -49,7 +52,15 @@ def main(contract: Recipient | None, exempt: bool | None, data_dir: Path) -> Non
         for address in view["spreading"]["exempt"]:
             click.echo(f"{address} is exempt")
     elif exempt is None:
-        asyncio.run(_spread(data(contract), data_dir))
+        confirm(f"Spreading {data(contract)} can't be undone. Go on?", yes=yes)
+        try:
+            asyncio.run(_spread(data(contract), data_dir))
+        except KeyboardInterrupt:
+            click.echo(
+                "A spreading that has begun goes on. `quarkparsec spread` shows how far it is.",
+                err=True,
+            )
+            raise
     else:
         ask_admin(data_dir, "admin_exemptContract", data(contract), exempt)
         click.echo(f"This cluster {'will not' if exempt else 'may'} spread {data(contract)}.")
@@ -58,16 +69,13 @@ def main(contract: Recipient | None, exempt: bool | None, data_dir: Path) -> Non
 async def _spread(contract: str, data_dir: Path) -> None:
     async with admin_client(data_dir) as admin:
         now = (await admin.call("admin_spreadContract", contract))["current"]
-        columns = TextColumn("{task.description}"), BarColumn(), TaskProgressColumn()
-        with Progress(*columns, TimeElapsedColumn(), transient=True) as progress:
-            task = progress.add_task("", total=100)
-            while now and now["contract"] == contract:
-                stage = now["stage"] + (
-                    f", waits for {now['waitsFor']}" if now["waitsFor"] else ""
-                )
-                progress.update(task, completed=int(now["percent"], 16), description=stage)
-                await asyncio.sleep(POLL_S)
-                now = (await patient_status(admin))["spreading"]["current"]
+        shown = None
+        while now and now["contract"] == contract:
+            milestone = now["stage"], int(now["percent"], 16) // SHOWN_PERCENT, now["waitsFor"]
+            if milestone != shown:
+                click.echo(_progress_line(now))
+            await asyncio.sleep(POLL_S)
+            now, shown = (await patient_status(admin))["spreading"]["current"], milestone
     click.echo(f"{contract} is spread over all shards.")
 
 
@@ -75,13 +83,17 @@ def spreading_lines(view: View) -> Iterator[str]:
     """The contract that is being spread, and those that may follow. `view` is the cluster's status."""
     spreading = view.get("spreading") or {}
     if now := spreading.get("current"):
-        waits = f"; this waits for {now['waitsFor']}" if now["waitsFor"] else ""
-        yield f"{now['contract']} {now['text']}{waits}"
+        yield _progress_line(now)
         if now["reason"]:
-            yield f"because {now['reason']}"
+            yield f"it was chosen because {now['reason']}"
     if watched := spreading.get("candidates"):
         when = "next" if now else "if this load lasts for a minute"
         yield f"{_named(watched)} will be spread {when}"
+
+
+def _progress_line(now: View) -> str:
+    waits = f"; this waits for {now['waitsFor']}" if now["waitsFor"] else ""
+    return f"{now['contract']} {now['text']}{waits}"
 
 
 def _named(contracts: Sequence[str]) -> str:

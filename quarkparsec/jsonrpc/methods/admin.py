@@ -10,6 +10,7 @@ from quarkparsec.chain.live_spreading import why_unspreadable
 from quarkparsec.chain.rules import ChainRules, RuleChange
 from quarkparsec.codec import rlp
 from quarkparsec.codec.quantities import data, quantity
+from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
 from quarkparsec.errors import Rejected, answer_of
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.network import parse_number
@@ -193,6 +194,10 @@ async def spread_contract(operator: Operator, contract: Recipient) -> dict[str, 
         code = await operator.request(ReadCode(contract, operator.head().number))
         if reason := why_unspreadable(contract, account.spread, code, ()):
             raise Rejected(f"{data(contract)} can't be spread: it {reason}")
+        if account.storage_root == EMPTY_TRIE_ROOT:
+            raise Rejected(
+                f"{data(contract)} stores nothing; if it runs behind a proxy, name the proxy"
+            )
         await operator.operate(SpreadContract(contract, account.shard_key))
     return spreading_view(operator.head(), operator.cluster_view())
 

@@ -116,6 +116,7 @@ def spreading_view(head: RootBlock, cluster: ClusterView) -> dict[str, Any]:
             if progress.is_plain
             else [cluster.shards[progress.shard(len(cluster.shards))]]
         )
+        away = [str(shard.shard_id) for shard in needed if shard.trouble]
         current = {
             "contract": data(progress.contract),
             "stage": "copying" if progress.is_plain else "clearing",
@@ -123,9 +124,7 @@ def spreading_view(head: RootBlock, cluster: ClusterView) -> dict[str, Any]:
             "slots": quantity(progress.copied),
             "text": progress.text,
             "reason": told.reason if told.contract == progress.contract else None,
-            "waitsFor": next(
-                (f"shard {shard.shard_id}" for shard in needed if shard.trouble), None
-            ),
+            "waitsFor": f"shard{'s' * (len(away) > 1)} {', '.join(away)}" if away else None,
         }
     return {
         "current": current,
