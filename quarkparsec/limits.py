@@ -308,6 +308,9 @@ SCOUTED_CODE_BYTES_MAX: Final = 16 * 2**20
 LENT_AT_ONCE_MAX: Final = 512
 """Accounts and words in one query to a shard. They take some milliseconds of its slave's event loop."""
 
+ASKED_AT_ONCE_MAX: Final = 16
+"""Queries for words that one call has on their way."""
+
 LENT_CODE_BYTES_MAX: Final = 2**20
 """The answer ends once it has so much code."""
 

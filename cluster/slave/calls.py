@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Final
 from cluster.bus.links import timeout_ms_of
 from cluster.limits import CALL_GRACE_MS, LONG_CALLS_MAX, SANDBOXES_MAX, SILENCE_MS
 from cluster.slave.open_shard import OpenShard
-from cluster.slave.sandbox import AskCluster, Sandbox, Stopped, fork_server, pass_on
+from cluster.slave.sandbox import AskCluster, Sandbox, Stopped, fork_server, pass_all_on
 from quarkparsec.calls.fair_queue import FairQueue
 from quarkparsec.calls.messages import (
     WAITED_TOO_LONG,
@@ -32,11 +32,12 @@ from quarkparsec.calls.messages import (
     wait_ms_of,
 )
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.errors import Unavailable, answer_of
+from quarkparsec.errors import Unavailable
 from quarkparsec.interfaces.store import Source
+from quarkparsec.limits import OPEN_CALLS_MAX
 from quarkparsec.operator_limits import DEFAULT_LIMITS, Limits
 from quarkparsec.wire.envelope import Message, raise_failure
-from quarkparsec.wire.queries import QueryRequest, ReadOnlyCall, Response
+from quarkparsec.wire.queries import QueryRequest, ReadOnlyCall
 
 if TYPE_CHECKING:
     from quarkparsec.calls.small_calls import Lent
@@ -50,8 +51,8 @@ RUN_S: Final = 0.005
 SAVED_S_MAX: Final = 0.005
 """Idle time that can be saved up, and so for how long calls can begin without a break."""
 
-FETCHES_MAX: Final = 4
-"""Calls that wait for an account of another shard at once, as many as in sandboxes."""
+FETCHES_MAX: Final = OPEN_CALLS_MAX
+"""Messages that wait for other shards at once: as many as a gateway sends before it turns to other slaves."""
 
 
 class LoopCalls:
@@ -71,18 +72,19 @@ class LoopCalls:
     async def answer(self, store: Source, query: ReadOnlyCall) -> Message | None:
         """The answer, or None if a sandbox has to give it. Raises the same errors as a sandbox."""
         lent: Lent = {}
-        while isinstance(answer := self._attempt(store, query, lent), QueryRequest):
+        while isinstance(answer := self._attempt(store, query, lent), list):
             if self._fetches >= FETCHES_MAX:
                 return None
             self._fetches += 1
             try:
-                fetched = raise_failure(await pass_on(self._ask, answer))
+                lent.update(zip(answer, await pass_all_on(self._ask, answer), strict=True))
             finally:
                 self._fetches -= 1
-            lent[answer] = answer_of("a shard", fetched, Response).value
         return answer
 
-    def _attempt(self, store: Source, query: ReadOnlyCall, lent: Lent) -> Message | None:
+    def _attempt(
+        self, store: Source, query: ReadOnlyCall, lent: Lent
+    ) -> Message | list[QueryRequest] | None:
         began_s = monotonic()
         before_s, self._idle_s = self._idle_s, began_s - process_time()
         self._saved_s = min(self._saved_s + max(self._idle_s - before_s, 0), SAVED_S_MAX)

@@ -47,6 +47,7 @@ from cluster.limits import (
 from cluster.runtime.engine import start_engine
 from quarkparsec.calls.messages import (
     WAITED_TOO_LONG,
+    AskShards,
     ChainParameters,
     FromSandbox,
     Get,
@@ -58,6 +59,7 @@ from quarkparsec.calls.messages import (
     SandboxTask,
     Scan,
     Scanned,
+    ShardAnswers,
     Value,
 )
 from quarkparsec.calls.remote_reader import asking_ms
@@ -245,11 +247,14 @@ class Sandbox(asyncio.Protocol):
 
     async def _reply(
         self, snapshot: Reader, query: SandboxRead
-    ) -> tuple[Value | Scanned | Message, float]:
+    ) -> tuple[Value | Scanned | ShardAnswers | Message, float]:
         """The answer, and the milliseconds that it has taken from others."""
         if isinstance(query, PassedOn):
             answer = await pass_on(self._ask_cluster, query)
             return answer, asking_ms(query, answer)
+        if isinstance(query, AskShards):
+            answers: list[Any] = await pass_all_on(self._ask_cluster, query.requests)
+            return ShardAnswers(answers), sum(map(asking_ms, query.requests, answers))
         return await _read(snapshot, query)
 
     async def _ask(self, message: Any) -> FromSandbox:
@@ -385,6 +390,13 @@ async def pass_on(ask: AskCluster, query: PassedOn) -> Message:
         return to_failure(Unavailable(f"{who} didn't answer in time, try again in a moment"))
     except QuarkparsecError as error:
         return to_failure(error)
+
+
+async def pass_all_on(ask: AskCluster, requests: list[QueryRequest]) -> list[Message]:
+    """The answers or errors of several shards, which are asked at once."""
+    if len(requests) == 1:  # it needs no task
+        return [await pass_on(ask, requests[0])]
+    return await asyncio.gather(*[pass_on(ask, request) for request in requests])
 
 
 def _task(query: SandboxQuery, snapshot: Reader) -> SandboxTask:

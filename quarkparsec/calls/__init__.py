@@ -11,6 +11,7 @@ dispatch       which function runs a query
 execution      the scene of a call; estimates and access lists
 scouting       finds what a call needs of other shards, and fetches it at once
 batch          answers the calls of a message
+spread_ahead   predicts the words of spread contracts that a call reads
 small_calls    answers small calls without a sandbox
 gas_budget     what makes that safe and exact
 simulation     answers eth_simulateV1

@@ -85,7 +85,7 @@ def _reading_ahead(
     keys_of = predictors.get(name)
     if keys_of is None and len(alike) > READ_AHEAD_CALLS_MIN:
         predictors.put(name, _unpredictable)  # this stays if the slow call runs out of time
-        result, keys_of = _explain(scene, alike[0], out_of_time)
+        result, keys_of = explain(scene, alike[0], out_of_time)
         predictors.put(name, keys_of)
         yield result
         alike = alike[1:]
@@ -102,11 +102,14 @@ def _fetch_words(reader: StateReader, keys: list[bytes]) -> None:
     slots = defaultdict[Any, list[Any]](list)
     for key in keys:
         slots[key[:RECIPIENT_BYTES]].append(key[RECIPIENT_BYTES:])
+    state = ClusterState(reader)
     # A wrong prediction may lead to a shard that is away.
     with reader.trial(lambda _: True), contextlib.suppress(Unavailable):
         for recipient, some in slots.items():
-            account = ClusterState(reader).account(recipient)
-            if account is not None and account.storage_root != EMPTY_TRIE_ROOT:
+            account = state.account(recipient)
+            if recipient in state.joined:
+                reader.fetch_spread_words([recipient + slot for slot in dict.fromkeys(some)])
+            elif account is not None and account.storage_root != EMPTY_TRIE_ROOT:
                 reader.expect_words(recipient, account.shard_key, some)
 
 
@@ -115,12 +118,14 @@ def _unpredictable(_: Called) -> list[bytes]:
     return []
 
 
-def _explain(
-    scene: Scene, first: CallMessage, out_of_time: Callable[[], bool]
+def explain(
+    scene: Scene,
+    first: CallMessage,
+    out_of_time: Callable[[], bool],
+    words_max: int = READ_AHEAD_WORDS_MAX,
 ) -> tuple[CallResult, Predictor]:
     """Run a call, and find the slots of similar ones from what it uses and hashes."""
     hashed: dict[int, bytes] = {}
     (result,) = scene.run((first,), out_of_time, hashed)
     used = [key for key in sorted(result.accessed) if is_slot(key)]
-    is_simple = len(used) <= READ_AHEAD_WORDS_MAX
-    return result, predictor(first, used, hashed) if is_simple else _unpredictable
+    return result, predictor(first, used, hashed) if len(used) <= words_max else _unpredictable

@@ -5,6 +5,10 @@ Each account is looked for in the call's own shard first, and then where that re
 
 An account that a call names with a shard key is a user's account under that key, unless it is a contract: that is the
 same under every key.
+
+A spread contract appears as a plain one, whose words come straight from the rows of its parts. So a call reads none
+of the parts' accounts, which nearly every block changes. The lists of roles stay spread, because permissions are read
+from their parts.
 """
 
 from __future__ import annotations
@@ -14,7 +18,8 @@ from typing import Final
 
 from quarkparsec.calls.past_shard import PastShards
 from quarkparsec.calls.state_reader import StateReader
-from quarkparsec.state.account import Account
+from quarkparsec.state.account import UNSEALED_ROOT, Account, Spread
+from quarkparsec.state.spreading import DEPLOYER_LIST, SENDER_LIST
 from quarkparsec.state.visibility import is_contract
 from quarkparsec.types import Address, Recipient, ShardKey, Slot, home_key
 
@@ -29,6 +34,8 @@ class ClusterState:
         self._named: Final = dict(named)
         self._keys: Final[dict[Recipient, ShardKey]] = {}
         """The keys of the accounts that were found."""
+        self.joined: Final[set[Recipient]] = set()
+        """The spread contracts among those accounts that appear as plain ones."""
 
     def account(self, recipient: Recipient) -> Account | None:
         home = home_key(recipient)
@@ -40,12 +47,18 @@ class ClusterState:
         named = self._named.get(recipient, home)
         if named != home and not (found and is_contract(found, self.code)):
             found, _ = self._look(recipient, named, named, home)
-        if found is not None:
-            self._keys[recipient] = found.shard_key
-        return found
+        if found is None:
+            return None
+        self._keys[recipient] = found.shard_key
+        if found.spread is not Spread.STORAGE or recipient in (SENDER_LIST, DEPLOYER_LIST):
+            return found
+        self.joined.add(recipient)
+        return found._replace(spread=Spread.NOTHING, storage_root=UNSEALED_ROOT)
 
     def storage(self, recipient: Recipient, slot: Slot) -> int:
         """A word of an account that has been found before."""
+        if recipient in self.joined:
+            return self._shards.spread_word(recipient, slot)
         return self._shards.word(recipient, self._keys[recipient], slot)
 
     def _look(

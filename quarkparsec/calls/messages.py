@@ -153,10 +153,31 @@ class Scanned(msgspec.Struct, frozen=True, tag=True):
     are_all: bool
 
 
+class AskShards(msgspec.Struct, frozen=True, tag=True):
+    """Pass queries on to several shards at once. Answered by ShardAnswers."""
+
+    requests: list[QueryRequest]
+
+
+class ShardAnswers(msgspec.Struct, frozen=True, tag=True):
+    """The answer or the error of each shard."""
+
+    answers: list[Response | Failure]
+
+
 PassedOn = QueryRequest | ReadRootHashes
 """The queries that a slave passes on to a shard or to the master."""
-SandboxRead = Get | Scan | PassedOn
-ToSandbox = ChainParameters | SandboxTask | Value | Scanned | Response | RootHashes | Failure
+SandboxRead = Get | Scan | PassedOn | AskShards
+ToSandbox = (
+    ChainParameters
+    | SandboxTask
+    | Value
+    | Scanned
+    | Response
+    | RootHashes
+    | ShardAnswers
+    | Failure
+)
 SandboxResponse = (
     CallResponse | CallResponses | AccessesResponse | Simulated | Traces | StorageWords | Failure
 )

@@ -23,6 +23,7 @@ class PastShards:
 
     def __init__(self, reader: StateReader, shard_count: int) -> None:
         self.word: Final = reader.word
+        self.spread_word: Final = reader.spread_word
         self.code: Final = reader.code
         self._reader: Final = reader
         self._shard_count: Final = shard_count

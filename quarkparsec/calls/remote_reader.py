@@ -15,12 +15,14 @@ from collections.abc import Callable, Iterator
 from typing import Any, Final
 
 from quarkparsec.calls.messages import (
+    AskShards,
     Get,
     PassedOn,
     SandboxRead,
     SandboxTask,
     Scan,
     Scanned,
+    ShardAnswers,
     Value,
 )
 from quarkparsec.calls.row_cache import RowCache
@@ -33,12 +35,14 @@ from quarkparsec.limits import (
     SCANNED_ROWS_MAX,
     SCANNED_ROWS_MIN,
 )
+from quarkparsec.queries.accounts import ReadWords
 from quarkparsec.queries.query import Query, Result
 from quarkparsec.queries.table import encode_query, read_response
 from quarkparsec.shard.blocks.rows import ROOT, epoch_of
 from quarkparsec.state.tables import HEAD_KEY, PLACE_KEY
 from quarkparsec.types import shard_of
 from quarkparsec.wire.copies import ReadRootHashes, RootHashes
+from quarkparsec.wire.envelope import Message, raise_failure
 from quarkparsec.wire.queries import QueryRequest, Response
 
 AskSlave = Callable[[SandboxRead], object]
@@ -52,7 +56,15 @@ def reader_of(task: SandboxTask, cache: RowCache, ask: AskSlave) -> StateReader:
         task.query.shard_count,
         task.query.environment.epoch,
     )
-    return StateReader(remote, remote.request, cache, count, epoch, fetches_ahead=True)
+    return StateReader(
+        remote,
+        remote.request,
+        cache,
+        count,
+        epoch,
+        fetches_ahead=True,
+        ask_words=remote.request_words,
+    )
 
 
 class RemoteReader:
@@ -89,6 +101,12 @@ class RemoteReader:
         answer = self._ask(request_for(query, self._task.query.shard_count))
         return read_response(query, answer_of("the slave", answer, Response).value)
 
+    def request_words(self, queries: list[ReadWords]) -> list[list[int]]:
+        """The words of several shards, which are asked at once."""
+        asked = AskShards([request_for(query, self._task.query.shard_count) for query in queries])
+        answers = answer_of("the slave", self._ask(asked), ShardAnswers).answers
+        return list(map(words_of, queries, answers))
+
     def _old_hash(self, key: bytes) -> bytes:
         """The hash of a block that the shard no longer has, from the master. Raises Unavailable, PrunedHistory."""
         number = epoch_of(key, ROOT)
@@ -109,6 +127,16 @@ def request_for(query: Query[Any, Any], shard_count: int) -> QueryRequest:
     if not isinstance(key, int):
         raise InvariantBroken("only a gateway knows where an account lives")
     return QueryRequest(shard_of(key, shard_count), shard_count, encode_query(query))
+
+
+def result_of(query: Query[Any, Result], answer: Message) -> Result:
+    """What a shard has answered. Raises its error."""
+    return read_response(query, answer_of("a shard", raise_failure(answer), Response).value)
+
+
+def words_of(query: ReadWords, answer: Message) -> list[int]:
+    """The words that a shard has sent ahead; none if it is away, or of a release without this query."""
+    return read_response(query, answer.value) if isinstance(answer, Response) else []
 
 
 def asking_ms(query: PassedOn, answer: object) -> float:

@@ -43,6 +43,9 @@ class RowCache:
         self.codes: Final[Cache[Hash32, bytes]] = Cache(CODE_CACHE_MAX)
         self.predictors: Final[Cache[tuple[str, bytes], Predictor]] = Cache(PREDICTORS_MAX)
         """By client, and contract ‖ selector (`batch`). They only choose what is fetched ahead."""
+        self.spread_predictors: Final[Cache[tuple[bytes, int], Predictor]] = Cache(PREDICTORS_MAX)
+        self.spread_misses: Final[Cache[tuple[bytes, int], int]] = Cache(PREDICTORS_MAX)
+        """By function, the predictors of `spread_ahead`, and how often each has failed."""
         self._rows: Cache[Row | tuple[Row, Epoch], Cached] = Cache(KNOWN_ROWS_MAX)
         self._checked: Final[dict[ShardId, _Checked]] = {}
         self._first_block: Final = Epoch(first_block)
@@ -70,9 +73,9 @@ class RowCache:
         return self._rows.get((row, epoch)) if epoch < checked.until else None
 
     def put(self, row: Row, epoch: Epoch, value: object) -> None:
-        """Keep what a shard has answered, after `get` has missed."""
+        """Keep what a shard has answered."""
         # The shard won't name again what it has changed up to `until`. So an older value serves only its own block.
-        is_old = epoch < self._checked[row[0]].until
+        is_old = epoch < (self._checked.get(row[0]) or self._begin(row[0], epoch)).until
         self._rows.put((row, epoch) if is_old else row, (epoch, value))
 
     def drop(

@@ -18,7 +18,9 @@ from typing import Final
 from msgspec.structs import replace
 
 from quarkparsec.calls.dispatch import CallQuery, ExecutingQuery, run_query, time_ms_of
+from quarkparsec.calls.execution import Scene
 from quarkparsec.calls.messages import ChainParameters, SandboxResponse
+from quarkparsec.calls.spread_ahead import learn_from_miss, predicted_keys
 from quarkparsec.calls.state_reader import StateReader
 from quarkparsec.errors import QuarkparsecError
 from quarkparsec.limits import (
@@ -27,11 +29,15 @@ from quarkparsec.limits import (
     SCOUTING_PASSES_MAX,
     SINGLE_QUERIES_MAX,
 )
+from quarkparsec.runners.call_message import decode_call
 from quarkparsec.runners.trial import OutOfTime
 from quarkparsec.types import ShardId
 from quarkparsec.wire.queries import EstimateGas, ListAccesses, ReadOnlyCall
 from quarkparsec.wire.simulation import Simulate
 from quarkparsec.wire.traces import TraceCall
+
+EXPLAINING_MS: Final = 50
+"""CPU time for the run that shows which words of spread contracts a function reads. It isn't the call's own."""
 
 StartTimer = Callable[[int], OutOfTime]
 """Begins to count so many milliseconds of CPU time."""
@@ -41,14 +47,28 @@ def answer_in_sandbox(
     chain: ChainParameters, reader: StateReader, query: ExecutingQuery, start_timer: StartTimer
 ) -> SandboxResponse:
     """Answer a query, with scouting if that helps. Raises Rejected, Elsewhere, Unavailable, PrunedHistory."""
-    time_ms = time_ms_of(query, chain.limits)
+    is_batch = isinstance(query, ReadOnlyCall) and query.others is not None
     # A block that runs again has what it needs of other shards, and a batch has no time for a second run.
-    if isinstance(query, CallQuery) and not (
-        isinstance(query, ReadOnlyCall) and query.others is not None
-    ):
-        scout = _Scout(chain, reader, query, start_timer(min(SCOUTING_MS, time_ms)))
-        if (answer := scout.run_passes(start_timer(time_ms))) is not None:
-            return answer
+    if is_batch or not isinstance(query, CallQuery):
+        return run_query(chain, reader, query, start_timer(time_ms_of(query, chain.limits)))
+    if isinstance(query, Simulate):
+        return _scouted(chain, reader, query, start_timer)
+    call = decode_call(query.call)
+    reader.fetch_spread_words(predicted_keys(reader, (call,)))
+    answer = _scouted(chain, reader, query, start_timer)
+    if reader.has_missed_spread_word:
+        scene_of = partial(Scene, chain, reader, query)
+        learn_from_miss(reader, call, scene_of, start_timer(EXPLAINING_MS))
+    return answer
+
+
+def _scouted(
+    chain: ChainParameters, reader: StateReader, query: CallQuery, start_timer: StartTimer
+) -> SandboxResponse:
+    time_ms = time_ms_of(query, chain.limits)
+    scout = _Scout(chain, reader, query, start_timer(min(SCOUTING_MS, time_ms)))
+    if (answer := scout.run_passes(start_timer(time_ms))) is not None:
+        return answer
     return run_query(chain, reader, query, start_timer(time_ms))
 
 

@@ -1,8 +1,9 @@
 """Answers small calls without a sandbox, in the process that has the database.
 
 A call is small if it assumes nothing, stays within a budget of gas (`gas_budget`), and needs nothing of other shards
-but the accounts of its sender and its target. Those are fetched before it begins. Any other call is given up as soon
-as that shows, and the client's next calls of that function aren't tried.
+but the accounts of its sender and its target, and a few words. The accounts and the predicted words (`spread_ahead`)
+are fetched before it begins. For any other word, it begins again. A call that isn't small is given up as soon as that
+shows, and the client's next calls of that function aren't tried.
 """
 
 from __future__ import annotations
@@ -15,15 +16,16 @@ from quarkparsec.calls.batch import run_calls
 from quarkparsec.calls.execution import Scene, block_of
 from quarkparsec.calls.gas_budget import OverBudget, on_budget
 from quarkparsec.calls.messages import ChainParameters
-from quarkparsec.calls.remote_reader import request_for
+from quarkparsec.calls.remote_reader import request_for, result_of, words_of
 from quarkparsec.calls.row_cache import RowCache
+from quarkparsec.calls.spread_ahead import learn_from_miss, predicted_keys
 from quarkparsec.calls.state_reader import StateReader
 from quarkparsec.interfaces.store import Reader
 from quarkparsec.limits import SMALL_INPUT_BYTES_MAX
-from quarkparsec.queries.accounts import ReadChangedKeys
+from quarkparsec.queries.accounts import Lend, ReadChangedKeys, ReadWords
 from quarkparsec.queries.query import Query, Result
 from quarkparsec.queries.shard import few_changed_lists
-from quarkparsec.queries.table import read_response
+from quarkparsec.queries.table import decode_query
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.call_message import decode_call
 from quarkparsec.runners.evm.rules import Rules
@@ -31,6 +33,7 @@ from quarkparsec.shard.blocks.rows import ROOT
 from quarkparsec.state.tables import HEAD_KEY, OLDEST_KEY, PLACE_KEY
 from quarkparsec.structures.cache import Cache
 from quarkparsec.types import SELECTOR_BYTES, Recipient, ShardKey, shard_of
+from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.overrides import NO_OVERRIDES
 from quarkparsec.wire.queries import (
     BlockEnvironment,
@@ -58,15 +61,19 @@ SKIPPED_CALLS: Final = 32
 FUNCTIONS_MAX: Final = 1_024
 """Functions for which such calls are counted."""
 
-Lent = dict[QueryRequest, bytes]
-"""The encoded answers of other shards."""
+QUERIES_MAX: Final = 24
+"""After so many answers of other shards, a message asks for no more. Four transfers of a spread token need fewer."""
+
+Lent = dict[QueryRequest, Message]
+"""The answers and errors of other shards."""
 
 
 class _Lacking(OverBudget):
     """Another shard has to be asked."""
 
-    def __init__(self, request: QueryRequest) -> None:
+    def __init__(self, request: QueryRequest, *, is_account: bool) -> None:
         self.request: Final = request
+        self.is_account: Final = is_account
 
 
 class _Series(NamedTuple):
@@ -90,10 +97,10 @@ class SmallCalls:
 
     def answer(
         self, snapshot: Reader, query: ReadOnlyCall, lent: Lent, out_of_time: Callable[[], bool]
-    ) -> CallResponse | CallResponses | QueryRequest | None:
-        """The answer, or a request whose answer has to be added to `lent` first, or None if a sandbox is needed.
+    ) -> CallResponse | CallResponses | list[QueryRequest] | None:
+        """The answer, or requests whose answers have to be added to `lent` first, or None if a sandbox is needed.
 
-        Raises Rejected, Elsewhere, PrunedHistory.
+        Raises Rejected, Elsewhere, Unavailable, PrunedHistory.
         """
         if not _may_be_small(query):
             return None
@@ -105,19 +112,34 @@ class SmallCalls:
         source.snapshot, source.call = snapshot, query
         source.lent, source.out_of_time = lent, out_of_time
         try:
-            series = self._series_of(snapshot, query)
-            scene = series.scene
-            if request := _request_for_parties(scene, query):
-                return request
-            answer = run_calls(scene, query, source.check_time)
+            answer = self._attempt(self._series_of(snapshot, query), query)
+            if isinstance(answer, list) and len(lent) >= QUERIES_MAX:
+                raise OverBudget
         except OverBudget:
             # One late call may only have waited for a core.
             self._skips.put(function, 0 if skips is None and out_of_time() else SKIPPED_CALLS)
             return None
         finally:
             del source.snapshot  # the database may be closed before the next call
-        if skips is not None:
+        if skips is not None and not isinstance(answer, list):
             self._skips.pop(function)
+        return answer
+
+    def _attempt(
+        self, series: _Series, query: ReadOnlyCall
+    ) -> CallResponse | CallResponses | list[QueryRequest]:
+        """The answer, or what other shards have to be asked first. Raises OverBudget."""
+        scene, lent, check_time = series.scene, self._source.lent, self._source.check_time
+        answer: CallResponse | CallResponses | list[QueryRequest]
+        try:
+            answer = _requests_ahead(scene, query, lent) or run_calls(scene, query, check_time)
+        except _Lacking as lacking:
+            if lacking.is_account:
+                raise
+            return [lacking.request]
+        if scene.reader.has_missed_spread_word:
+            learn_from_miss(scene.reader, scene.call, lambda: scene, check_time)
+            return answer
         is_cut_short = isinstance(answer, CallResponses) and None in answer.outcomes
         if not is_cut_short and series.length < SERIES_LENGTH_MAX:
             self._series = series
@@ -178,8 +200,8 @@ class _Source:
             return cast("Result", query.read(lists))
         request = request_for(query, self.call.shard_count)
         if request not in self.lent:
-            raise _Lacking(request)
-        return read_response(query, self.lent[request])
+            raise _Lacking(request, is_account=isinstance(query, Lend) and not query.slots)
+        return result_of(query, self.lent[request])
 
 
 def _may_be_small(query: ReadOnlyCall) -> bool:
@@ -195,13 +217,25 @@ def _may_be_small(query: ReadOnlyCall) -> bool:
     )
 
 
-def _request_for_parties(scene: Scene, query: ReadOnlyCall) -> QueryRequest | None:
-    """Load the senders and the targets. Returns what another shard has to be asked for that, if anything."""
-    load = scene.journal.entry
+def _requests_ahead(scene: Scene, query: ReadOnlyCall, lent: Lent) -> list[QueryRequest]:
+    """Load the senders, the targets and the predicted words. Returns what other shards have to be asked for that."""
+    others = [call for call, _ in query.others or ()]
+    load, requests = scene.journal.entry, list[QueryRequest]()
     try:
         for call, _ in ((query.call, 0), *(query.others or ())):
             load(Recipient(call.sender))
             load(Recipient(call.to))
     except _Lacking as lacking:
-        return lacking.request
-    return None
+        requests.append(lacking.request)
+    reader, has_words = scene.reader, False
+    for request, answer in lent.items():
+        if isinstance(asked := decode_query(request.query), ReadWords):
+            reader.keep_words(asked, words_of(asked, answer))
+            has_words = True
+    if has_words or not (keys := predicted_keys(reader, (scene.call, *others))):
+        return requests
+    try:
+        wanted = reader.spread_queries(keys)
+    except _Lacking as lacking:
+        return requests or [lacking.request]
+    return requests + [request_for(words, query.shard_count) for words in wanted]

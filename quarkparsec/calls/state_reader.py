@@ -2,33 +2,37 @@
 
 It looks into the cache (`row_cache`). Otherwise it reads the database of the query's *own* shard, or asks another.
 
-It fetches ahead in one way. In a *trial* (`scouting`, `batch`), a row that isn't at hand gets an empty *stand-in*,
+It also fetches ahead. In a *trial* (`scouting`, `batch`), a row that isn't at hand gets an empty *stand-in*,
 and is noted as missing. Then each shard is asked for all its missing rows at once. Rows in use that a new block has
 changed are missing, too. Only what a shard has answered is kept, so a wrong guess changes no answer.
+
+The predicted words of spread contracts need no trial, because a slot tells its shard. All shards are asked together.
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from typing import Any, Final, Protocol
 
 from quarkparsec.calls.row_cache import Row, RowCache
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT, keccak
-from quarkparsec.errors import Elsewhere, InvalidInput, QuarkparsecError
+from quarkparsec.errors import Elsewhere, InvalidInput, QuarkparsecError, Unavailable
 from quarkparsec.interfaces.store import Reader
-from quarkparsec.limits import LENT_AT_ONCE_MAX, SCOUTED_CODE_BYTES_MAX
+from quarkparsec.limits import ASKED_AT_ONCE_MAX, LENT_AT_ONCE_MAX, SCOUTED_CODE_BYTES_MAX
 from quarkparsec.queries.accounts import (
     READ_ACCOUNTS_MAX,
     Lend,
     LendMany,
     ReadAccounts,
     ReadChangedKeys,
+    ReadWords,
 )
 from quarkparsec.queries.query import Query, Result
 from quarkparsec.state.account import Account
 from quarkparsec.state.copies import account_of
+from quarkparsec.state.spreading import part_of
 from quarkparsec.state.tables import ACCOUNT, STORAGE
 from quarkparsec.state.view import StateView
 from quarkparsec.types import (
@@ -54,6 +58,10 @@ class AskAny(Protocol):
     def __call__(self, query: Query[Any, Result], /) -> Result: ...
 
 
+AskWords = Callable[[list[ReadWords]], list[list[int]]]
+"""Asks several shards at once. One that fails gives no words."""
+
+
 class StateReader:
     """The rows of all shards after one epoch, for one query. Reads raise Elsewhere, Unavailable, PrunedHistory."""
 
@@ -66,6 +74,7 @@ class StateReader:
         epoch: int,
         *,
         fetches_ahead: bool = False,
+        ask_words: AskWords = lambda _: [],
     ) -> None:
         """`snapshot`: of the own shard's database. Fetching ahead only pays if that is in another process."""
         self.view: Final = StateView(snapshot, Epoch(epoch))
@@ -76,6 +85,7 @@ class StateReader:
         self._shard_count: Final[Any] = shard_count
         self.snapshot: Final = snapshot
         self.ask: Final = ask
+        self._ask_words: Final = ask_words
         self.cache: Final = cache
         self.epoch: Final = Epoch(epoch)
         self.fetches_ahead: Final = fetches_ahead
@@ -86,6 +96,8 @@ class StateReader:
         """What this query has got. The cache may be too small for all of it."""
         self.single_words = 0
         """How many words had to be read one by one."""
+        self.has_missed_spread_word = False
+        """Whether a word of a spread contract was wanted before it had been fetched from another shard."""
         self._codes: Final[dict[Hash32, bytes]] = {}
         self._code_bytes = 0
         self._owners: Final[dict[Hash32, tuple[Recipient, ShardId, ShardKey]]] = {}
@@ -132,6 +144,46 @@ class StateReader:
                 self._keep_copy(row[0], self.ask(Lend(recipient, key, self.epoch, (slot,))))
         word: int = self.rows[row]
         return word
+
+    def spread_word(self, contract: Recipient, slot: Slot) -> int:
+        """A word of a contract that is spread after this epoch."""
+        part, misses = part_of(contract, slot), self.single_words + len(self.missing)
+        key = home_key(part)
+        word = self.word(part, key, slot)
+        if self.single_words + len(self.missing) > misses and not self.place.owns(key):
+            self.has_missed_spread_word = True
+        return word
+
+    def fetch_spread_words(self, keys: Iterable[bytes]) -> None:
+        """Get words of spread contracts that will probably be wanted, by contract ‖ slot."""
+        queries = self.spread_queries(keys)
+        for start in range(0, len(queries), ASKED_AT_ONCE_MAX):
+            some = queries[start : start + ASKED_AT_ONCE_MAX]
+            for query, words in zip(some, self._ask_words(some), strict=False):
+                self.keep_words(query, words)
+
+    def spread_queries(self, keys: Iterable[Any]) -> list[ReadWords]:
+        """The queries for those words of spread contracts, by contract ‖ slot, that aren't at hand."""
+        wanted = defaultdict[ShardId, list[bytes]](list)
+        with suppress(Unavailable):  # only a wrong guess may have led to that shard
+            for contract_and_slot in keys:
+                slot = contract_and_slot[RECIPIENT_BYTES:]
+                part = part_of(contract_and_slot[:RECIPIENT_BYTES], slot)
+                key = home_key(part)
+                row = key % self._shard_count, STORAGE + part + slot
+                is_far = self.fetches_ahead or row[0] != self.place.shard_id
+                if is_far and row not in self.rows and not self._has(row, key):
+                    wanted[row[0]].append(part + slot)
+        return [
+            ReadWords(shard_id, self.epoch, some[start : start + LENT_AT_ONCE_MAX])
+            for shard_id, some in wanted.items()
+            for start in range(0, len(some), LENT_AT_ONCE_MAX)
+        ]
+
+    def keep_words(self, query: ReadWords, words: list[int]) -> None:
+        """Take what a shard has answered to one of the `spread_queries`."""
+        for key, word in zip(query.keys, words, strict=False):
+            self._keep((query.shard_id, STORAGE + key), word)
 
     def expect_words(self, recipient: Recipient, key: ShardKey, slots: Sequence[Slot]) -> None:
         """In a trial, note those words of an account as missing that aren't at hand."""

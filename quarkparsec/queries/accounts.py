@@ -26,7 +26,16 @@ from quarkparsec.state.readers.shard import ShardReader
 from quarkparsec.state.stored import decode_flat_keys
 from quarkparsec.state.view import ShardView, StateView
 from quarkparsec.state.visibility import seen_under
-from quarkparsec.types import Address, Epoch, Hash32, Nonce, Recipient, ShardKey, Slot
+from quarkparsec.types import (
+    RECIPIENT_BYTES,
+    Address,
+    Epoch,
+    Hash32,
+    Nonce,
+    Recipient,
+    ShardKey,
+    Slot,
+)
 from quarkparsec.wire.borrowing import EntryCopy
 
 PROOF_LIGHT_SLOTS_MAX: Final = 32
@@ -228,6 +237,29 @@ class LendMany(ShardQuery[list[EntryCopy], list[EntryCopy]], frozen=True):
 
     def read(self, sent: list[EntryCopy]) -> list[EntryCopy]:
         return sent
+
+
+class ReadWords(ShardQuery[list[bytes], list[int]], frozen=True):
+    """Read words by recipient ‖ slot, without their accounts. The asker knows that those live in this shard."""
+
+    epoch: Epoch
+    keys: list[bytes]
+
+    @property
+    def since(self) -> Epoch:
+        return self.epoch
+
+    def handle(self, shard: Shard) -> list[bytes]:
+        if len(self.keys) > LENT_AT_ONCE_MAX:
+            raise Rejected(f"a shard lends at most {LENT_AT_ONCE_MAX} entries at once")
+        storage = shard.view(self.epoch).storage
+        return [
+            scalar_bytes(storage(Recipient(key[:RECIPIENT_BYTES]), Slot(key[RECIPIENT_BYTES:])))
+            for key in self.keys
+        ]
+
+    def read(self, sent: list[bytes]) -> list[int]:
+        return list(map(int.from_bytes, sent))
 
 
 class ReadChangedKeys(ShardQuery[list[bytes] | None, list[bytes] | None], frozen=True):

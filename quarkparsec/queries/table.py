@@ -20,6 +20,7 @@ from quarkparsec.queries.accounts import (
     ReadCode,
     ReadPendingNonce,
     ReadStorage,
+    ReadWords,
 )
 from quarkparsec.queries.activity import ReadGlances, SumBalances
 from quarkparsec.queries.blocks import (
@@ -69,6 +70,7 @@ QUERIES: Final = (
     ReadStatePage,
     ReadWithoutLogs,
     ReadIndexProgress,
+    ReadWords,
 )
 
 _encoder: Final = msgspec.msgpack.Encoder()

@@ -11,17 +11,27 @@ import orjson
 from cluster.slave import sandbox
 from quarkparsec.calls.cluster_state import ClusterState
 from quarkparsec.calls.dispatch import CallQuery
-from quarkparsec.calls.messages import Get, SandboxResponse, Scan, Value, parameters_of
+from quarkparsec.calls.messages import (
+    AskShards,
+    Get,
+    SandboxResponse,
+    Scan,
+    ShardAnswers,
+    Value,
+    parameters_of,
+)
 from quarkparsec.calls.remote_reader import reader_of, request_for
 from quarkparsec.calls.row_cache import RowCache
 from quarkparsec.calls.scouting import StartTimer, answer_in_sandbox
 from quarkparsec.calls.state_reader import StateReader
 from quarkparsec.chain.genesis import Genesis, parse_genesis
+from quarkparsec.errors import QuarkparsecError
 from quarkparsec.interfaces.store import MemoryStore, Store
 from quarkparsec.queries.shard import Shard
 from quarkparsec.queries.table import decode_query, encode_response, read_response
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.types import Address, Epoch, Recipient, ShardId, ShardKey, home_key
+from quarkparsec.wire.envelope import to_failure
 from quarkparsec.wire.overrides import NO_OVERRIDES, Overrides
 from quarkparsec.wire.queries import (
     AccessesResponse,
@@ -108,6 +118,13 @@ class ClusterInMemory:
         reader = reader_of(task, self.cache, lambda asked: self._reply(snapshot, asked))
         return answer_in_sandbox(parameters_of(self._genesis), reader, query, self.start_timer)
 
+    def on_loop(self, calls, query: ReadOnlyCall, out_of_time=lambda: False):
+        """Answer a query as the small calls of its slave do; None if it needs a sandbox."""
+        lent, snapshot = {}, self.stores[query.shard_id]
+        while isinstance(answer := calls.answer(snapshot, query, lent, out_of_time), list):
+            lent |= {request: self._pass_on(request) for request in answer}
+        return answer
+
     def _execute(
         self,
         shard_id: int,
@@ -135,7 +152,15 @@ class ClusterInMemory:
             return Value(snapshot.get(asked.key))
         if isinstance(asked, Scan):
             return sandbox._scan(snapshot, asked)
+        if isinstance(asked, AskShards):
+            return ShardAnswers([self._pass_on(request) for request in asked.requests])
         return self._answer_query(asked)
+
+    def _pass_on(self, request: QueryRequest) -> Any:
+        try:
+            return self._reply(None, request)
+        except QuarkparsecError as error:
+            return to_failure(error)
 
     def _answer_query(self, asked: object) -> Response:
         assert isinstance(asked, QueryRequest)

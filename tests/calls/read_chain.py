@@ -27,7 +27,7 @@ from quarkparsec.development.chain import DevChain
 from quarkparsec.development.reading import Reading
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.queries import shard
-from quarkparsec.queries.accounts import Lend, LendMany, info_of
+from quarkparsec.queries.accounts import Lend, LendMany, ReadWords, info_of
 from quarkparsec.queries.table import decode_query
 from quarkparsec.root.genesis import open_root_chain
 from quarkparsec.root.topology import SlavePlace
@@ -42,7 +42,6 @@ from quarkparsec.wire.overrides import NO_OVERRIDES
 from quarkparsec.wire.queries import (
     EstimateGas,
     ListAccesses,
-    QueryRequest,
     ReadOnlyCall,
     SimpleCall,
     Submission,
@@ -262,7 +261,10 @@ class ReadChain(ClusterInMemory):
             return error
 
     def _answer_query(self, asked):
-        if isinstance(decode_query(asked.query), LendMany) and self.losses.random() < 0.2:
+        if (
+            isinstance(decode_query(asked.query), LendMany | ReadWords)
+            and self.losses.random() < 0.2
+        ):
             raise Unavailable("what should be fetched ahead is lost")
         return super()._answer_query(asked)
 
@@ -298,12 +300,9 @@ class ReadChain(ClusterInMemory):
 
     def _small(self, epoch):
         for to in self.dice.sample(WATCHED, 3):
-            shard_id, lent = self._key(to) % len(self.stores), {}
+            shard_id = self._key(to) % len(self.stores)
             query = replace(self._query(epoch, to, arguments(0)), shard_id=shard_id)
-            asked = self.stores[shard_id], query, lent, lambda: False
-            while isinstance(answer := self.small.answer(*asked), QueryRequest):
-                lent[answer] = self._answer_query(answer).value
-            if answer is not None:
+            if (answer := self.on_loop(self.small, query)) is not None:
                 self._compare("a small call", query, answer)
 
     def _replay(self, epoch):

@@ -12,7 +12,7 @@ from quarkparsec.errors import Elsewhere, PrunedHistory
 from quarkparsec.runners.evm import call
 from quarkparsec.state import history
 from quarkparsec.state.tables import HEAD_KEY, OLDEST_KEY, encode_epoch, storage_key
-from quarkparsec.wire.queries import BlockEnvironment, QueryRequest, ReadOnlyCall
+from quarkparsec.wire.queries import BlockEnvironment, ReadOnlyCall
 from tests.calls.cluster_in_memory import ClusterInMemory, first_stores, genesis_with, message
 from tests.runners.assembler import assemble, returning
 from tests.spies import spy
@@ -39,12 +39,7 @@ class Slave(ClusterInMemory):
         self.calls = SmallCalls(parameters_of(genesis))
 
     def small(self, query: ReadOnlyCall, out_of_time=lambda: False):
-        lent, snapshot = {}, self.stores[0].snapshot()
-        while isinstance(
-            answer := self.calls.answer(snapshot, query, lent, out_of_time), QueryRequest
-        ):
-            lent[answer] = self._answer_query(answer).value
-        return answer
+        return self.on_loop(self.calls, query, out_of_time)
 
 
 def query_at(epoch: int = 0, client: str = "client", **fields) -> ReadOnlyCall:

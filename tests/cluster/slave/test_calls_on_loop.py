@@ -48,11 +48,14 @@ def test_calls_take_no_longer_than_the_slave_has_been_idle(
 
 def test_only_a_few_calls_wait_for_other_shards(monkeypatch) -> None:
     monkeypatch.setattr(calls_module, "SAVED_S_MAX", 3_600)
-    monkeypatch.setattr(SmallCalls, "answer", lambda *_: QueryRequest(1, 2, b""))
+    monkeypatch.setattr(SmallCalls, "answer", lambda *_: [QueryRequest(1, 2, b"")])
 
     async def scene() -> None:
         calls, store = LoopCalls(CHAIN, lambda _: asyncio.Future()), fresh_store()
-        tasks = [asyncio.create_task(calls.answer(store, creation(SEVEN))) for _ in range(9)]
+        tasks = [
+            asyncio.create_task(calls.answer(store, creation(SEVEN)))
+            for _ in range(FETCHES_MAX + 5)
+        ]
         await asyncio.sleep(0)
         assert sum(not each.done() for each in tasks) == FETCHES_MAX
 
