@@ -15,7 +15,7 @@ from quarkparsec.chain.block import RootBlock
 from quarkparsec.jsonrpc.node import StoragePage
 from quarkparsec.queries.accounts import ReadAccount
 from quarkparsec.queries.table import read_response
-from quarkparsec.state.account import Spread
+from quarkparsec.state.account import Account, Spread
 from quarkparsec.state.spreading import prefix_of
 from quarkparsec.types import Lane, ShardId, ShardKey, Slot, home_key, shard_of
 from quarkparsec.wire.traces import Cut, ListStorage, PastBlock, ReplayStorage, StorageWords
@@ -32,9 +32,12 @@ class RemoteStorage:
     ) -> Sequence[tuple[Slot, bytes]]:
         """The slots and words of a page. Raises Rejected, Unavailable, PrunedHistory."""
         place = block.order.place(page.transaction_index)
-        # After the block, because it may have created the contract.
-        query = ReadAccount(page.recipient, parent.number if place is None else block.number)
-        account = read_response(query, await self._router.request(query))
+        # A contract that this block spreads had its own storage until the block's end.
+        account = await self._account(page, parent)
+        if place is not None and not (
+            account and account.has_code
+        ):  # the block may have created it
+            account = await self._account(page, block)
         key = home_key(page.recipient) if account is None else account.shard_key
         is_spread = account is not None and account.spread is Spread.STORAGE
         asking = _Asking(self._router, parent, page, None if is_spread else key)
@@ -44,6 +47,10 @@ class RemoteStorage:
         words = await self._router.settled(lambda: asking.listed(count)) | changed
         present = ((slot, word) for slot, word in words.items() if word)
         return [(Slot(slot), word) for slot, word in first_words(present, page.start, page.size)]
+
+    async def _account(self, page: StoragePage, block: RootBlock) -> Account | None:
+        query = ReadAccount(page.recipient, block.number)
+        return read_response(query, await self._router.request(query))
 
 
 class _Asking:
