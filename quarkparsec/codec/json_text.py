@@ -73,6 +73,11 @@ def to_json(value: object) -> bytes:
     return bytes(memoryview(orjson.dumps(value)))
 
 
+def verbatim(text: bytes) -> object:
+    """A value that `to_json` encodes as this text, which must be JSON."""
+    return orjson.Fragment(text)
+
+
 def read_json(text: bytes, limits: JsonLimits = USUAL_LIMITS) -> Any:
     """Plain values, as fast as possible. Integers beyond 64 bits become floats. Raises ValueError."""
     check_json(text, limits)

@@ -31,11 +31,12 @@ from quarkparsec.jsonrpc.streams import (
     streamed_object,
 )
 from quarkparsec.jsonrpc.views.block import header_view, transaction_hashes
-from quarkparsec.jsonrpc.views.marks import BlockMark, log_count, mark, transaction_count
+from quarkparsec.jsonrpc.views.marks import log_count, mark, transaction_count
 from quarkparsec.jsonrpc.views.raw import around_transactions, as_item
-from quarkparsec.jsonrpc.views.receipt import log_view, receipt_view, with_reason
+from quarkparsec.jsonrpc.views.receipt import with_reason
 from quarkparsec.jsonrpc.views.transaction import transaction_view
 from quarkparsec.queries.blocks import ReadBodySize, ReadPage
+from quarkparsec.queries.receipt_json import BlockMark, log_view, receipt_view
 from quarkparsec.types import Hash32, ShardId
 
 PAGE_BYTES_MAX: Final = 2**17
@@ -58,7 +59,7 @@ REASONS_MS_MAX: Final = 10_000
 _GAS_PER_BYTE_MIN: Final = 4
 """What a zero of call data costs. All other bytes of a block cost more."""
 
-_STORED_BYTES_PER_ITEM: Final = 256
+STORED_BYTES_PER_ITEM: Final = 256
 """Decoding so many bytes of receipts takes about as long as showing a transaction."""
 
 FindReasons = Callable[
@@ -231,7 +232,7 @@ async def _mined(node: Node, block: RootBlock) -> AsyncIterator[list[_Mined]]:
     async for some in _stored(node, block, has_receipts=True):
         encoded = [each.encoded_receipt for each in some]
         decoded = await node.render_view(
-            sum(map(len, encoded)) // _STORED_BYTES_PER_ITEM, partial(_decode, encoded)
+            sum(map(len, encoded)) // STORED_BYTES_PER_ITEM, partial(_decode, encoded)
         )
         mined = []
         for (shard_id, entry, _), receipt in zip(some, decoded, strict=True):

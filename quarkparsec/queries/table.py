@@ -39,6 +39,7 @@ from quarkparsec.queries.network import ReadBodies, ReadStatePage
 from quarkparsec.queries.nonces import FindNonce
 from quarkparsec.queries.pool import ReadPoolSize, ReadWaiting
 from quarkparsec.queries.query import Query, Result
+from quarkparsec.queries.receipt_json import RenderReceipts
 from quarkparsec.queries.shard import Shard
 
 QUERIES: Final = (
@@ -71,6 +72,7 @@ QUERIES: Final = (
     ReadWithoutLogs,
     ReadIndexProgress,
     ReadWords,
+    RenderReceipts,
 )
 
 _encoder: Final = msgspec.msgpack.Encoder()

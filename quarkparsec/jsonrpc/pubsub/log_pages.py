@@ -21,8 +21,8 @@ from quarkparsec.jsonrpc.block_contents import read_entries, read_receipts
 from quarkparsec.jsonrpc.limits import LOG_PAGE_BYTES
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.pubsub.log_index import LogIndex
-from quarkparsec.jsonrpc.views.marks import BlockMark, log_count, mark, mark_of
-from quarkparsec.jsonrpc.views.receipt import log_view
+from quarkparsec.jsonrpc.views.marks import log_count, mark, mark_of
+from quarkparsec.queries.receipt_json import BlockMark, log_view
 from quarkparsec.types import Hash32, Recipient
 from quarkparsec.wire.root_queries import RemovedLogs, notification_bytes
 

@@ -6,22 +6,12 @@ its transactions, logs and gas from the beginning of its own block, and a client
 
 from __future__ import annotations
 
-from typing import NamedTuple
-
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.header import Header
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.queries.blocks import BlockId
-from quarkparsec.types import ShardId, Wei
-
-
-class BlockMark(NamedTuple):
-    """The facts about a block that are repeated in all its transactions, receipts and logs."""
-
-    hash: str
-    number: str
-    timestamp: str
-    base_fee: Wei
+from quarkparsec.queries.receipt_json import BlockMark
+from quarkparsec.types import ShardId
 
 
 def transaction_count(block: RootBlock) -> int:

@@ -13,10 +13,10 @@ from quarkparsec.chain.legs import ExecutionLeg, Legs, TicketLeg
 from quarkparsec.chain.serial_order import SerialPosition
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.jsonrpc.node import Acknowledged, TransactionStatus
-from quarkparsec.jsonrpc.views.marks import BlockMark
 from quarkparsec.jsonrpc.views.receipt import mined_receipt_view
 from quarkparsec.migration.blocks import old_leg_views
 from quarkparsec.queries.blocks import MinedTransaction
+from quarkparsec.queries.receipt_json import BlockMark
 from quarkparsec.types import Fingerprint, ShardId, Stage
 
 

@@ -22,8 +22,8 @@ from quarkparsec.chain.transaction import (
     legacy_v,
 )
 from quarkparsec.codec.quantities import data, quantity
-from quarkparsec.jsonrpc.views.marks import BlockMark
-from quarkparsec.types import Recipient, ShardKey
+from quarkparsec.queries.receipt_json import BlockMark, optional_recipient
+from quarkparsec.types import ShardKey
 
 
 def transaction_view(transaction: Transaction, block: BlockMark, index: int) -> dict[str, Any]:
@@ -68,11 +68,6 @@ def unsigned_view(
     if kind == SET_CODE:
         view["authorizationList"] = list(map(_authorization_view, authorizations))
     return view
-
-
-def optional_recipient(recipient: Recipient | None) -> str | None:
-    """An address, or null."""
-    return None if recipient is None else data(recipient)
 
 
 def access_list_view(access_list: AccessList) -> list[dict[str, Any]]:

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from functools import partial
 from typing import Any, Final
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.codec.quantities import quantity
+from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc import long_blocks
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.block import (
@@ -26,6 +28,7 @@ from quarkparsec.jsonrpc.long_blocks import (
 from quarkparsec.jsonrpc.method import Client, Cost, Method
 from quarkparsec.jsonrpc.methods.eth.revert_reasons import block_revert_reasons, revert_reasons
 from quarkparsec.jsonrpc.node import Node
+from quarkparsec.jsonrpc.rendered_receipts import is_large, rendered_receipts
 from quarkparsec.jsonrpc.streams import Stream, streamed_list
 from quarkparsec.jsonrpc.views.block import block_view
 from quarkparsec.jsonrpc.views.marks import log_count, transaction_count
@@ -59,14 +62,17 @@ async def whole_block(node: Node, block: RootBlock, full: bool) -> dict[str, Any
 
 async def get_block_receipts(
     node: Node, client: Client, which: BlockReference
-) -> list[dict[str, Any]] | Stream | None:
+) -> list[Any] | Stream | None:
     """All receipts of a block."""
     block = await find_block(node, which)
     if block is None:
         return None
+    find_reasons = partial(revert_reasons, node, client, block)
     if await is_long(node, block, TRANSACTION_JSON_BYTES, LOG_JSON_BYTES):
-        find_reasons = partial(revert_reasons, node, client, block)
         return streamed_list(long_blocks.receipts(node, block, find_reasons))
+    if is_large(block) and not node.is_development:
+        with suppress(InvalidInput):  # a slave of release 0.10.0
+            return await rendered_receipts(node, block, find_reasons)
     return await whole_receipts(node, block, client)
 
 
