@@ -24,7 +24,9 @@ COMMANDS: Final = {
     "handover": "distant.handover:handover",
     "index": "index:index",
     "live-spreading": "live_spreading:live_spreading",
+    "indexer": "indexer:indexer",
     "network": "network:network",
+    "master-cost": "indexer:master_cost",
     "members": "members:members",
     "picture": "page.picture:picture",
     "replication": "replication.command:replication",
@@ -35,6 +37,7 @@ COMMANDS: Final = {
     "soak": "soak.command:soak",
     "soak-hosts": "soak.hosts_command:soak_hosts",
     "spread": "scale.aliases:spread",
+    "spread-reads": "spread_reads:spread_reads",
     "sustained": "sustained:sustained",
 }
 

@@ -15,6 +15,8 @@ _ENDED_CHILDREN: Final = slice(13, 15)
 """The positions of their user and kernel time in /proc/<pid>/stat, after the name."""
 
 US_PER_S: Final = 1_000_000
+IDLE_S: Final = 4
+"""Several heartbeats."""
 QUIET_S: Final = 0.02
 QUIET_LOOKS_MAX: Final = 15_000
 """Five minutes, which is enough to compact millions of accounts."""
@@ -29,6 +31,13 @@ def cpu_meter(processes: Mapping[str, int]) -> Callable[[], dict[str, float]]:
     """A function that returns the seconds that each process has used from now until it is called."""
     before = cpu_times_s(processes)
     return lambda: {name: now - before[name] for name, now in cpu_times_s(processes).items()}
+
+
+def idle_shares(processes: Mapping[str, int]) -> dict[str, float]:
+    """The share of a core that each process takes without any request, by name."""
+    meter = cpu_meter(processes)
+    time.sleep(IDLE_S)
+    return {name: spent_s / IDLE_S for name, spent_s in meter().items()}
 
 
 def cpu_us(report: LoadReport, prefix: str = "") -> float:

@@ -37,6 +37,9 @@ pace_option: Final = click.option(
     help="Minimum time between two blocks of a dapp's chain.",
     show_default="that of new-genesis",
 )
+commit_option: Final = click.option(
+    "--commit", help="Measure the node of this commit instead of the present one."
+)
 quick_option: Final = click.option(
     "--quick", is_flag=True, help="Measure less. This is faster but less precise."
 )

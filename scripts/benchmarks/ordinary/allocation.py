@@ -51,9 +51,11 @@ class Allocation:
         """Give a user ether."""
         self._accounts[user] = FUNDED
 
-    def add_token(self, *, is_spread: bool = False) -> Recipient:
+    def add_token(self, *, is_spread: bool = False, **fields: object) -> Recipient:
         """Add the load test's ERC-20 token."""
-        return self._add_contract(self.new_address(), _TOKEN_CODE.hex(), spread=is_spread)
+        return self._add_contract(
+            self.new_address(), _TOKEN_CODE.hex(), spread=is_spread, **fields
+        )
 
     def give(self, token: Recipient, holder: Recipient, amount: int = HOLDING) -> None:
         self._store(token, keccak(words(holder, _BALANCES)), amount)

@@ -99,10 +99,10 @@ class Dapp(ABC):
     def _create_token(self) -> Recipient:
         return self._create(compiled(SOURCE)["Token"], gas=TOKEN_GAS, may_spread=True)
 
-    def _create_coin(self, name: str = "Stablecoin") -> Recipient:
+    def _create_coin(self, name: str = "Stablecoin", *, may_spread: bool = True) -> Recipient:
         code = self._create(compiled(SOURCE)[name])
         self._wait()
-        proxy = self._create(compiled(SOURCE)["CoinProxy"], code, may_spread=True)
+        proxy = self._create(compiled(SOURCE)["CoinProxy"], code, may_spread=may_spread)
         self._wait()
         return proxy
 

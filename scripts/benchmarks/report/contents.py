@@ -61,6 +61,14 @@ SOURCES: Final = {
             )
         },
     ),
+    "spread-reads": Source("--slaves 4 --rounds 5 --reads 50", {"spread-reads": PagePart()}),
+    "spread-reads-16": Source(
+        "--shards 16 --slaves 16 --rounds 3 --reads 50",
+        {"spread-reads-16": PagePart()},
+        benchmark="spread-reads",
+    ),
+    "master-cost": Source("", {"master-cost": PagePart()}),
+    "indexer": Source("--shards 16 --slaves 4 --transactions 12000", {"indexer": PagePart()}),
     "cluster": Source("", {"latency": PagePart(without=("committed/s", "per CPU-second"))}),
     "gas": Source("--slowest 8", {"gas": PagePart(without=("", "ns/gas", "error"))}),
     "distant": Source("--rounds 3 --transactions 300 --probes 5", {"distant": PagePart()}),
