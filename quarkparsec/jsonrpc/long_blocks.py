@@ -174,8 +174,7 @@ async def receipts(node: Node, block: RootBlock, find_reasons: FindReasons) -> I
         for _, entry, receipt, start in some:
             reason = b"" if receipt.status else reasons.get(keccak(entry.raw), b"")
             if len(receipt.logs) <= PIECE_LOGS_MAX:
-                transaction = decode_transaction(entry.raw, entry.sender)
-                view = receipt_view(transaction, receipt, block_mark, start)
+                view = receipt_view(entry, receipt, block_mark, start)
                 views.append(with_reason(view, reason))
                 continue
             yield items(views) + b","
@@ -189,8 +188,7 @@ def stream_receipt(entry: BodyEntry, receipt: Receipt, block: BlockMark, start: 
     """A receipt with many logs. `start` is what its block has before it."""
 
     def others() -> dict[str, Any]:
-        transaction = decode_transaction(entry.raw, entry.sender)
-        view = receipt_view(transaction, replace(receipt, logs=()), block, start)
+        view = receipt_view(entry, replace(receipt, logs=()), block, start)
         return {name: value for name, value in view.items() if name != "logs"}
 
     found = _logs_of(entry, receipt, block, start, LogFilter(frozenset(), ()))

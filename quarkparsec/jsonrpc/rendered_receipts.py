@@ -9,8 +9,8 @@ from typing import Final
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.receipt import Receipt
-from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.codec.json_text import verbatim
+from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.long_blocks import STORED_BYTES_PER_ITEM, FindReasons
 from quarkparsec.jsonrpc.node import Node
@@ -55,10 +55,9 @@ async def rendered_receipts(
     def view(found: bytes | Unrendered) -> object:
         if isinstance(found, bytes):
             return verbatim(found)
-        transaction = decode_transaction(found.entry.raw, found.entry.sender)
         receipt = Receipt.decode_stored(found.encoded_receipt)
-        plain = receipt_view(transaction, receipt, block_mark, found.start)
-        return with_reason(plain, reasons.get(transaction.hash, b""))
+        plain = receipt_view(found.entry, receipt, block_mark, found.start)
+        return with_reason(plain, reasons.get(keccak(found.entry.raw), b""))
 
     items = sum(1 + len(found.encoded_receipt) // STORED_BYTES_PER_ITEM for _, found in left)
     return await node.render_view(items, lambda: list(map(view, block.order.merge(by_shard))))

@@ -8,15 +8,20 @@ from quarkparsec.chain.block import BodyEntry
 from quarkparsec.chain.block_order import Offsets
 from quarkparsec.chain.log import Log
 from quarkparsec.chain.receipt import Receipt
-from quarkparsec.chain.transaction import Transaction, decode_transaction
+from quarkparsec.chain.transaction import ACCESS_LIST, DYNAMIC_FEE, NATIVE, SET_CODE
+from quarkparsec.codec import rlp
 from quarkparsec.codec.json_text import to_json
 from quarkparsec.codec.quantities import data, quantity
+from quarkparsec.crypto.keccak import keccak
 from quarkparsec.queries.blocks import BlockQuery
 from quarkparsec.queries.shard import Shard
 from quarkparsec.types import Recipient, Wei
 
 RENDERED_BYTES_MAX: Final = 2**15
 """The stored transactions and receipts after which a page ends: 90 token transfers, a few milliseconds of a slave."""
+
+_TARGET_FIELDS: Final = {ACCESS_LIST: 4, DYNAMIC_FEE: 5, SET_CODE: 5, NATIVE: 7}
+_LEGACY_TARGET_FIELD: Final = 3
 
 
 class BlockMark(NamedTuple):
@@ -58,8 +63,7 @@ class RenderReceipts(BlockQuery[list[bytes | Unrendered], list[bytes | Unrendere
             if is_long or not receipt.status:
                 page.append(Unrendered(entry, stored.encoded_receipt, start, not receipt.status))
             else:
-                transaction = decode_transaction(entry.raw, entry.sender)
-                page.append(to_json(receipt_view(transaction, receipt, mark, start)))
+                page.append(to_json(receipt_view(entry, receipt, mark, start)))
             size_bytes += own_bytes
             if size_bytes >= RENDERED_BYTES_MAX:
                 break
@@ -76,10 +80,10 @@ def start_after(shift: Offsets, position: int, logs_before: int, receipt: Receip
 
 
 def receipt_view(
-    transaction: Transaction, receipt: Receipt, block: BlockMark, start: Offsets
+    entry: BodyEntry, receipt: Receipt, block: BlockMark, start: Offsets
 ) -> dict[str, Any]:
     """A receipt. `start` is what its block has before it."""
-    transaction_hash, index = data(transaction.hash), quantity(start.transactions)
+    transaction_hash, index = data(keccak(entry.raw)), quantity(start.transactions)
     return {
         "type": quantity(receipt.type),
         "status": quantity(receipt.status),
@@ -87,8 +91,8 @@ def receipt_view(
         "blockNumber": block.number,
         "transactionHash": transaction_hash,
         "transactionIndex": index,
-        "from": data(transaction.sender),
-        "to": optional_recipient(transaction.to),
+        "from": data(entry.sender),
+        "to": optional_recipient(target_in(entry.raw)),
         "contractAddress": optional_recipient(receipt.contract),
         "gasUsed": quantity(receipt.gas_used),
         "cumulativeGasUsed": quantity(start.gas + receipt.gas_used),
@@ -117,6 +121,12 @@ def log_view(
         "logIndex": quantity(log_index),
         "removed": False,
     }
+
+
+def target_in(raw: bytes) -> Recipient | None:
+    """The `to` of a committed transaction. Checking all its fields again would take a fifth of a receipt's time."""
+    fields: list[Any] = rlp.decode_list(raw, 1 if raw[0] in _TARGET_FIELDS else 0)
+    return fields[_TARGET_FIELDS.get(raw[0], _LEGACY_TARGET_FIELD)] or None
 
 
 def optional_recipient(recipient: Recipient | None) -> str | None:

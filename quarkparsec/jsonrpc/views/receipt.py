@@ -8,8 +8,8 @@ from typing import Any
 from quarkparsec.chain.block import BodyEntry, RootBlock
 from quarkparsec.chain.block_order import Offsets
 from quarkparsec.chain.receipt import Receipt
-from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.codec.quantities import data
+from quarkparsec.crypto.keccak import keccak
 from quarkparsec.jsonrpc.views.marks import mark
 from quarkparsec.queries.blocks import MinedTransaction
 from quarkparsec.queries.receipt_json import (
@@ -21,8 +21,7 @@ from quarkparsec.types import Hash32
 
 def mined_receipt_view(mined: MinedTransaction, block: RootBlock) -> dict[str, Any]:
     """The receipt of a transaction in `block`."""
-    transaction = decode_transaction(mined.entry.raw, mined.entry.sender)
-    return receipt_view(transaction, mined.receipt, mark(block), start_of(mined, block))
+    return receipt_view(mined.entry, mined.receipt, mark(block), start_of(mined, block))
 
 
 def start_of(mined: MinedTransaction, block: RootBlock) -> Offsets:
@@ -41,9 +40,10 @@ def block_receipts_view(
     block_mark, start = mark(block), Offsets()
     views: list[dict[str, Any]] = []
     for entry, receipt in zip(entries, receipts, strict=True):
-        transaction = decode_transaction(entry.raw, entry.sender)
-        view = receipt_view(transaction, receipt, block_mark, start)
-        views.append(with_reason(view, reasons.get(transaction.hash, b"")))
+        view = receipt_view(entry, receipt, block_mark, start)
+        views.append(
+            view if receipt.status else with_reason(view, reasons.get(keccak(entry.raw), b""))
+        )
         start = Offsets(len(views), start.logs + len(receipt.logs), start.gas + receipt.gas_used)
     return views
 
