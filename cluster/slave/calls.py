@@ -33,7 +33,7 @@ from quarkparsec.calls.messages import (
 )
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Unavailable
-from quarkparsec.interfaces.store import Source
+from quarkparsec.interfaces.store import Reader, Source
 from quarkparsec.limits import OPEN_CALLS_MAX
 from quarkparsec.operator_limits import DEFAULT_LIMITS, Limits
 from quarkparsec.wire.envelope import Message, raise_failure
@@ -72,7 +72,8 @@ class LoopCalls:
     async def answer(self, store: Source, query: ReadOnlyCall) -> Message | None:
         """The answer, or None if a sandbox has to give it. Raises the same errors as a sandbox."""
         lent: Lent = {}
-        while isinstance(answer := self._attempt(store, query, lent), list):
+        snapshot = store.snapshot()  # each further one would need an iterator of its own
+        while isinstance(answer := self._attempt(snapshot, query, lent), list):
             if self._fetches >= FETCHES_MAX:
                 return None
             self._fetches += 1
@@ -83,7 +84,7 @@ class LoopCalls:
         return answer
 
     def _attempt(
-        self, store: Source, query: ReadOnlyCall, lent: Lent
+        self, snapshot: Reader, query: ReadOnlyCall, lent: Lent
     ) -> Message | list[QueryRequest] | None:
         began_s = monotonic()
         before_s, self._idle_s = self._idle_s, began_s - process_time()
@@ -92,7 +93,7 @@ class LoopCalls:
             return None
         self._end_s = began_s + RUN_S
         try:
-            return self._small.answer(store.snapshot(), query, lent, self._is_over)
+            return self._small.answer(snapshot, query, lent, self._is_over)
         finally:
             ended_s = monotonic()
             self._saved_s -= ended_s - began_s
