@@ -20,8 +20,10 @@ from quarkparsec.queries.receipt_json import RenderReceipts, Unrendered, receipt
 from quarkparsec.types import ShardId
 
 TRANSACTIONS_MIN: Final = 2_000
+"""A smaller block is rendered by the gateway, which keeps up. The slaves need their time for blocks."""
+
 SHARDS_MIN: Final = 4
-"""A block with fewer of either is rendered by the gateway, which keeps up. The slaves need their time for blocks."""
+"""Fewer shards make no more receipts than one gateway can render."""
 
 PAGE_RECEIPTS_MAX: Final = 128
 """Receipts that a shard is asked for at once."""
