@@ -34,9 +34,8 @@ class RemoteStorage:
         place = block.order.place(page.transaction_index)
         # A contract that this block spreads had its own storage until the block's end.
         account = await self._account(page, parent)
-        if place is not None and not (
-            account and account.has_code
-        ):  # the block may have created it
+        may_be_new = place is not None and not (account and account.has_code)
+        if may_be_new:
             account = await self._account(page, block)
         key = home_key(page.recipient) if account is None else account.shard_key
         is_spread = account is not None and account.spread is Spread.STORAGE

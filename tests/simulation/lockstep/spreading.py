@@ -20,7 +20,7 @@ from tests.simulation.spread_tokens import EVERYTHING, MINT, TAKE, TOKEN_CODE, s
 from tests.simulation.tokens import order
 
 TOKEN, KEY = b"\x70" * 16 + bytes(4), 3
-"""Its home is shard 0. It lives in shard 1 of two, and so in the new half after a split."""
+"""The token's home is shard 0. It lives in shard 1 of two, and so in the new half after a split."""
 HOLDERS = sorted([bytes([number]) * 20 for number in range(1, 17)], key=slot_of)
 """In the order of their slots. Every second one has a balance at first."""
 USERS = [user(shard_id, index) for shard_id in range(4) for index in range(3)]
