@@ -185,4 +185,5 @@ def _describe(rules: ChainRules | RuleChange) -> str:
         shown[name] = values[name] and len(values[name])
     if isinstance(rules, RuleChange):  # it can switch these off
         shown |= {name: "none" for name in rules.named_only if values[name] in (0, frozenset())}
+        shown |= {name: "False" for name, value in values.items() if value is False}
     return ", ".join(f"{name} {value}" for name, value in shown.items() if value)

@@ -247,6 +247,10 @@ class DevChain:
             raise Rejected(
                 "the base fee of a development chain moves with its blocks, not with time"
             )
+        if wanted.live_spreading:
+            raise Rejected(
+                "a development chain runs in one process, and spreads no existing contract"
+            )
         rules = self._rules
         outlook = outlook_of(self.head, rules, wanted)
         if not is_dry_run:

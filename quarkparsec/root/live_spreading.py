@@ -34,6 +34,8 @@ IDLE_MS: Final = 2_000
 """A chain is idle if it has had no transaction for this long."""
 
 
+NOT_WITH_SAME_KEY: Final = "a chain with same_key can't spread an existing contract"
+
 EXEMPT_MAX: Final = 256
 """The contracts that an operator can exempt. Every report of the cluster's health lists them."""
 
@@ -82,7 +84,7 @@ class Spreader:
     def why_forbidden(self, head: RootBlock) -> str | None:
         """Return why the block after `head` may not begin to spread a contract, or None if it may."""
         if self._genesis.contract_calls != "any_key":
-            return "a chain with same_key can't spread an existing contract"
+            return NOT_WITH_SAME_KEY
         if not (head.next_rules or self._genesis.rules).live_spreading:
             return (
                 "this chain's rules don't let an existing contract spread; "

@@ -27,6 +27,7 @@ from quarkparsec.interfaces.store import Reader, WriteBatch
 from quarkparsec.root.blocks import still_upcoming
 from quarkparsec.root.epoch_plan import EpochPlan
 from quarkparsec.root.following.role import Role
+from quarkparsec.root.live_spreading import NOT_WITH_SAME_KEY
 from quarkparsec.root.store import RootStore, upgrade_batch
 from quarkparsec.types import Epoch
 from quarkparsec.versions import DATA_FORMAT, FIRST_FORMAT, FORMAT_ROW, TRUE_BLOCKS_FORMAT
@@ -130,6 +131,8 @@ class RuleChanges:
             raise Rejected(
                 f"this cluster's processes know only revision {known}; upgrade them all first"
             )
+        if wanted.live_spreading and self._genesis.contract_calls != "any_key":
+            raise Rejected(NOT_WITH_SAME_KEY)
         # An open epoch may have begun before the upgrade, so only the revision that `last` names is certain.
         recording = revision_of(last.next_rules), last.number + 1
         if fault := refills_fault(self._genesis.supply, wanted.reserve_refills, *recording):

@@ -15,7 +15,7 @@ from cluster.commands.operating.diagnosis import View
 from cluster.commands.operating.reshard import POLL_S, patient_status
 from cluster.local.directory.admin_port import admin_client, ask_admin
 from quarkparsec.codec.quantities import data
-from quarkparsec.errors import Rejected
+from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.types import Recipient
 from quarkparsec.wire.autopilot import NO_SPREADING
 
@@ -44,13 +44,16 @@ def main(contract: Recipient | None, exempt: bool | None, yes: bool, data_dir: P
     """
     if contract is None and exempt is not None:
         raise click.UsageError("name the contract to exempt")
-    view = ask_admin(data_dir, "admin_status")
+    try:
+        view = ask_admin(data_dir, "admin_status")
+    except Unavailable as error:
+        raise Unavailable(f"{error}; this command needs a running cluster") from error
     if not view.get("spreading"):
         raise Rejected(NO_SPREADING)
     if contract is None:
         click.echo("\n".join(spreading_lines(view)) or "No contract is being spread.")
         for address in view["spreading"]["exempt"]:
-            click.echo(f"{address} is exempt")
+            click.echo(f"{address} is exempt while this cluster produces the blocks")
     elif exempt is None:
         confirm(f"Spreading {data(contract)} can't be undone. Go on?", yes=yes)
         try:

@@ -5,6 +5,7 @@ from random import Random
 import pytest
 
 from quarkparsec.chain.live_spreading import Spreading, Stage
+from quarkparsec.chain.rules import RuleChange
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
 from quarkparsec.errors import Rejected
 from quarkparsec.root.load import leg_plan
@@ -218,6 +219,12 @@ def test_a_shard_refuses_what_cannot_be_spread(contract):
 def test_other_chains_stay_as_they_are(fields, reason):
     with pytest.raises(Rejected, match=reason):
         Producer(genesis_with_token(2, **fields)).spread()
+
+
+def test_a_chain_with_same_key_cannot_adopt_the_rule():
+    producer = Producer(genesis_with_token(2, contract_calls="same_key", live_spreading=False))
+    with pytest.raises(Rejected, match="same_key"):
+        producer.machines[MASTER].check_change(RuleChange(0, live_spreading=True))
 
 
 def test_a_second_contract_must_wait():

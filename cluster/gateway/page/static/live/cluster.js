@@ -69,8 +69,9 @@ function verdict(cluster, away) {
   if (back.length) return ["warn", `${listed(back)} ${are(back)} back. All shards are working.`];
   const swept = Number(cluster.sweptPercent);
   const sweep = swept < 100 ? `, and ${swept} % swept after the split` : "";
+  const spreading = cluster.spreading?.current ? ", and a contract is being spread" : "";
   const size = `${counted(cluster.shards.length, "shard")} on ${counted(cluster.slaves.length, "slave")}`;
-  return ["good", `${roleWords(cluster.network)}${size}, all working${sweep}`];
+  return ["good", `${roleWords(cluster.network)}${size}, all working${sweep}${spreading}`];
 }
 
 function are(some) {
