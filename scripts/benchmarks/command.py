@@ -34,6 +34,7 @@ COMMANDS: Final = {
     "reshard": "reshard.command:reshard",
     "routers": "scale.aliases:routers",
     "scale": "scale.command:scale",
+    "scale-follower": "scale.follower.command:scale_follower",
     "soak": "soak.command:soak",
     "soak-hosts": "soak.hosts_command:soak_hosts",
     "spread": "scale.aliases:spread",

@@ -124,7 +124,7 @@ _DAPPS: Final = {
 }
 _SPREAD: Final = {
     f"{name}-spread": _DAPPS[name]._replace(title=f"{_DAPPS[name].title}, spread", whole=name)
-    for name in ("coin", "safes", "relayers", "swaps", "mint", "fee", "payroll", "book")
+    for name in ("coin", "shops", "safes", "relayers", "swaps", "mint", "fee", "payroll", "book")
 }
 LOADS: Final = {
     **_DAPPS,

@@ -12,5 +12,6 @@ chart            multiples of one shard against slaves
 command          `scripts/bench scale`
 call_cost        `scripts/bench call-cost`
 growth           `scripts/bench growth`
+follower         `scripts/bench scale-follower`
 aliases          the commands that it has replaced
 """

@@ -111,6 +111,7 @@ async def _load(
         blocks=[len(each.waits_s) for each in flood.blocks],
         has_repeated=traffic.has_repeated,
         metrics=gains,
+        last_block=last.number,
         stages=growing.stages,
         waiting=growing.waiting,
         spread=len(warming.spread),

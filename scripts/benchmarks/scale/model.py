@@ -66,6 +66,8 @@ class Modelled(NamedTuple):
     """Whether any user has sent a second transaction."""
     metrics: dict[str, float]
     """What the node's counters and histograms have gained, summed over processes and shards."""
+    last_block: int = 0
+    """The number of the last block that counts."""
     cpu_s: float = 0
     """What the run has really taken."""
     stages: Sequence[Stage] = ()

@@ -40,10 +40,7 @@ async def _run(setting: Setting, cores: asyncio.Semaphore, code: Path) -> Modell
         with scratch_folder() as folder:
             (folder / "setting.json").write_bytes(msgspec.json.encode(setting))
             name = f"{setting.load} on {setting.slaves} slaves"
-            if await _status_of_run(folder, code):
-                raise Unavailable(
-                    with_output(f"the model of {name} has failed:", folder / "output")
-                )
+            await run_in(folder, name, code)
             found = msgspec.json.decode((folder / "modelled.json").read_bytes(), type=Modelled)
     console.print(
         f"{name}: {found.per_s:,.0f} a second, after {found.cpu_s:.0f} s of CPU", style="dim"
@@ -51,11 +48,17 @@ async def _run(setting: Setting, cores: asyncio.Semaphore, code: Path) -> Modell
     return found
 
 
-async def _status_of_run(folder: Path, code: Path) -> int:
+async def run_in(folder: Path, name: str, code: Path, module: str = "model") -> None:
+    """Run a module of this package on the setting in a folder. Raises Unavailable if it fails."""
+    if await _status_of_run(folder, code, module):
+        raise Unavailable(with_output(f"the model of {name} has failed:", folder / "output"))
+
+
+async def _status_of_run(folder: Path, code: Path, module: str) -> int:
     paths = os.pathsep.join(map(str, (code, ROOT / "scripts")))
     with (folder / "output").open("wb") as output:
         process = await asyncio.create_subprocess_exec(
-            *(sys.executable, "-P", "-m", "benchmarks.scale.model", folder),
+            *(sys.executable, "-P", "-m", f"benchmarks.scale.{module}", folder),
             env=os.environ | {"PYTHONPATH": paths},
             stdout=output,
             stderr=output,

@@ -30,6 +30,7 @@ from quarkparsec.versions import DATA_FORMAT
 
 HOST: Final = "127.0.0.1"
 FIRST_PORT: Final = 2_000
+FIRST_FOLLOWER_PORT: Final = 4_000
 """No real port is opened."""
 START_LOOKS_MAX: Final = 600
 
@@ -48,11 +49,15 @@ class VirtualCluster:
         slaves: int,
         joining: int = 0,
         replicas: int = 1,
+        source: str = "",
     ) -> None:
-        """`joining`: further slaves, for `start_joining`. Their gateways run from the start."""
+        """`joining`: further slaves, for `start_joining`. Their gateways run from the start.
+
+        `source`: the URL of a cluster that this one follows.
+        """
         self._world: Final = world
         self._whole: Final = load_identity(
-            _write_files(folder, genesis, slaves + joining, replicas)
+            _write_files(folder, genesis, slaves + joining, replicas, source)
         )
         config = replace(self._whole.config, slaves=self._whole.config.slaves[:slaves])
         if joining:
@@ -126,9 +131,9 @@ def totals_of(exposition: str) -> dict[str, float]:
     return dict(totals)
 
 
-def _write_files(folder: Path, genesis: bytes, slaves: int, replicas: int) -> Path:
+def _write_files(folder: Path, genesis: bytes, slaves: int, replicas: int, source: str) -> Path:
     """Write a data directory, and return the path of its configuration."""
-    ports = itertools.count(FIRST_PORT)
+    ports = itertools.count(FIRST_FOLLOWER_PORT if source else FIRST_PORT)
 
     def place(**fields: object) -> dict[str, Any]:
         return {"host": HOST, "port": next(ports), **fields}
@@ -146,11 +151,11 @@ def _write_files(folder: Path, genesis: bytes, slaves: int, replicas: int) -> Pa
         ],
     }
     files = {
-        "cluster.json": orjson.dumps(config),
+        "cluster.json": orjson.dumps(config | ({"follow": [source]} if source else {})),
         "genesis.json": genesis,
         "secret": os.urandom(32),
         "token": os.urandom(32).hex().encode(),
-        "producer.key": DEVNET_KEY.hex().encode(),
+        "producer.key": (os.urandom(32) if source else DEVNET_KEY).hex().encode(),
     }
     for name, content in files.items():
         (folder / name).touch(0o600)
