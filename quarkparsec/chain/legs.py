@@ -219,6 +219,11 @@ class Legs(NamedOnly, _LegFields):
         )
 
     @classmethod
+    def decode(cls, encoded: bytes) -> Legs:
+        """The inverse of `encode`. Raises InvalidInput."""
+        return cls.from_item(rlp.decode(encoded))
+
+    @classmethod
     def from_item(cls, item: rlp.Item) -> Legs:
         """Read what `encode` wrote. Raises InvalidInput for anything else."""
         fields = _fields(item)

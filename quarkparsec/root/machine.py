@@ -424,7 +424,8 @@ class RootMachine:
             skipped = tuple([each.hash for each in empty[:-1]])
             return WritingRootBlock(empty[-1], self._write(empty[-1], splits=False), skipped)
         else:
-            plan = self.importer.next_plan(head, shards, self._schedule.next_round(head))
+            round_ = self._schedule.next_round(head)
+            plan = self.importer.next_plan(head, shards, round_, has_excerpts=self.is_upgraded)
             self._rearrangement.splits = plan is not None and plan.splits(head)
             if self.role.is_paused and self.importer.is_stalled:
                 self.importer.clear()
@@ -456,8 +457,7 @@ class RootMachine:
         """Once all participants have ended the lane: enlist missing ones, open the next lane, or seal."""
         if len(now.ended) < len(now.plan.participants):
             return now
-        if now.plan.lacks_participants:
-            fault = named_fault(now)
+        if (fault := named_fault(now)) or now.plan.lacks_participants:
             return self._refute(now, fault) if fault else self._abort(now)
         ended = tuple(now.ended.values())
         missing = missing_participants(now.plan, ended) if now.lane == Lane.IN_SHARD else ()

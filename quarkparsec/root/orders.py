@@ -211,7 +211,8 @@ class Orders:
         plan, shard_id, lane = now.plan, shard.shard_id, None
         if now.lane != Lane.IN_SHARD:
             known = plan.participants if plan.enlists_late else None
-            lane = wire.OpenLane(shard_id, plan.round, now.lane, known, now.legs_for(shard_id))
+            legs, excerpts = now.legs_for(shard_id), now.excerpts.get(shard_id, {})
+            lane = wire.OpenLane(shard_id, plan.round, now.lane, known, legs, excerpts)
             if shard_id not in now.late:
                 return lane
         is_behind = shard.was_dormant and shard.applied != self._head.number

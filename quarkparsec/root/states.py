@@ -27,6 +27,7 @@ from quarkparsec.interfaces import effects as effect
 from quarkparsec.interfaces.effects import Persisted, Tick
 from quarkparsec.root.blocks import block_load, build_root_block, coinbase_home
 from quarkparsec.root.epoch_plan import EpochPlan, paid_shard
+from quarkparsec.root.following.relay import relay
 from quarkparsec.root.members.attester import MaySign
 from quarkparsec.root.members.certifier import Equivocated
 from quarkparsec.root.topology import Topology
@@ -57,11 +58,14 @@ class AwaitingLane(NamedTuple):
     """The participants that have been enlisted for this lane, and begin with it."""
     legs: Mapping[ShardId, LegPlan] = {}
     """The plans for the sums with which this lane 2 begins."""
+    excerpts: Mapping[ShardId, dict[ShardId, list[bytes]]] = {}
+    """What a follower's shards have sent each other before this lane."""
 
     def followed_by(self, lane: int, missing: Collection[ShardId]) -> AwaitingLane:
         """The next lane, with the missing shards and those that get a leg."""
         legs = self.plan.legs(self.ended.values(), missing) if lane == Lane.TICKETS else {}
-        return AwaitingLane(self.plan, lane, {}, legs=legs).enlist(
+        excerpts = relay(self.ended.values())
+        return AwaitingLane(self.plan, lane, {}, legs=legs, excerpts=excerpts).enlist(
             self.plan.outsiders([*missing, *legs])
         )
 
@@ -185,7 +189,9 @@ def without_participant(now: AwaitingLane, shard_id: ShardId) -> AwaitingLane:
     """The lane, but waiting only for the other shards."""
     others = tuple([each for each in now.plan.participants if each != shard_id])
     ended = {each: report for each, report in now.ended.items() if each != shard_id}
-    return AwaitingLane(now.plan._replace(participants=others), now.lane, ended)
+    return AwaitingLane(
+        now.plan._replace(participants=others), now.lane, ended, excerpts=now.excerpts
+    )
 
 
 def is_undecided(now: State, sealed: Sealed) -> bool:

@@ -45,7 +45,7 @@ from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.blocks.building import BuiltBlock, may_have_run, seal_block, with_list_parts
 from quarkparsec.shard.blocks.sealed_record import SealedRecord
 from quarkparsec.shard.candidate import Candidate
-from quarkparsec.shard.checks.importing import import_round, report_of
+from quarkparsec.shard.checks.importing import Divided, begin_import, finish_import, report_of
 from quarkparsec.shard.events import (
     BlockCommitted,
     DatabaseSplit,
@@ -302,7 +302,7 @@ class ShardMachine:
         open_round.early.extend([each for each in self._early if each.round == event.round])
         self._early.clear()
         if (given := event.given) is not None:
-            work = partial(import_round, self._genesis, self.shard_state, open_round, given)
+            work = partial(begin_import, self._genesis, self.shard_state, open_round, given)
             return Executing(open_round, self._run(open_round, lambda _: work()))
         if event.late is not None:
             # no job, because it has no candidates
@@ -356,10 +356,10 @@ class ShardMachine:
         if event.job_id != executing.job_id:
             return executing
         open_round, result = executing.open_round, event.result
-        is_given = open_round.is_given
-        ended = (
-            report_of(open_round, result) if is_given else lane_ended(open_round, Lane.IN_SHARD)
-        )
+        if is_given := open_round.is_given:
+            ended = report_of(open_round, result, executing.lane)
+        else:
+            ended = lane_ended(open_round, Lane.IN_SHARD)
         self._effects.send(ended)
         return AtBarrier(open_round, ended, result if is_given and not ended.fault else None)
 
@@ -367,7 +367,7 @@ class ShardMachine:
         open_round = now.open_round
         if event.round != open_round.round or now.ended is None:
             return now
-        if isinstance(now, AtBarrier) and (imported := now.imported) is not None:
+        if isinstance(now, AtBarrier) and isinstance(imported := now.imported, BuiltBlock):
             is_short = (
                 len(imported.receipts) <= SHORT_JOB_PAYMENTS_MAX and not imported.summary.log_count
             )
@@ -383,9 +383,15 @@ class ShardMachine:
 
     # --- lanes 2 and 3
 
-    def _open_lane(self, now: AtBarrier | Crossing, event: wire.OpenLane) -> State:
+    def _open_lane(self, now: Executing | AtBarrier | Crossing, event: wire.OpenLane) -> State:
         if event.round != now.open_round.round:
             return now
+        if isinstance(now, Executing):
+            return self._say_working(now) if event.lane == now.lane else now
+        if isinstance(now, AtBarrier) and isinstance(now.imported, Divided):
+            given = self._genesis, self.shard_state, now.open_round, now.imported, event
+            job_id = self._run(now.open_round, lambda _: finish_import(*given))
+            return Executing(now.open_round, job_id, event.lane)
         if now.ended is not None and event.lane > now.ended.lane:
             run = LaneRun(self._now_ms, now.open_round, event, self._effects)
             return Crossing(now.open_round, run, None)
@@ -550,7 +556,7 @@ TRANSITIONS: Final[Mapping[type, Mapping[type, _Transition]]] = {
     | {Joining: ShardMachine._hurry_to_join},
     wire.Welcome: {Joining: ShardMachine._be_welcomed},
     wire.Open: _once_idle(ShardMachine._open) | {Committing: ShardMachine._open_later},
-    wire.OpenLane: _between_lanes(ShardMachine._open_lane),
+    wire.OpenLane: dict.fromkeys((Executing, AtBarrier, Crossing), ShardMachine._open_lane),
     LaneMessages: {
         **_once_idle(ShardMachine._hear_early),
         Committing: ShardMachine._hear_early,

@@ -15,7 +15,8 @@ Idle. An `Open` leads a shard that was dormant through Committing first, and one
 - *Replaying*: that block was committed, but a crash lost its state. A job executes the block again.
 - *Idle*: the shard is between epochs or left out of this one. It has applied the head, unless it is dormant.
 - *Executing*: a job runs lane 1. *AtBarrier*: the lane has ended here. Once it has ended in all shards, the master
-  says what comes next. In a follower, that job runs all lanes of the producer's block.
+  says what comes next. In a follower, that job runs all lanes of the producer's block. For a large block it only
+  makes excerpts of the legs, and `OpenLane` leads back to Executing with those of the other shards.
 - *Crossing*: lane 2 or 3 runs, in jobs that process the messages of other shards. The shard keeps answering them
   after its own part has ended, until the next lane opens or the block is sealed.
 - *Building*: a job builds the block. *Storing*: the block is being made durable. *InDoubt*: the block is durable, and
@@ -34,10 +35,11 @@ from typing import NamedTuple
 
 from quarkparsec.shard.blocks.building import BuiltBlock
 from quarkparsec.shard.blocks.sealed_record import SealedRecord
+from quarkparsec.shard.checks.importing import Divided
 from quarkparsec.shard.lanes.open_round import OpenRound
 from quarkparsec.shard.lanes.run import LaneRun
 from quarkparsec.shard.shard_chain import RootHead
-from quarkparsec.types import Epoch, Hash32, ShardId
+from quarkparsec.types import Epoch, Hash32, Lane, ShardId
 from quarkparsec.wire import epoch as wire
 
 
@@ -69,13 +71,15 @@ class Idle(NamedTuple):
 class Executing(NamedTuple):
     open_round: OpenRound
     job_id: int
+    lane: int = Lane.IN_SHARD
+    """The lane that the master has opened."""
 
 
 class AtBarrier(NamedTuple):
     open_round: OpenRound
     ended: wire.LaneEnded
-    imported: BuiltBlock | None = None
-    """The producer's block, if it is valid."""
+    imported: BuiltBlock | Divided | None = None
+    """The producer's block, if it is valid or waits for excerpts."""
 
 
 class Crossing(NamedTuple):

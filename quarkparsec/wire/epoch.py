@@ -21,7 +21,8 @@
 A shard that is first needed in lane 2 or 3 gets an `Open` for that lane. A *dormant* shard, which has neither work
 nor a block, gets no `Commit`. Its slave gets one `HeadAdvanced` for all such shards.
 
-A follower's `Open` brings the producer's block, and the shard runs all its lanes at once.
+A follower's `Open` brings the producer's block, and the shard runs all its lanes at once. If it brings only the
+shard's own legs, the shard first answers with their `Excerpts`. It runs the block when `OpenLane` brings the others'.
 
 `Abort` can end a round until its root block is being written. Messages may be lost, repeated, delayed and reordered.
 The master repeats messages without an answer, and the shard repeats Join and HasWork. A shard that is still working
@@ -117,6 +118,16 @@ class HasWork(Struct, frozen=True, tag=True):
     work: Work
 
 
+class Excerpts(Struct, frozen=True, array_like=True):
+    """What a follower's other shards must see of one shard's legs, encoded (shard/checks/excerpts.py)."""
+
+    by_shard: dict[ShardId, bytes]
+    executed: list[tuple[int, bytes]]
+    """By ticket, for the shards that have a leg with that ticket."""
+    written: list[tuple[int, bytes]]
+    """By ticket, for the shard that has executed it."""
+
+
 class LaneEnded(Struct, frozen=True, tag=True):
     """The shard has finished its part of `lane`. `wants`: later lanes (2, 3) that it needs."""
 
@@ -163,6 +174,9 @@ class LaneEnded(Struct, frozen=True, tag=True):
 
     storage: StorageTally | None = None
     """With the tallies, if the rules let a contract spread."""
+
+    excerpts: Excerpts | None = None
+    """If the given block came without the other shards' legs."""
 
 
 class Enlist(Struct, frozen=True, tag=True):
@@ -247,7 +261,7 @@ class GivenBlock(Struct, frozen=True, array_like=True):
     entries: bytes
     fees: bytes
     legs: dict[ShardId, bytes]
-    """The legs of all participants."""
+    """The legs of all participants. Once all processes know excerpts, large blocks have only the shard's own."""
 
 
 class Open(Struct, frozen=True, tag=True):
@@ -308,6 +322,8 @@ class OpenLane(Struct, frozen=True, tag=True):
     """The shards that need no `Enlist`. None stands for all."""
     legs: LegPlan | None = None
     """Only if this lane 2 begins with sums."""
+    excerpts: dict[ShardId, list[bytes]] = {}
+    """In a follower, what concerns this shard in the others' legs, by source."""
 
 
 class Seal(Struct, frozen=True, tag=True):

@@ -51,7 +51,7 @@ ACTS_IN: dict[type, str] = {
     wire.Invite: "Joining Idle Executing AtBarrier Crossing Building Storing InDoubt",
     wire.Welcome: "Joining",
     wire.Open: "Idle Executing AtBarrier Crossing Building Storing InDoubt Committing",
-    wire.OpenLane: "AtBarrier Crossing",
+    wire.OpenLane: "Executing AtBarrier Crossing",
     LaneMessages: "Idle Executing AtBarrier Crossing Building Storing InDoubt Committing",
     wire.Seal: "AtBarrier Crossing Building Storing InDoubt",
     wire.Commit: "Replaying Idle Executing AtBarrier Crossing Building Storing InDoubt Committing",

@@ -41,6 +41,10 @@ from quarkparsec.wire.epoch import Down, GivenBlock, Round, Tickets
 QUEUED_RANGES_MAX: Final = 2
 """Block ranges that may wait: one is executed while the next one arrives."""
 
+WHOLE_LEGS_BYTES_MAX: Final = 2**14
+"""Every shard gets all legs of a block if they are this small: decoding them takes about as long as the round trip
+for excerpts would."""
+
 _NO_TICKETS: Final = Tickets(0, 0, 0)
 
 
@@ -114,9 +118,11 @@ class Importer:
             found.append(given)
         return found
 
-    def next_plan(self, head: RootBlock, shards: ShardTracker, round_: Round) -> EpochPlan | None:
+    def next_plan(
+        self, head: RootBlock, shards: ShardTracker, round_: Round, *, has_excerpts: bool
+    ) -> EpochPlan | None:
         """The epoch of the next block; None if there is none, it must wait or is invalid, or needs an absent
-        shard."""
+        shard. `has_excerpts`: whether all shards can exchange those."""
         if not self._queue:
             return None
         root = self._queue[0].root
@@ -131,7 +137,7 @@ class Importer:
             self.refute(fault, is_in_root=True)
             return None
         try:
-            return given_plan(self._queue[0], head, round_)
+            return given_plan(self._queue[0], head, round_, has_excerpts=has_excerpts)
         except InvalidInput as error:
             self.refute(str(error))
             return None
@@ -182,7 +188,9 @@ def root_fault(genesis: Genesis, block: RootBlock, parent: RootBlock) -> str:
     return found[0] if found else ""
 
 
-def given_plan(given: SignedBlock, parent: RootBlock, round_: Round) -> EpochPlan:
+def given_plan(
+    given: SignedBlock, parent: RootBlock, round_: Round, *, has_excerpts: bool = False
+) -> EpochPlan:
     """The epoch that should give a block. Raises InvalidInput."""
     root = given.root
     fields = {
@@ -192,9 +200,12 @@ def given_plan(given: SignedBlock, parent: RootBlock, round_: Round) -> EpochPla
     if any(len(each) != 4 for each in fields.values()):
         raise InvalidInput("the body of a shard block has four fields")
     legs = {shard_id: each[1] for shard_id, each in fields.items()}
+    is_whole = not has_excerpts or sum(map(len, legs.values())) <= WHOLE_LEGS_BYTES_MAX
     blocks = {
-        shard_id: GivenBlock(root.summaries[shard_id].header, entries, fees, legs)
-        for shard_id, (entries, _, fees, _) in fields.items()
+        shard_id: GivenBlock(
+            root.summaries[shard_id].header, entries, fees, legs if is_whole else {shard_id: own}
+        )
+        for shard_id, (entries, own, fees, _) in fields.items()
     }
     tickets = dict.fromkeys(root.participants, _NO_TICKETS)
     return plan_of(root, parent)._replace(round=round_, tickets=tickets, given=root, blocks=blocks)

@@ -2,5 +2,6 @@
 
 legs        the shards' blocks of an epoch agree about the transactions between them
 loans       what shards lent each other was true, and came back as the transactions had changed it
+excerpts    what a shard must see of the others' legs for those checks
 importing   a follower's shard, or an audit, executes the producer's block with both of these checks
 """

@@ -1,8 +1,8 @@
 """A follower's shard executes the producer's block in place of its own pool's transactions.
 
 It is a replay that believes nothing. Each sender is recovered, and each transaction must be one that a pool admits
-and that its lane can take. The legs must agree with those of the other shards, which the master sends along. In the
-end, the header must be the one in the signed root block.
+and that its lane can take. The legs must agree with those of the other shards, which come whole or as
+`excerpts`. In the end, the header must be the one in the signed root block.
 
 Only a check that names the lie makes a block invalid. Any other error is this node's own. A false copy in a leg is
 found by the shard that has lent or executed the account, and that counts even if the other shard fails on it.
@@ -17,9 +17,9 @@ the clock. There, that is refused only for a payment to an account that has neve
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Set
+from collections.abc import Callable, Iterable, Set
 from functools import lru_cache, partial
-from typing import Final, NoReturn
+from typing import Final, NamedTuple, NoReturn, TypeVar
 
 from msgspec.structs import replace
 
@@ -41,19 +41,17 @@ from quarkparsec.runners.named_targets import (
 from quarkparsec.runners.trial import abandonment_fault, is_given_up
 from quarkparsec.shard.blocks.building import BuiltBlock, build_block
 from quarkparsec.shard.blocks.replay import Due, own_faults, run_lanes
+from quarkparsec.shard.checks.excerpts import KnownLegs, OwnLegs, money_in
 from quarkparsec.shard.checks.legs import LegAgreement
 from quarkparsec.shard.checks.loans import (
     NOT_AT_HOME,
-    Loans,
     ShardLoans,
     away_from_home,
     has_new_nonce,
 )
-from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.frame_keys import FrameKeys, can_run_anywhere
 from quarkparsec.shard.lanes.legs import sweep
 from quarkparsec.shard.lanes.open_round import OpenRound
-from quarkparsec.shard.lanes.opening import Opening
 from quarkparsec.shard.lanes.run import lane_ended
 from quarkparsec.shard.lanes.transfers import CreditKeys
 from quarkparsec.shard.txpool.rules import check_admissible, rules_of
@@ -73,41 +71,95 @@ from quarkparsec.types import (
     shard_of,
 )
 from quarkparsec.wire.amounts import to_amount
-from quarkparsec.wire.epoch import GivenBlock, LaneEnded
+from quarkparsec.wire.epoch import Excerpts, GivenBlock, LaneEnded, OpenLane
 
 FAULT_CHARACTERS_MAX: Final = 500
 """The length of the reason why a block is invalid. The reason may quote the block."""
+
+_Result = TypeVar("_Result")
+
+
+class Divided(NamedTuple):
+    """A block that waits for the other shards' excerpts."""
+
+    given: GivenBlock
+    own: OwnLegs
+    excerpts: Excerpts
+
+
+def begin_import(
+    genesis: Genesis, state: ShardState, open_round: OpenRound, given: GivenBlock
+) -> BuiltBlock | Divided | str:
+    """Like `import_round`, but only make the excerpts if the block has come without the other shards' legs."""
+    participants = open_round.lane_router.present
+    if participants <= given.legs.keys():
+        return import_round(genesis, state, open_round, given)
+
+    def divide() -> Divided:
+        legs = Legs.decode(given.legs[state.shard_id])
+        _check_forms(legs)
+        own = OwnLegs(state.shard_id, legs, participants, state.shard_count)
+        return Divided(given, own, own.excerpts())
+
+    return _or_refusal(open_round, divide)
+
+
+def finish_import(
+    genesis: Genesis, state: ShardState, open_round: OpenRound, divided: Divided, order: OpenLane
+) -> BuiltBlock | str:
+    """Like `import_round`, with the excerpts that the master has passed on."""
+
+    def run() -> BuiltBlock:
+        known = divided.own.with_excerpts(order.excerpts)
+        return _Import(genesis, state, open_round).run(divided.given, known)
+
+    return _or_refusal(open_round, run)
 
 
 def import_round(
     genesis: Genesis, state: ShardState, open_round: OpenRound, given: GivenBlock
 ) -> BuiltBlock | str:
-    """Execute a block in a round that has just begun. Returns it, or why it is invalid. `state` doesn't change.
+    """Execute a block that has all shards' legs. Returns it, or why it is invalid. `state` doesn't change.
 
     Raises ExecutionFault, and the errors of the shard's own database. Those say nothing about the block.
     """
+
+    def run() -> BuiltBlock:
+        known = _read_legs(tuple(given.legs.items()), state.shard_count)
+        _check_forms(known.legs[state.shard_id])
+        return _Import(genesis, state, open_round).run(given, known)
+
+    return _or_refusal(open_round, run)
+
+
+def _or_refusal(open_round: OpenRound, work: Callable[[], _Result]) -> _Result | str:
     try:
         with own_faults(open_round.round.epoch):
-            return _Import(genesis, state, open_round.draft, open_round.opening).run(given)
+            return work()
     except (InvalidBlock, InvalidInput, Rejected) as refusal:
         return str(refusal)
 
 
-def report_of(open_round: OpenRound, outcome: BuiltBlock | str) -> LaneEnded:
-    """What the master is told about it."""
+def report_of(
+    open_round: OpenRound, outcome: BuiltBlock | Divided | str, lane: int = Lane.IN_SHARD
+) -> LaneEnded:
+    """The report of an import's outcome to the master, which has opened this lane."""
     if isinstance(outcome, BuiltBlock):
         ended = lane_ended(open_round, Lane.TRANSFERS)  # all lanes have run, so it wants no other
-        return replace(ended, lane=Lane.IN_SHARD, credited=to_amount(outcome.block.fees))
-    shard_id, reason = open_round.lane_router.shard_id, outcome[:FAULT_CHARACTERS_MAX]
-    return LaneEnded(shard_id, open_round.round, Lane.IN_SHARD, to_amount(0), (), (), fault=reason)
+        return replace(ended, lane=lane, credited=to_amount(outcome.block.fees))
+    ended = LaneEnded(
+        open_round.lane_router.shard_id, open_round.round, lane, to_amount(0), (), ()
+    )
+    if isinstance(outcome, Divided):  # it wants the last lane, so that the seal comes next
+        return replace(ended, wants=(Lane.TRANSFERS,), excerpts=outcome.excerpts)
+    return replace(ended, fault=outcome[:FAULT_CHARACTERS_MAX])
 
 
 class _Import:
     """The import of one block."""
 
-    def __init__(
-        self, genesis: Genesis, state: ShardState, draft: BlockDraft, opening: Opening
-    ) -> None:
+    def __init__(self, genesis: Genesis, state: ShardState, open_round: OpenRound) -> None:
+        draft, opening = open_round.draft, open_round.opening
         self._state, self._draft, self._opening = state, draft, opening
         self._admission = rules_of(genesis, opening.rules)
         self._is_development = genesis.development
@@ -122,9 +174,9 @@ class _Import:
         self._frame_keys = FrameKeys(draft)
         self._checks_places = draft.context.checks_places and not self._is_development
 
-    def run(self, given: GivenBlock) -> BuiltBlock:
+    def run(self, given: GivenBlock, known: KnownLegs) -> BuiltBlock:
         state, draft = self._state, self._draft
-        legs, loans, paid_away = _read_legs(tuple(given.legs.items()), state.shard_count)
+        legs, loans, paid_away = known
         self._participants = legs.keys()
         entries = tuple(map(BodyEntry.from_item, rlp.decode_list(given.entries)))
         fees = Wei(rlp.scalar(rlp.decode(given.fees)))
@@ -134,9 +186,6 @@ class _Import:
         intervenes = any(isinstance(leg, Intervention) for leg in block.legs.tickets)
         if intervenes and not self._is_development:
             _refuse("it sets accounts, as only a development chain may")
-        for leg in block.legs.tickets:
-            if not isinstance(leg, Intervention):
-                _check_form(leg)
         sweep(draft, state)
         lent = loans.of_shard(state.shard_id, _refuse, checks_places=self._checks_places)
         watch = partial(self._watch, lent)
@@ -274,7 +323,7 @@ class _Import:
 
     def _take_credits(self, legs: Legs) -> None:
         self._draft.credits = {each.source: each.credits for each in legs.credits}
-        for _, credit in _money(legs):
+        for _, credit in money_in(legs):
             if self._runs_code(credit.recipient):
                 _refuse(f"a transfer pays contract {credit.recipient.hex()} without running it")
         if self._checks_places:
@@ -283,7 +332,7 @@ class _Import:
     def _check_keys_of_credits(self, legs: Legs) -> None:
         """A shard has one entry for a recipient. Money for another key must not end there."""
         keys = CreditKeys(self._draft.state.shard)
-        for source, credit in _money(legs):
+        for source, credit in money_in(legs):
             recipient, key = credit.recipient, credit.shard_key
             is_for_home = source == self._state.shard_id and key == home_key(recipient)
             if not is_for_home and keys.of(recipient, key) != key:
@@ -303,26 +352,15 @@ class _Import:
 
 
 @lru_cache(maxsize=1)
-def _read_legs(
-    encoded: tuple[tuple[ShardId, bytes], ...], shard_count: int
-) -> tuple[Mapping[ShardId, Legs], Loans, Mapping[ShardId, list[Recipient]]]:
-    """The legs, their loans, and by home, the recipients that transfers have paid in other shards.
-
-    Cached, because all shards of a slave need them.
-    """
-    legs = {shard_id: Legs.from_item(rlp.decode(each)) for shard_id, each in encoded}
-    paid_away: dict[ShardId, list[Recipient]] = {}
-    for shard_id, each in legs.items():
-        for _, credit in _money(each):
-            if (home := shard_of(home_key(credit.recipient), shard_count)) != shard_id:
-                paid_away.setdefault(home, []).append(credit.recipient)
-    return legs, Loans(legs, shard_count), paid_away
+def _read_legs(encoded: tuple[tuple[ShardId, bytes], ...], shard_count: int) -> KnownLegs:
+    """Cached, because all shards of a slave or of an audit need them."""
+    return KnownLegs.whole({shard_id: Legs.decode(own) for shard_id, own in encoded}, shard_count)
 
 
-def _money(legs: Legs) -> Iterator[tuple[ShardId, Credit]]:
-    """What transfers have paid to a shard, with the shards that it came from."""
-    for each in legs.credits:
-        yield from ((each.source, it) for it in each.credits if isinstance(it, Credit))
+def _check_forms(legs: Legs) -> None:
+    for leg in legs.tickets:
+        if not isinstance(leg, Intervention):
+            _check_form(leg)
 
 
 def _check_form(leg: TicketLeg) -> None:

@@ -18,7 +18,7 @@ from typing import Final, NamedTuple
 
 from quarkparsec.chain.legs import Credit, ExecutionLeg, Legs, WriteSet
 from quarkparsec.errors import ReportFinding
-from quarkparsec.shard.checks.loans import lent_at
+from quarkparsec.shard.checks.loans import lender_of
 from quarkparsec.state.copies import account_of
 from quarkparsec.types import Recipient, ShardId, ShardKey, home_key, shard_of
 from quarkparsec.wire.borrowing import EntryCopy, RowCredit
@@ -44,7 +44,7 @@ class _TakenBack(NamedTuple):
 
 
 class LegAgreement:
-    """The legs of all participants of one epoch."""
+    """The legs of all participants of one epoch, or what the shards to be checked must see of them."""
 
     def __init__(
         self,
@@ -118,7 +118,7 @@ class LegAgreement:
         lent = executed.lent
         for copy in leg.returned:
             before = lent.get(copy.recipient)
-            if before is None or self._shard_of(lent_at(before).shard_key) != shard_id:
+            if before is None or lender_of(before, self._shard_count) != shard_id:
                 report(f"{_name(leg, copy)} wasn't borrowed from shard {shard_id}")
             elif not (self._lives_in(shard_id, copy) or self._refers(shard_id, copy, executed)):
                 report(f"{_name(leg, copy)} doesn't live in shard {shard_id}")

@@ -47,64 +47,67 @@ class _Loan(NamedTuple):
 
     leg: ExecutionLeg
     copy: EntryCopy
-
-    @property
-    def address(self) -> Address:
-        """Where it was borrowed."""
-        return lent_at(self.copy)
+    borrower: ShardId
 
 
 class Loans:
     """What the execution legs of one epoch have borrowed and returned."""
 
     def __init__(self, legs: Mapping[ShardId, Legs], shard_count: int) -> None:
-        """`legs` has the legs of all participants of an epoch."""
+        """`legs` has the legs of all participants of an epoch, or what the shard to be checked must see of them."""
         self._legs: Final = {shard_id: each.tickets for shard_id, each in legs.items()}
         self._shard_count: Final = shard_count
         self._loans: Final[dict[ShardId, list[_Loan]]] = defaultdict(list)
         """The borrowed accounts, by lender."""
         self._taken_back: Final[dict[int, list[EntryCopy]]] = defaultdict(list)
         """By ticket, what all write sets together say."""
-        for leg in (leg for some in self._legs.values() for leg in some):
-            if isinstance(leg, WriteSet):
-                self._taken_back[leg.ticket] += leg.returned
-            elif isinstance(leg, ExecutionLeg):
-                for loan in (_Loan(leg, copy) for copy in leg.borrowed if _says_something(copy)):
-                    self._loans[shard_of(loan.address.shard_key, shard_count)].append(loan)
+        self._away: Final[list[_Loan]] = []
+        """The borrowed accounts whose lenders aren't their homes."""
+        for shard_id, tickets in self._legs.items():
+            for leg in tickets:
+                if isinstance(leg, WriteSet):
+                    self._taken_back[leg.ticket] += leg.returned
+                elif isinstance(leg, ExecutionLeg):
+                    self._add_loans(shard_id, leg)
+
+    def _add_loans(self, borrower: ShardId, leg: ExecutionLeg) -> None:
+        count = self._shard_count
+        for copy in filter(_says_something, leg.borrowed):
+            loan, lender = _Loan(leg, copy, borrower), lender_of(copy, count)
+            self._loans[lender].append(loan)
+            if lender != shard_of(home_key(copy.recipient), count):
+                self._away.append(loan)
 
     def check_homes(self, state: WorkingState, shard_id: ShardId, report: ReportFinding) -> None:
         """Check after a shard's legs that it has a reference to each of its addresses that was lent as a contract
         without code. References are never deleted."""
         for loan in self._without_code:
-            recipient, key = loan.address
+            recipient, key = lent_at(loan.copy)
             home = shard_of(home_key(recipient), state.shard_count)
             if home == shard_id:
                 row = state.shard.row(recipient)
                 if not (state.shard.is_reference(row) and row.shard_key == key):
                     report(NOT_AT_HOME % recipient.hex())
-            elif home not in self._legs and shard_id == min(self._legs):
+            elif home not in self._legs and shard_id == loan.borrower:
                 report(f"{NOT_AT_HOME % recipient.hex()}: shard {home} took no part")
 
     @cached_property
     def _without_code(self) -> list[_Loan]:
         """The loans away from home that have no code and haven't paid for a transaction, as a user's there would."""
-        found = []
-        for loan in (loan for some in self._loans.values() for loan in some):
-            account = away_from_home(loan.copy, self._shard_count)
-            if account is not None and not account.has_code:
-                returned = self._taken_back.get(loan.leg.ticket, ())
-                if not has_new_nonce(loan.copy, returned):
-                    found.append(loan)
-        return found
+        return [
+            loan
+            for loan in self._away
+            if needs_home(loan.copy, self._shard_count)
+            and not has_new_nonce(loan.copy, self._taken_back.get(loan.leg.ticket, ()))
+        ]
 
     def of_shard(
         self, shard_id: ShardId, report: ReportFinding, *, checks_places: bool = True
     ) -> ShardLoans:
         """The check of one shard, for one replay of its block."""
-        if shard_id == min(self._legs):  # one shard reports what concerns none
-            for absent in sorted(self._loans.keys() - self._legs.keys()):
-                ticket = self._loans[absent][0].leg.ticket
-                report(f"ticket {ticket} borrowed from shard {absent}, which took no part")
+        for absent in sorted(self._loans.keys() - self._legs.keys()):
+            if own := [loan.leg for loan in self._loans[absent] if loan.borrower == shard_id]:
+                report(f"ticket {own[0].ticket} borrowed from shard {absent}, which took no part")
         order = [_place(leg) for leg in self._legs[shard_id]]
         due: dict[int, list[_Loan]] = defaultdict(list)
         for loan in self._loans.get(shard_id, ()):
@@ -152,7 +155,7 @@ class ShardLoans:
 
     def _check_lent(self, state: WorkingState, loan: _Loan) -> None:
         slots = [slot for slot, _ in loan.copy.slots]
-        here = state.shard.lend(loan.address, slots, with_code=False)
+        here = state.shard.lend(lent_at(loan.copy), slots, with_code=False)
         if facts_of(here) != facts_of(loan.copy) and not self._is_only_outdated(loan, here):
             recipient, ticket = loan.copy.recipient.hex(), loan.leg.ticket
             self._report(f"ticket {ticket} borrowed account {recipient} as it never was here")
@@ -176,6 +179,18 @@ def lent_at(copy: EntryCopy) -> Address:
     """Where a copy was borrowed: references and accounts that don't exist, at home."""
     account = None if copy.is_reference else account_of(copy)
     return Address(copy.recipient, account.shard_key if account else home_key(copy.recipient))
+
+
+def lender_of(copy: EntryCopy, shard_count: int) -> ShardId:
+    """The shard of `lent_at`."""
+    account = None if copy.is_reference else account_of(copy)
+    return shard_of(account.shard_key if account else home_key(copy.recipient), shard_count)
+
+
+def needs_home(copy: EntryCopy, shard_count: int) -> bool:
+    """Whether only the home of a borrowed account can tell that it is a contract."""
+    account = away_from_home(copy, shard_count)
+    return account is not None and not account.has_code
 
 
 def away_from_home(copy: EntryCopy, shard_count: int) -> Account | None:
