@@ -75,6 +75,9 @@ class Journal:
         self.version = object()
         """A token that is replaced whenever a word or a code may have changed. Until then, an interpreter may cache
         those. All such writes go through `_set` or `_set_word`."""
+        self.notes_all_spread_slots = True
+        """Whether each transaction must be seen to use its slots of spread contracts, as locks need. Otherwise an
+        interpreter may cache them, too."""
         self.frame_key: ShardKey = ShardKey(0)
         self.warm: Final[set[bytes]] = set()
         """What is warm (EIP-2929): recipients, and recipients ‖ slots."""
@@ -96,6 +99,10 @@ class Journal:
         self._new_codes: Final[list[Hash32]] = []
         """The codes that this transaction has added. A replay never sees those of an abandoned run."""
         self._asked: dict[bytes, None] | None = None
+
+    def note_only_next_uses(self) -> None:
+        """From now on, only the next use of each slot of a spread contract needs to be seen."""
+        self.notes_all_spread_slots, self.version = False, object()
 
     # --- one transaction
 

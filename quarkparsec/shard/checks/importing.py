@@ -187,6 +187,7 @@ class _Import:
         if intervenes and not self._is_development:
             _refuse("it sets accounts, as only a development chain may")
         sweep(draft, state)
+        draft.journal.note_only_next_uses()
         lent = loans.of_shard(state.shard_id, _refuse, checks_places=self._checks_places)
         watch = partial(self._watch, lent)
         for due in run_lanes(draft, block, watch, recovers=not self._is_development):
@@ -209,6 +210,7 @@ class _Import:
     def _watch(self, loans: ShardLoans, state: WorkingState, leg: TicketLeg | None) -> None:
         self._check_last_key()
         loans.watch(state, leg)
+        state.journal.note_only_next_uses()  # the next leg keeps references to what it uses
         if isinstance(leg, ExecutionLeg) and self._contracts and self._checks_places:
             self._check_nonces(leg)
         for copy in leg.returned if isinstance(leg, WriteSet) else ():

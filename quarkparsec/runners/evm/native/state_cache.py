@@ -95,8 +95,10 @@ class StateCache:
         """Fill the row of a slot that has just been accessed."""
         registers, key = self._registers, account + slot
         row, original, lasts = registers[_ROW], word, True
-        if journal.contracts.spread_slots:  # each transaction must be seen to use them
-            original, lasts = journal.original_storage(account, slot).to_bytes(WORD), False
+        if journal.contracts.spread_slots:
+            lasts = not journal.notes_all_spread_slots
+            if journal.originals:
+                original = journal.original_storage(account, slot).to_bytes(WORD)
         elif key in journal.originals:
             original = journal.originals[key].to_bytes(WORD)
         stamps = registers[_GENERATION], registers[_TRANSACTION], lasts
