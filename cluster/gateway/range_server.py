@@ -1,6 +1,7 @@
 """What a gateway keeps for the clusters that follow it. It implements `jsonrpc.node.NetworkApi`.
 
-Followers that keep up all wait for the same block. Its block range is made once, and kept for a moment.
+Followers that keep up all wait for the same block. Its block range is made once, and kept for a moment. For a
+follower that catches up on large blocks, the next range is made while it receives and authenticates the last one.
 """
 
 from __future__ import annotations
@@ -9,7 +10,7 @@ import asyncio
 import contextlib
 from collections import OrderedDict
 from collections.abc import Awaitable, Callable, Sequence
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from cluster.gateway.port.scoreboard import FOLLOWERS_MAX
 from cluster.gateway.router import Router
@@ -37,6 +38,13 @@ RANGES_KEPT_BYTES_MAX: Final = 16 * 2**20
 RequestAll = Callable[[Sequence[Query[Any, Any]]], Awaitable[Sequence[Any]]]
 
 
+class _Made(NamedTuple):
+    """A block range for followers."""
+
+    packed: bytes
+    block_count: int
+
+
 class RangeServer:
     """The followers of one gateway."""
 
@@ -47,7 +55,7 @@ class RangeServer:
         self._workbench: Final = workbench
         self._places: Final = Shares(FOLLOWERS_MAX)
         self._seen_ms: Final[OrderedDict[bytes, int]] = OrderedDict()
-        self._ranges: Final[dict[tuple[int, int], asyncio.Task[bytes]]] = {}
+        self._ranges: Final[dict[tuple[int, int], asyncio.Task[_Made]]] = {}
 
     @property
     def status(self) -> NetworkStatus:
@@ -101,22 +109,34 @@ class RangeServer:
             self._places.give_back(network, 1)
 
     async def _shared(self, first: int, count: int) -> bytes:
+        packed, block_count = await asyncio.shield(self._task_for(first, count))
+        has_more = block_count < count and first + block_count <= self._router.root.head().number
+        # The next range must neither evict this one, nor take the place of one that was asked for.
+        fits = LARGE_PIECE_BYTES < len(packed) <= RANGES_KEPT_BYTES_MAX // 2
+        if has_more and fits and all(task.done() for task in self._ranges.values()):
+            self._task_for(first + block_count, count)
+        return packed
+
+    def _task_for(self, first: int, count: int) -> asyncio.Task[_Made]:
         task = self._ranges.get((first, count))
         if task is None or (task.done() and not _size(task)):
             self._make_room()
             task = self._ranges[first, count] = asyncio.create_task(self._make(first, count))
             # asyncio complains about an error that nobody has looked at.
             task.add_done_callback(_size)
-        return await asyncio.shield(task)
+        return task
 
-    async def _make(self, first: int, count: int) -> bytes:
+    async def _make(self, first: int, count: int) -> _Made:
         block_range = await read_range(self, first, count)
         if block_range is None:
-            return b""
+            return _Made(b"", 0)
         size_bytes = sum(
             len(each) for some in (block_range.roots, *block_range.bodies) for each in some
         )
-        return await self._workbench.do(block_range.pack, is_large=size_bytes > LARGE_PIECE_BYTES)
+        packed = await self._workbench.do(
+            block_range.pack, is_large=size_bytes > LARGE_PIECE_BYTES
+        )
+        return _Made(packed, len(block_range.roots))
 
     def _make_room(self) -> None:
         ranges = self._ranges
@@ -130,6 +150,6 @@ class RangeServer:
             raise Unavailable("too many followers are catching up, try again in a moment")
 
 
-def _size(task: asyncio.Task[bytes]) -> int:
+def _size(task: asyncio.Task[_Made]) -> int:
     has_result = task.done() and not task.cancelled() and task.exception() is None
-    return len(task.result()) if has_result else 0
+    return len(task.result().packed) if has_result else 0
