@@ -73,6 +73,9 @@ class EpochPlan(NamedTuple):
     blocks: Mapping[ShardId, wire.GivenBlock] = {}
     """The blocks of its participants."""
 
+    previews: tuple[wire.Preview, ...] = ()
+    """The entries of the producer's block after that one."""
+
     turn: ShardId | None = None
     """The shard whose transactions get the epoch's turn."""
 
@@ -104,6 +107,11 @@ class EpochPlan(NamedTuple):
     def lacks_participants(self) -> bool:
         """Whether a shard of the given block has dropped out, so that the others can only refute it."""
         return self.given is not None and not {*self.given.participants} <= {*self.participants}
+
+    @property
+    def needs_excerpts(self) -> bool:
+        """Whether the shards of the given block get only their own legs."""
+        return any(len(block.legs) < len(self.blocks) for block in self.blocks.values())
 
     def under(self, rules: ChainRules | None, parent: RootBlock) -> EpochPlan:
         """This plan with its final rules. Those of the first true block may change its base fee."""

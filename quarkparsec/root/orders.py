@@ -134,6 +134,10 @@ class Orders:
             self._shards.wake(shard_id)
             self._opened.add(shard_id)
             self._shards.request(now_ms, self._lane_order(now, self._shards[shard_id]))
+        # These leave while the shards execute, so nobody waits for them.
+        if now.lane != Lane.IN_SHARD or not now.plan.needs_excerpts:
+            for preview in now.plan.previews:
+                self._effects.send(preview)
 
     def abort(self, now_ms: int, now: InRound) -> None:
         """End a round. A shard that it has woken may not have caught up yet."""

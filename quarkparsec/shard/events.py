@@ -14,7 +14,7 @@ from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.state.journal import Fault
 from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.wire import epoch as wire
-from quarkparsec.wire.epoch import Abort, Commit, Invite, Open, OpenLane, Seal, Welcome
+from quarkparsec.wire.epoch import Abort, Commit, Invite, Open, OpenLane, Preview, Seal, Welcome
 from quarkparsec.wire.lanes import LaneMessages
 
 
@@ -80,6 +80,7 @@ Event = Union[
     Seal,
     Commit,
     Abort,
+    Preview,
     Persisted,
     JobDone,
     DatabaseSplit,

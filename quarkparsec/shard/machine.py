@@ -45,7 +45,8 @@ from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.blocks.building import BuiltBlock, may_have_run, seal_block, with_list_parts
 from quarkparsec.shard.blocks.sealed_record import SealedRecord
 from quarkparsec.shard.candidate import Candidate
-from quarkparsec.shard.checks.importing import Divided, begin_import, finish_import, report_of
+from quarkparsec.shard.checks.import_jobs import ImportJobs
+from quarkparsec.shard.checks.importing import Divided, report_of
 from quarkparsec.shard.events import (
     BlockCommitted,
     DatabaseSplit,
@@ -83,6 +84,7 @@ from quarkparsec.shard.states import (
     Splitting,
     State,
     Storing,
+    Waiting,
 )
 from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.shard.txpool.rules import check_admissible, check_roles, rules_of
@@ -134,6 +136,7 @@ class ShardMachine:
         )
         self._report: Final = WorkReport(self._chain, self.pool, self._effects)
         self._quarantine: Final = Quarantine()
+        self._imports: Final = ImportJobs(genesis, self.shard_state, self._effects)
 
     # --- interface
 
@@ -184,6 +187,7 @@ class ShardMachine:
             self._state = transition(self, before, event)
         if isinstance(before, Crossing) and not isinstance(self._state, Crossing | Building):
             before.run.drop()
+        self._imports.read_ahead(event, is_waiting=isinstance(self._state, Waiting))
         effects = self._effects.take()
         invariants.check_place(self._state, self._chain, self._term)
         invariants.check_promises(before, event, self._state, effects)
@@ -302,8 +306,8 @@ class ShardMachine:
         open_round.early.extend([each for each in self._early if each.round == event.round])
         self._early.clear()
         if (given := event.given) is not None:
-            work = partial(begin_import, self._genesis, self.shard_state, open_round, given)
-            return Executing(open_round, self._run(open_round, lambda _: work()))
+            work = self._imports.first_job(open_round, given)
+            return Executing(open_round, self._run(open_round, work))
         if event.late is not None:
             # no job, because it has no candidates
             run_first(self.shard_state, open_round, STOPPED)
@@ -389,9 +393,8 @@ class ShardMachine:
         if isinstance(now, Executing):
             return self._say_working(now) if event.lane == now.lane else now
         if isinstance(now, AtBarrier) and isinstance(now.imported, Divided):
-            given = self._genesis, self.shard_state, now.open_round, now.imported, event
-            job_id = self._run(now.open_round, lambda _: finish_import(*given))
-            return Executing(now.open_round, job_id, event.lane)
+            job = self._imports.second_job(now.open_round, now.imported, event)
+            return Executing(now.open_round, self._run(now.open_round, job), event.lane)
         if now.ended is not None and event.lane > now.ended.lane:
             run = LaneRun(self._now_ms, now.open_round, event, self._effects)
             return Crossing(now.open_round, run, None)
@@ -571,6 +574,7 @@ TRANSITIONS: Final[Mapping[type, Mapping[type, _Transition]]] = {
         **dict.fromkeys((Replaying, Committing), ShardMachine._say_working),
     },
     wire.Abort: _once_idle(ShardMachine._abort) | {Committing: ShardMachine._abort},
+    wire.Preview: {},
     JobDone: {
         Replaying: ShardMachine._finish_replay,
         Executing: ShardMachine._end_first_lane,

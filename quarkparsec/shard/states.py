@@ -128,5 +128,8 @@ class Settling(NamedTuple):
     token: int
 
 
+Waiting = Idle | AtBarrier | InDoubt
+"""The states in which a shard has nothing to do until the master's next order."""
+
 InRound = Executing | AtBarrier | Crossing | Building | Storing | InDoubt
 State = Absent | Joining | Replaying | Idle | InRound | Committing | Splitting | Settling

@@ -326,6 +326,13 @@ class OpenLane(Struct, frozen=True, tag=True):
     """In a follower, what concerns this shard in the others' legs, by source."""
 
 
+class Preview(Struct, frozen=True, tag=True):
+    """To a follower's shard: the entries of its next block, in RLP. It has no answer, and isn't repeated."""
+
+    shard_id: ShardId
+    entries: bytes
+
+
 class Seal(Struct, frozen=True, tag=True):
     """All lanes have ended: credit `fees` to the coinbase, compute the roots, and make the block durable."""
 
@@ -380,4 +387,4 @@ class Abort(Struct, frozen=True, tag=True):
 
 
 FromShard = Join | HasWork | LaneEnded | Enlist | Sealed | Committed | Working | Down
-FromMaster = Invite | Welcome | Open | OpenLane | Seal | Commit | Abort
+FromMaster = Invite | Welcome | Open | OpenLane | Seal | Commit | Abort | Preview

@@ -4,6 +4,7 @@ from quarkparsec.root.following import importer
 
 
 @pytest.fixture(autouse=True)
-def _excerpts_of_small_blocks(monkeypatch):
-    """Simulated followers exchange excerpts, although their blocks are small. Audits judge by the whole legs."""
+def _small_blocks_count_as_large(monkeypatch):
+    """Simulated followers use excerpts and previews, although their blocks are small. Audits use neither."""
     monkeypatch.setattr(importer, "WHOLE_LEGS_BYTES_MAX", 0)
+    monkeypatch.setattr(importer, "UNPREVIEWED_BYTES_MAX", 0)

@@ -14,7 +14,8 @@ Empty blocks need no shard, so many in a row are written at once.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Container, Iterator, Mapping, Sequence
+from contextlib import suppress
 from itertools import islice
 from typing import Any, Final
 
@@ -36,14 +37,17 @@ from quarkparsec.root.states import AwaitingLane, AwaitingSeals, Refuted
 from quarkparsec.root.store import block_batch, copied_signatures, signature_batch
 from quarkparsec.types import ShardId, Wei
 from quarkparsec.wire.amounts import from_amount
-from quarkparsec.wire.epoch import Down, GivenBlock, Round, Tickets
+from quarkparsec.wire.epoch import Down, GivenBlock, Preview, Round, Tickets
 
-QUEUED_RANGES_MAX: Final = 2
-"""Block ranges that may wait: one is executed while the next one arrives."""
+QUEUED_RANGES_MAX: Final = 3
+"""Block ranges that may wait: one is executed, and the next one is read ahead, while the third arrives."""
 
 WHOLE_LEGS_BYTES_MAX: Final = 2**14
 """Every shard gets all legs of a block if they are this small: decoding them takes about as long as the round trip
 for excerpts would."""
+
+UNPREVIEWED_BYTES_MAX: Final = 2**12
+"""A shard's body of this size has too few transactions to be worth a preview."""
 
 _NO_TICKETS: Final = Tickets(0, 0, 0)
 
@@ -119,10 +123,10 @@ class Importer:
         return found
 
     def next_plan(
-        self, head: RootBlock, shards: ShardTracker, round_: Round, *, has_excerpts: bool
+        self, head: RootBlock, shards: ShardTracker, round_: Round, *, is_upgraded: bool
     ) -> EpochPlan | None:
         """The epoch of the next block; None if there is none, it must wait or is invalid, or needs an absent
-        shard. `has_excerpts`: whether all shards can exchange those."""
+        shard. `is_upgraded`: whether all slaves know excerpts and previews."""
         if not self._queue:
             return None
         root = self._queue[0].root
@@ -137,10 +141,13 @@ class Importer:
             self.refute(fault, is_in_root=True)
             return None
         try:
-            return given_plan(self._queue[0], head, round_, has_excerpts=has_excerpts)
+            plan = given_plan(self._queue[0], head, round_, has_excerpts=is_upgraded)
         except InvalidInput as error:
             self.refute(str(error))
             return None
+        if is_upgraded and len(self._queue) > 1:
+            return plan._replace(previews=tuple(_previews(self._queue[1], root.participants)))
+        return plan
 
     def _is_early(self, block: RootBlock, parent: RootBlock) -> bool:
         """A block with its parent's time moves nothing into the future."""
@@ -209,6 +216,14 @@ def given_plan(
     }
     tickets = dict.fromkeys(root.participants, _NO_TICKETS)
     return plan_of(root, parent)._replace(round=round_, tickets=tickets, given=root, blocks=blocks)
+
+
+def _previews(given: SignedBlock, shards: Container[ShardId]) -> Iterator[Preview]:
+    """The entries of a block for some shards. Its own epoch refutes a malformed body."""
+    with suppress(InvalidInput):
+        for shard_id, body in zip(given.root.participants, given.bodies, strict=False):
+            if shard_id in shards and len(body) > UNPREVIEWED_BYTES_MAX:
+                yield Preview(shard_id, rlp.split_list(rlp.wrap_list(body))[0])
 
 
 def named_fault(now: AwaitingLane) -> str:

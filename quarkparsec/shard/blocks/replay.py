@@ -7,7 +7,7 @@ deterministic.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from typing import Final, NamedTuple
 
@@ -48,6 +48,9 @@ _NOT_BORROWED: Final = "it needs something of another shard that it hasn't borro
 
 Watch = Callable[[WorkingState, TicketLeg | None], None]
 """Looks at the state after each leg of lane 2, and before the first (None). It must not change anything."""
+
+Recovered = Mapping[bytes, Transaction]
+"""Transactions whose senders have been recovered from their signatures, by their bytes."""
 
 
 class BodyTransaction(NamedTuple):
@@ -110,14 +113,18 @@ def own_faults(number: int) -> Iterator[None]:
 
 
 def run_lanes(
-    draft: BlockDraft, block: ShardBlock, watch: Watch | None = None, *, recovers: bool = False
+    draft: BlockDraft,
+    block: ShardBlock,
+    watch: Watch | None = None,
+    *,
+    recovered: Recovered | None = None,
 ) -> Iterator[Due]:
     """Run the transactions of a block. Stops before each one, so that others can look at it first.
 
-    `recovers`: whether the senders are checked against the signatures. Raises Rejected and InvalidBlock if the block
-    isn't valid.
+    With `recovered`, which may be empty, all senders are checked against the signatures. Raises Rejected and
+    InvalidBlock if the block isn't valid.
     """
-    entries = iter([_decode(entry, draft.context.chain_id, recovers) for entry in block.entries])
+    entries = iter([_decode(entry, draft.context.chain_id, recovered) for entry in block.entries])
     for _ in range(block.in_shard_count):
         signed = _next(entries)
         yield Due(signed, Lane.IN_SHARD)
@@ -190,11 +197,14 @@ def _done(outcome: Outcome) -> Done:
     return outcome
 
 
-def _decode(entry: BodyEntry, chain_id: int, recovers: bool) -> BodyTransaction:
+def _decode(entry: BodyEntry, chain_id: int, recovered: Recovered | None) -> BodyTransaction:
     try:
-        transaction = decode_transaction(
-            entry.raw, None if recovers else entry.sender, cluster=chain_id
-        )
+        if recovered is None:
+            transaction = decode_transaction(entry.raw, entry.sender, cluster=chain_id)
+        else:
+            transaction = recovered.get(entry.raw) or decode_transaction(
+                entry.raw, cluster=chain_id
+            )
     except (InvalidInput, Rejected) as error:
         raise InvalidBlock(f"a block contains a malformed transaction: {error}") from error
     if transaction.sender != entry.sender:

@@ -40,7 +40,7 @@ from quarkparsec.runners.named_targets import (
 )
 from quarkparsec.runners.trial import abandonment_fault, is_given_up
 from quarkparsec.shard.blocks.building import BuiltBlock, build_block
-from quarkparsec.shard.blocks.replay import Due, own_faults, run_lanes
+from quarkparsec.shard.blocks.replay import Due, Recovered, own_faults, run_lanes
 from quarkparsec.shard.checks.excerpts import KnownLegs, OwnLegs, money_in
 from quarkparsec.shard.checks.legs import LegAgreement
 from quarkparsec.shard.checks.loans import (
@@ -87,37 +87,42 @@ class Divided(NamedTuple):
     excerpts: Excerpts
 
 
-def begin_import(
-    genesis: Genesis, state: ShardState, open_round: OpenRound, given: GivenBlock
-) -> BuiltBlock | Divided | str:
-    """Like `import_round`, but only make the excerpts if the block has come without the other shards' legs."""
-    participants = open_round.lane_router.present
-    if participants <= given.legs.keys():
-        return import_round(genesis, state, open_round, given)
+def divide_legs(open_round: OpenRound, given: GivenBlock) -> Divided | str:
+    """Make the excerpts of a block's own legs, or say why those are invalid. Raises ExecutionFault."""
+    router = open_round.lane_router
 
     def divide() -> Divided:
-        legs = Legs.decode(given.legs[state.shard_id])
+        legs = Legs.decode(given.legs[router.shard_id])
         _check_forms(legs)
-        own = OwnLegs(state.shard_id, legs, participants, state.shard_count)
+        own = OwnLegs(router.shard_id, legs, router.present, router.shard_count)
         return Divided(given, own, own.excerpts())
 
     return _or_refusal(open_round, divide)
 
 
 def finish_import(
-    genesis: Genesis, state: ShardState, open_round: OpenRound, divided: Divided, order: OpenLane
+    genesis: Genesis,
+    state: ShardState,
+    open_round: OpenRound,
+    divided: Divided,
+    order: OpenLane,
+    recovered: Recovered,
 ) -> BuiltBlock | str:
     """Like `import_round`, with the excerpts that the master has passed on."""
 
     def run() -> BuiltBlock:
         known = divided.own.with_excerpts(order.excerpts)
-        return _Import(genesis, state, open_round).run(divided.given, known)
+        return _Import(genesis, state, open_round).run(divided.given, known, recovered)
 
     return _or_refusal(open_round, run)
 
 
 def import_round(
-    genesis: Genesis, state: ShardState, open_round: OpenRound, given: GivenBlock
+    genesis: Genesis,
+    state: ShardState,
+    open_round: OpenRound,
+    given: GivenBlock,
+    recovered: Recovered | None = None,
 ) -> BuiltBlock | str:
     """Execute a block that has all shards' legs. Returns it, or why it is invalid. `state` doesn't change.
 
@@ -127,7 +132,7 @@ def import_round(
     def run() -> BuiltBlock:
         known = _read_legs(tuple(given.legs.items()), state.shard_count)
         _check_forms(known.legs[state.shard_id])
-        return _Import(genesis, state, open_round).run(given, known)
+        return _Import(genesis, state, open_round).run(given, known, recovered or {})
 
     return _or_refusal(open_round, run)
 
@@ -174,7 +179,7 @@ class _Import:
         self._frame_keys = FrameKeys(draft)
         self._checks_places = draft.context.checks_places and not self._is_development
 
-    def run(self, given: GivenBlock, known: KnownLegs) -> BuiltBlock:
+    def run(self, given: GivenBlock, known: KnownLegs, recovered: Recovered) -> BuiltBlock:
         state, draft = self._state, self._draft
         legs, loans, paid_away = known
         self._participants = legs.keys()
@@ -190,7 +195,9 @@ class _Import:
         draft.journal.note_only_next_uses()
         lent = loans.of_shard(state.shard_id, _refuse, checks_places=self._checks_places)
         watch = partial(self._watch, lent)
-        for due in run_lanes(draft, block, watch, recovers=not self._is_development):
+        for due in run_lanes(
+            draft, block, watch, recovered=None if self._is_development else recovered
+        ):
             self._check_last_key()
             self._check(due)
             if due.lane != Lane.TRANSFERS:  # `_check_transfer` has checked the key of a transfer
