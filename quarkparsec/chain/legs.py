@@ -18,6 +18,7 @@ none of them leaves that empty. Under a producer, it commits to the whole body (
 
 from __future__ import annotations
 
+import re
 from enum import IntEnum
 from functools import cached_property
 from typing import Final, NamedTuple
@@ -40,6 +41,15 @@ from quarkparsec.types import (
 from quarkparsec.wire.amounts import from_amount
 from quarkparsec.wire.borrowing import EntryCopy, RowCredit
 from quarkparsec.wire.lanes import SentCredit
+
+_COPY_HEAD: Final = re.compile(rb"\x94(.{20})\xb8([\x38-\xff])", re.DOTALL)
+"""The recipient of a copy, and the length of its account."""
+
+_PAIR_STARTS: Final = {
+    prefix: rlp.list_prefix(SLOT_BYTES + 2 + max(0, prefix - 0x80)) + rlp.string_prefix(SLOT_BYTES)
+    for prefix in range(0x81 + SLOT_BYTES)
+}
+"""What comes before the slot in a pair, by the first byte of the word's encoding."""
 
 
 class _Kind(IntEnum):
@@ -205,11 +215,15 @@ class Legs(NamedOnly, _LegFields):
         return self._encoded
 
     @cached_property
+    def _encoded_tickets(self) -> bytes:
+        return rlp.encode_sequence([leg.encode() for leg in self.tickets])
+
+    @cached_property
     def _encoded(self) -> bytes:
         """A header, a sealed block and a database all need it."""
         return rlp.encode_sequence(
             [
-                rlp.encode_sequence([leg.encode() for leg in self.tickets]),
+                self._encoded_tickets,
                 rlp.encode_scalar(self.transfer_count),
                 rlp.encode_sequence([each.encode() for each in self.credits]),
                 rlp.encode_sequence([_encode_credit(credit) for credit in self.row_credits]),
@@ -221,7 +235,13 @@ class Legs(NamedOnly, _LegFields):
     @classmethod
     def decode(cls, encoded: bytes) -> Legs:
         """The inverse of `encode`. Raises InvalidInput."""
-        return cls.from_item(rlp.decode(encoded))
+        fields = rlp.split_list(encoded)
+        tickets = _usual_tickets(fields[0]) if fields else None
+        if tickets is None:
+            return cls.from_item(rlp.decode(encoded))
+        legs = cls.from_item([[], *map(rlp.decode, fields[1:])])._replace(tickets=tickets)
+        vars(legs)["_encoded_tickets"] = fields[0]
+        return legs
 
     @classmethod
     def from_item(cls, item: rlp.Item) -> Legs:
@@ -296,6 +316,53 @@ def _row_credit(item: rlp.Item) -> RowCredit:
     return RowCredit(
         _recipient(recipient), Slot(_bytes(slot)), rlp.scalar_bytes(rlp.scalar(amount))
     )
+
+
+def _usual_tickets(encoded: bytes) -> tuple[TicketLeg, ...] | None:
+    """Read the legs of lane 2 without decoding each slot as a list. None if they are malformed."""
+    legs: list[TicketLeg] = []
+    try:
+        for kind, position, ticket, copies, *size in map(rlp.split_list, rlp.split_list(encoded)):
+            leg = _ticket_leg([*map(rlp.decode, (kind, position, ticket, b"\xc0", *size))])
+            read = tuple(map(_read_copy, rlp.split_list(copies)))
+            legs.append(
+                leg._replace(borrowed=read)
+                if isinstance(leg, ExecutionLeg)
+                else leg._replace(returned=read)
+            )
+    except (InvalidInput, ValueError):
+        return None
+    return tuple(legs)
+
+
+def _read_copy(encoded: bytes) -> EntryCopy:
+    """Read a copy whose own length has been checked. Most have an account, whole words and no code."""
+    start = rlp.list_payload_offset(encoded)
+    if encoded[0] > 0xF7 and (head := _COPY_HEAD.match(encoded, start)):
+        stop = head.end() + head[2][0]
+        if encoded[stop : stop + 1] == b"\x80" and encoded[-1] == 0x80 and stop + 2 < len(encoded):
+            first = rlp.list_payload_offset(encoded, stop + 1)
+            pairs = encoded[first:-1]
+            is_list = encoded[stop + 1 : first] == rlp.list_prefix(len(pairs))
+            if is_list and first < len(encoded) and (slots := _usual_slots(pairs)) is not None:
+                return EntryCopy(Recipient(head[1]), encoded[head.end() : stop], False, slots)
+    return _copy(rlp.decode(encoded))
+
+
+def _usual_slots(pairs: bytes) -> tuple[tuple[Slot, bytes], ...] | None:
+    """Read pairs of a slot and a word. None unless each is in its only encoding, and has the right sizes."""
+    slots, offset, end = [], 0, len(pairs)
+    while offset < end:
+        start = offset + (3 if pairs[offset] == 0xF8 else 2)
+        middle = start + SLOT_BYTES
+        if middle >= end or pairs[offset:start] != _PAIR_STARTS.get(prefix := pairs[middle]):
+            return None
+        offset = middle + (prefix - 0x7F if prefix > 0x7F else 1)
+        word = pairs[middle + (prefix > 0x7F) : offset]
+        if prefix == 0x81 and word < b"\x80":
+            return None
+        slots.append((Slot(pairs[start:middle]), word))
+    return tuple(slots) if offset == end else None
 
 
 def _ticket_leg(item: rlp.Item) -> TicketLeg:

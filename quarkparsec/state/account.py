@@ -83,6 +83,10 @@ class Account(NamedTuple):
     @classmethod
     def decode(cls, encoded: bytes) -> Account:
         """The inverse of `encode`. Raises InvalidInput."""
+        if (usual := _USUAL.fullmatch(encoded)) and encoded[1] == len(encoded) - 2:
+            count, wei, root, code, key = usual.groups()
+            numbers = Nonce(_number(count)), Wei(_number(wei))
+            return cls(*numbers, Hash32(root), Hash32(code), ShardKey(_number(key)))
         fields = rlp.decode_list(encoded)
         spread = Spread.NOTHING
         if len(fields) == 6 and fields[5] in (b"\1", b"\2"):
@@ -112,6 +116,11 @@ def _scalar(size: int) -> bytes:
     return rb"(?:[\x01-\x80]|%b|\x81[\x80-\xff])" % b"|".join(longer)
 
 
+_USUAL: Final = re.compile(
+    rb"\xf8.(%b)(%b)\xa0(.{32})\xa0(.{32})(%b)" % (_scalar(8), _scalar(32), _scalar(4)), re.DOTALL
+)
+"""A well-formed account that spreads nothing, apart from the length of its list."""
+
 _PLAIN_USER: Final = re.compile(
     rb"\xf8(.)%b(%b)%b(%b)"
     % (
@@ -127,7 +136,7 @@ _PLAIN_USER: Final = re.compile(
 def plain_user(encoded: bytes) -> tuple[int, ShardKey] | None:
     """Balance and shard key of a well-formed account without code and storage; None for anything else.
 
-    It takes a third of the time of `Account.decode`.
+    It is faster than `Account.decode`.
     """
     found = _PLAIN_USER.fullmatch(encoded)
     if found is None or encoded[1] != len(encoded) - 2:

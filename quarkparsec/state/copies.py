@@ -9,11 +9,12 @@ from collections.abc import Callable
 from functools import lru_cache
 from typing import Final, NamedTuple
 
-from quarkparsec.codec.rlp import scalar_bytes
-from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
+from quarkparsec.codec.rlp import encode_bytes, scalar_bytes, string_prefix
+from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT, keccak
 from quarkparsec.state.account import UNSEALED_ROOT, Account, delegate_of
 from quarkparsec.state.entry import Entry
 from quarkparsec.types import (
+    SHARD_KEY_BYTES,
     Nonce,
     Recipient,
     Slot,
@@ -23,6 +24,8 @@ from quarkparsec.types import (
 from quarkparsec.wire.borrowing import EntryCopy
 
 CodeOf = Callable[[Entry], bytes]
+
+_NO_CODE_LONG_KEY: Final = encode_bytes(EMPTY_HASH) + string_prefix(SHARD_KEY_BYTES)
 
 
 class Facts(NamedTuple):
@@ -88,14 +91,23 @@ def _seen(encoded: bytes) -> Account | None:
     account = _decoded(encoded)
     if account.storage_root == EMPTY_TRIE_ROOT:
         return account
-    is_taken_anyway = account.nonce or account.has_code
-    return account._replace(storage_root=EMPTY_TRIE_ROOT if is_taken_anyway else UNSEALED_ROOT)
+    nonce, balance, _, code_hash, shard_key, spread = account
+    root = EMPTY_TRIE_ROOT if nonce or code_hash != EMPTY_HASH else UNSEALED_ROOT
+    return Account(nonce, balance, root, code_hash, shard_key, spread)
 
 
 def has_final_code(copy: EntryCopy) -> bool:
     """Whether a copy has its account's code, and that can never change, as a delegation (EIP-7702) can."""
     account = account_of(copy) if copy.code and delegate_of(copy.code) is None else None
     return account is not None and account.code_hash == keccak(copy.code)
+
+
+def is_plainly_at_home(copy: EntryCopy) -> bool:
+    """Whether a copy's last bytes show an account without code under its home key, as most are.
+
+    That saves decoding it. No other well-formed account can end so.
+    """
+    return copy.account.endswith(_NO_CODE_LONG_KEY + copy.recipient[-SHARD_KEY_BYTES:])
 
 
 def account_of(copy: EntryCopy) -> Account | None:

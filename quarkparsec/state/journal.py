@@ -259,16 +259,15 @@ class Journal:
         """
         checkpoint = self.begin()
         self.dirty.add(entry.recipient)
-        for slot, word in words.items():
-            self._set_word(entry, slot, entry.storage[slot], word)
+        entry.storage.update(words)
         if account is None:
             self._empty(entry)
             self._delete(entry)
         else:
             entry.exists, entry.shard_key = True, account.shard_key
             entry.nonce, entry.balance = account.nonce, account.balance
-            self._set(entry, "code_hash", account.code_hash)
-            self._set(entry, "spread", account.spread)
+            entry.code_hash, entry.spread = account.code_hash, account.spread
+        self.version = object()
         del self.undo[checkpoint:]
 
     def adopt_account(self, entry: Entry, nonce: int, balance: int) -> None:

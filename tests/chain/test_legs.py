@@ -71,6 +71,32 @@ def read(encoded: bytes) -> Legs:
 
 
 @given(LEGS)
+def test_legs_are_decoded_from_their_bytes(legs: Legs) -> None:
+    decoded = Legs.decode(legs.encode())
+    assert (decoded, decoded.encode()) == (legs, legs.encode())
+
+
+def outcome(decode, encoded: bytes) -> Legs | str:
+    try:
+        return decode(encoded)
+    except InvalidInput:
+        return "refused"
+
+
+@pytest.mark.parametrize(
+    "words", [(), (b"",), (b"\x07", b"\x80"), (b"\x80" * 21,), (b"\x01" * 22, b"\xa0" * 32)]
+)
+def test_the_quick_way_reads_and_refuses_what_the_general_one_does(words) -> None:
+    copy = EntryCopy(WHO, b"\x80" * 57, False, tuple((bytes(32), word) for word in words))
+    encoded = Legs((ExecutionLeg(1, 2, (copy,), 2),)).encode()
+    for index, byte in enumerate(encoded):
+        near = {(byte + step) % 256 for step in range(-3, 4)}
+        for other in near | {0, 0x7F, 0x80, 0x81, 0xA0, 0xB8, 0xC0, 0xF8, 0xFF}:
+            altered = encoded[:index] + bytes([other]) + encoded[index + 1 :]
+            assert outcome(Legs.decode, altered) == outcome(read, altered)
+
+
+@given(LEGS)
 def test_legs_are_read_back(legs: Legs) -> None:
     assert read(legs.encode()) == legs
 

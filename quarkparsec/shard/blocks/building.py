@@ -15,7 +15,7 @@ from quarkparsec.chain.block import BlockEntries, ShardBlock, ShardSummary, extr
 from quarkparsec.chain.block_order import BlockOrder
 from quarkparsec.chain.commitments import list_parts, whole_lists
 from quarkparsec.chain.header import Header
-from quarkparsec.chain.legs import WriteSet
+from quarkparsec.chain.legs import Legs, WriteSet
 from quarkparsec.chain.log import union
 from quarkparsec.chain.receipt import BlockReceipts, Receipt
 from quarkparsec.chain.transaction import Transaction
@@ -65,8 +65,13 @@ class BuiltBlock(NamedTuple):
         return self.block.hash
 
 
-def build_block(state: ShardState, draft: BlockDraft, fees: Wei, opening: Opening) -> BuiltBlock:
-    """Run lane 4 on the draft's journal, and build the block. `state` doesn't change."""
+def build_block(
+    state: ShardState, draft: BlockDraft, fees: Wei, opening: Opening, expected: Legs | None = None
+) -> BuiltBlock:
+    """Run lane 4 on the draft's journal, and build the block. `state` doesn't change.
+
+    `expected`: legs that have their encoding already, which is used if the draft has the same ones.
+    """
     context = opening.context
     draft.end_calls()
     apply_credits(draft)
@@ -75,6 +80,8 @@ def build_block(state: ShardState, draft: BlockDraft, fees: Wei, opening: Openin
     has_members = opening.rules is not None and bool(opening.rules.members)
     sealed = state.seal(draft.state, Epoch(context.number), draft.swept, has_members=has_members)
     legs = draft.legs
+    if expected is not None and legs == expected:
+        legs = expected
     entries, receipts = BlockEntries(draft.entries), BlockReceipts(draft.receipts)
     extra_data = extra_data_of(entries, legs, fees, sealed.sweep, opening.rules)
     header = _header(opening, entries, receipts, extra_data, sealed.root)

@@ -24,7 +24,7 @@ import msgspec
 
 from quarkparsec.chain.legs import Credit, CreditsFrom, ExecutionLeg, Legs, WriteSet
 from quarkparsec.codec import rlp
-from quarkparsec.shard.checks.loans import Loans, lender_of, needs_home
+from quarkparsec.shard.checks.loans import Loans, away_from_home
 from quarkparsec.types import Recipient, ShardId, home_key, shard_of
 from quarkparsec.wire.borrowing import EntryCopy
 from quarkparsec.wire.epoch import Excerpts
@@ -117,10 +117,10 @@ class OwnLegs(NamedTuple):
     def _by_checker(self, borrowed: Iterable[EntryCopy]) -> Mapping[ShardId, list[EntryCopy]]:
         count, copies = self.shard_count, defaultdict[ShardId, list[EntryCopy]](list)
         for copy in borrowed:
-            lender, home = lender_of(copy, count), shard_of(home_key(copy.recipient), count)
-            copies[lender].append(copy)
-            if lender != home and needs_home(copy, count):
-                copies[home].append(copy)
+            if account := away_from_home(copy, count):
+                copies[shard_of(account.shard_key, count)].append(copy)
+            if not (account and account.has_code):
+                copies[shard_of(home_key(copy.recipient), count)].append(copy)
         return copies
 
 

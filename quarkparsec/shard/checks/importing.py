@@ -19,6 +19,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Set
 from functools import lru_cache, partial
+from itertools import filterfalse
 from typing import Final, NamedTuple, NoReturn, TypeVar
 
 from msgspec.structs import replace
@@ -56,7 +57,7 @@ from quarkparsec.shard.lanes.run import lane_ended
 from quarkparsec.shard.lanes.transfers import CreditKeys
 from quarkparsec.shard.txpool.rules import check_admissible, rules_of
 from quarkparsec.state.account import delegate_of
-from quarkparsec.state.copies import account_of
+from quarkparsec.state.copies import account_of, is_plainly_at_home
 from quarkparsec.state.missing import KeysNeeded
 from quarkparsec.state.shard_state import ShardState
 from quarkparsec.state.working_state import WorkingState
@@ -207,7 +208,7 @@ class _Import:
         LegAgreement(legs, {state.shard_id: self._sent}, state.shard_count).check(_refuse)
         self._take_credits(block.legs)
         self._check_payees(paid_away.get(state.shard_id, ()))
-        built = build_block(state, draft, fees, self._opening)
+        built = build_block(state, draft, fees, self._opening, block.legs)
         if built.block.legs != block.legs:
             _refuse("its transactions give other legs")
         for reason in differences(block.header, built.block.header):
@@ -220,7 +221,8 @@ class _Import:
         state.journal.note_only_next_uses()  # the next leg keeps references to what it uses
         if isinstance(leg, ExecutionLeg) and self._contracts and self._checks_places:
             self._check_nonces(leg)
-        for copy in leg.returned if isinstance(leg, WriteSet) else ():
+        returned = leg.returned if isinstance(leg, WriteSet) else ()
+        for copy in filterfalse(is_plainly_at_home, returned):
             account, before = account_of(copy), self._state.account(copy.recipient)
             known = EMPTY_HASH, before and before.code_hash
             if account and not (
@@ -302,7 +304,7 @@ class _Import:
             _blame(due, "is a transfer to its sender's other account, which it doesn't reach")
         # A named target is never borrowed, unless it is a contract.
         named = transaction.named[:1] if self._checks_places else transaction.named
-        for copy in due.borrowed:
+        for copy in filterfalse(is_plainly_at_home, due.borrowed):
             account, recipient = away_from_home(copy, count), copy.recipient
             if account is None or Address(recipient, account.shard_key) in named:
                 continue
@@ -380,8 +382,9 @@ def _check_form(leg: TicketLeg) -> None:
     if len({copy.recipient for copy in copies}) < len(copies):
         _refuse(f"ticket {leg.ticket} has two copies of one account")
     for copy in copies:
-        if any(len(slot) != SLOT_BYTES or len(word) > SLOT_BYTES for slot, word in copy.slots):
-            _refuse(f"account {copy.recipient.hex()} has a slot or a word of a wrong size")
+        for slot, word in copy.slots:
+            if len(slot) != SLOT_BYTES or len(word) > SLOT_BYTES:
+                _refuse(f"account {copy.recipient.hex()} has a slot or a word of a wrong size")
 
 
 def _blame(due: Due, reason: str) -> NoReturn:

@@ -28,13 +28,15 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from functools import cached_property
 from operator import attrgetter
-from typing import Final, NamedTuple
+from typing import Final
+
+from msgspec import Struct
 
 from quarkparsec.chain.legs import ExecutionLeg, Legs, TicketLeg, WriteSet
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
 from quarkparsec.errors import ReportFinding
 from quarkparsec.state.account import UNSEALED_ROOT, Account
-from quarkparsec.state.copies import Facts, account_of, facts_of
+from quarkparsec.state.copies import Facts, account_of, facts_of, is_plainly_at_home
 from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import Address, Recipient, ShardId, home_key, shard_of
 from quarkparsec.wire.borrowing import EntryCopy
@@ -42,7 +44,7 @@ from quarkparsec.wire.borrowing import EntryCopy
 NOT_AT_HOME: Final = "borrowed an account of %s that isn't the one at home"
 
 
-class _Loan(NamedTuple):
+class _Loan(Struct, frozen=True, gc=False):
     """One account that an execution leg has borrowed."""
 
     leg: ExecutionLeg
@@ -62,7 +64,7 @@ class Loans:
         self._taken_back: Final[dict[int, list[EntryCopy]]] = defaultdict(list)
         """By ticket, what all write sets together say."""
         self._away: Final[list[_Loan]] = []
-        """The borrowed accounts whose lenders aren't their homes."""
+        """The borrowed accounts without code whose lenders aren't their homes."""
         for shard_id, tickets in self._legs.items():
             for leg in tickets:
                 if isinstance(leg, WriteSet):
@@ -73,9 +75,10 @@ class Loans:
     def _add_loans(self, borrower: ShardId, leg: ExecutionLeg) -> None:
         count = self._shard_count
         for copy in filter(_says_something, leg.borrowed):
-            loan, lender = _Loan(leg, copy, borrower), lender_of(copy, count)
-            self._loans[lender].append(loan)
-            if lender != shard_of(home_key(copy.recipient), count):
+            loan, account = _Loan(leg, copy, borrower), away_from_home(copy, count)
+            key = account.shard_key if account else home_key(copy.recipient)
+            self._loans[shard_of(key, count)].append(loan)
+            if account and not account.has_code:
                 self._away.append(loan)
 
     def check_homes(self, state: WorkingState, shard_id: ShardId, report: ReportFinding) -> None:
@@ -97,8 +100,7 @@ class Loans:
         return [
             loan
             for loan in self._away
-            if needs_home(loan.copy, self._shard_count)
-            and not has_new_nonce(loan.copy, self._taken_back.get(loan.leg.ticket, ()))
+            if not has_new_nonce(loan.copy, self._taken_back.get(loan.leg.ticket, ()))
         ]
 
     def of_shard(
@@ -156,6 +158,8 @@ class ShardLoans:
     def _check_lent(self, state: WorkingState, loan: _Loan) -> None:
         slots = [slot for slot, _ in loan.copy.slots]
         here = state.shard.lend(lent_at(loan.copy), slots, with_code=False)
+        if here == loan.copy:
+            return
         if facts_of(here) != facts_of(loan.copy) and not self._is_only_outdated(loan, here):
             recipient, ticket = loan.copy.recipient.hex(), loan.leg.ticket
             self._report(f"ticket {ticket} borrowed account {recipient} as it never was here")
@@ -177,25 +181,19 @@ class ShardLoans:
 
 def lent_at(copy: EntryCopy) -> Address:
     """Where a copy was borrowed: references and accounts that don't exist, at home."""
-    account = None if copy.is_reference else account_of(copy)
+    account = _maybe_away(copy)
     return Address(copy.recipient, account.shard_key if account else home_key(copy.recipient))
 
 
 def lender_of(copy: EntryCopy, shard_count: int) -> ShardId:
     """The shard of `lent_at`."""
-    account = None if copy.is_reference else account_of(copy)
+    account = _maybe_away(copy)
     return shard_of(account.shard_key if account else home_key(copy.recipient), shard_count)
-
-
-def needs_home(copy: EntryCopy, shard_count: int) -> bool:
-    """Whether only the home of a borrowed account can tell that it is a contract."""
-    account = away_from_home(copy, shard_count)
-    return account is not None and not account.has_code
 
 
 def away_from_home(copy: EntryCopy, shard_count: int) -> Account | None:
     """The account in a copy, if it was lent by another shard than its home."""
-    account = None if copy.is_reference else account_of(copy)
+    account = _maybe_away(copy)
     is_away = account and (account.shard_key - home_key(copy.recipient)) % shard_count
     return account if is_away else None
 
@@ -205,6 +203,11 @@ def has_new_nonce(copy: EntryCopy, returned: Iterable[EntryCopy]) -> bool:
     before = account_of(copy)
     after = [account_of(each) for each in returned if each.recipient == copy.recipient]
     return any(each and before and each.nonce != before.nonce for each in after)
+
+
+def _maybe_away(copy: EntryCopy) -> Account | None:
+    """The account in a copy, unless that was surely lent under its home key."""
+    return None if copy.is_reference or is_plainly_at_home(copy) else account_of(copy)
 
 
 def _says_something(copy: EntryCopy) -> bool:
@@ -217,7 +220,7 @@ def _place(leg: TicketLeg) -> tuple[int, int]:
 
 def _has_new_words(copy: EntryCopy) -> bool:
     """Whether a copy says that only words of this epoch keep its address taken."""
-    account = account_of(copy)
+    account = account_of(copy) if UNSEALED_ROOT in copy.account else None
     is_new = account is not None and account.storage_root == UNSEALED_ROOT
     return is_new and facts_of(copy).account == account
 

@@ -10,27 +10,36 @@ from quarkparsec.state.readers.borrowed import BorrowedReader
 from quarkparsec.state.spreading import part_of
 from quarkparsec.types import RECIPIENT_BYTES, Recipient, Slot
 
+_STORAGE: Final = Spread.STORAGE
+
 
 class SpreadReader:
     """A `ContractReader` that remembers which slots of spread contracts the running transaction has used."""
 
     def __init__(self, below: BorrowedReader) -> None:
         self.spread_slots: Final[dict[bytes, Recipient]] = {}
-        self.begin: Final = self.spread_slots.clear
         self.contract: Final = below.contract
         self.code: Final = below.code
         self.load_word: Final = below.load_word
         self._below: Final = below
         self._entries: Final = below.entries
+        self._referred: Final[set[Recipient]] = set()
+        """The spread contracts whose references the running transaction has found."""
+
+    def begin(self) -> None:
+        self.spread_slots.clear()
+        self._referred.clear()
 
     def holder(self, recipient: Recipient, slot: Slot) -> Entry:
         """The account's own entry, or a part. Raises KeysNeeded."""
         entry = self._entries.get(recipient)
-        if entry is None:
-            entry = self._below.reference(recipient)
-            if entry is None or entry.spread is not Spread.STORAGE:
+        if entry is None and recipient not in self._referred:
+            reference = self._below.reference(recipient)
+            if reference is not None and reference.spread is _STORAGE:
+                self._referred.add(recipient)
+            else:
                 entry = self._below.find(recipient, slot)
-        if not entry.spread or entry.spread is not Spread.STORAGE:  # the first test is faster
+        if entry is not None and entry.spread is not _STORAGE:
             return entry
         part = part_of(recipient, slot)
         self.spread_slots[part + slot] = recipient
