@@ -120,6 +120,7 @@ class Orders:
         self._term: Final = term
         self._shards: Final = shards
         self._effects: Final = effects
+        self._previews: Final[dict[ShardId, wire.Preview]] = {}
         self._opened: Final[set[ShardId]] = set()
         """The shards of all attempts at the next epoch. If an Abort is lost, only a Commit ends their round."""
 
@@ -133,10 +134,15 @@ class Orders:
         for shard_id in shards:
             self._shards.wake(shard_id)
             self._opened.add(shard_id)
-            self._shards.request(now_ms, self._lane_order(now, self._shards[shard_id]))
+            order = self._lane_order(now, self._shards[shard_id])
+            sent = self._previews.pop(shard_id, None)
+            if sent and isinstance(order, wire.Open) and order.given == sent.given:
+                order = replace(order, given=None, previewed=sent.round)
+            self._shards.request(now_ms, order)
         # These leave while the shards execute, so nobody waits for them.
         if now.lane != Lane.IN_SHARD or not now.plan.needs_excerpts:
             for preview in now.plan.previews:
+                self._previews[preview.shard_id] = preview
                 self._effects.send(preview)
 
     def abort(self, now_ms: int, now: InRound) -> None:

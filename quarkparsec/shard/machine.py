@@ -291,7 +291,8 @@ class ShardMachine:
             if event.late is not None and isinstance(now, Crossing):
                 return self._open_lane(now, event.late)
             return self._repeat_answer(now)
-        return self._begin_round(event) if event.round > self._round else now
+        order = self._imports.with_block(event) if event.round > self._round else None
+        return now if order is None else self._begin_round(order)
 
     def _open_later(self, committing: Committing, event: wire.Open) -> State:
         if self._next_open is None or event.round > self._next_open.round:

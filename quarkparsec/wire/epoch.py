@@ -311,6 +311,10 @@ class Open(Struct, frozen=True, tag=True):
     spreading: bytes = b""
     """The encoded step in spreading an existing contract, if that concerns this shard."""
 
+    previewed: Round | None = None
+    """In place of `given`: the round whose `Preview` had the block. A shard that lacks it waits for the repetition of
+    this message, which has the block."""
+
 
 class OpenLane(Struct, frozen=True, tag=True):
     """All participants have finished the last lane: run lane 2 or 3."""
@@ -327,10 +331,11 @@ class OpenLane(Struct, frozen=True, tag=True):
 
 
 class Preview(Struct, frozen=True, tag=True):
-    """To a follower's shard: the entries of its next block, in RLP. It has no answer, and isn't repeated."""
+    """To a follower's shard, during a round: its block of the next epoch. This has no answer, and isn't repeated."""
 
     shard_id: ShardId
-    entries: bytes
+    round: Round
+    given: GivenBlock
 
 
 class Seal(Struct, frozen=True, tag=True):

@@ -14,7 +14,7 @@ Empty blocks need no shard, so many in a row are written at once.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Container, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from itertools import islice
 from typing import Any, Final
@@ -47,7 +47,7 @@ WHOLE_LEGS_BYTES_MAX: Final = 2**14
 for excerpts would."""
 
 UNPREVIEWED_BYTES_MAX: Final = 2**12
-"""A shard's body of this size has too few transactions to be worth a preview."""
+"""A shard's block of this size isn't worth a preview."""
 
 _NO_TICKETS: Final = Tickets(0, 0, 0)
 
@@ -146,7 +146,7 @@ class Importer:
             self.refute(str(error))
             return None
         if is_upgraded and len(self._queue) > 1:
-            return plan._replace(previews=tuple(_previews(self._queue[1], root.participants)))
+            return plan._replace(previews=tuple(_previews(self._queue[1], plan)))
         return plan
 
     def _is_early(self, block: RootBlock, parent: RootBlock) -> bool:
@@ -199,6 +199,12 @@ def given_plan(
     given: SignedBlock, parent: RootBlock, round_: Round, *, has_excerpts: bool = False
 ) -> EpochPlan:
     """The epoch that should give a block. Raises InvalidInput."""
+    root, blocks = given.root, _shard_blocks(given, has_excerpts=has_excerpts)
+    tickets = dict.fromkeys(root.participants, _NO_TICKETS)
+    return plan_of(root, parent)._replace(round=round_, tickets=tickets, given=root, blocks=blocks)
+
+
+def _shard_blocks(given: SignedBlock, *, has_excerpts: bool) -> dict[ShardId, GivenBlock]:
     root = given.root
     fields = {
         shard_id: rlp.split_list(rlp.wrap_list(body))
@@ -208,22 +214,21 @@ def given_plan(
         raise InvalidInput("the body of a shard block has four fields")
     legs = {shard_id: each[1] for shard_id, each in fields.items()}
     is_whole = not has_excerpts or sum(map(len, legs.values())) <= WHOLE_LEGS_BYTES_MAX
-    blocks = {
+    return {
         shard_id: GivenBlock(
             root.summaries[shard_id].header, entries, fees, legs if is_whole else {shard_id: own}
         )
         for shard_id, (entries, own, fees, _) in fields.items()
     }
-    tickets = dict.fromkeys(root.participants, _NO_TICKETS)
-    return plan_of(root, parent)._replace(round=round_, tickets=tickets, given=root, blocks=blocks)
 
 
-def _previews(given: SignedBlock, shards: Container[ShardId]) -> Iterator[Preview]:
-    """The entries of a block for some shards. Its own epoch refutes a malformed body."""
+def _previews(following: SignedBlock, plan: EpochPlan) -> Iterator[Preview]:
+    """The previews of the block after a plan's. If that is malformed, its own epoch refutes it."""
     with suppress(InvalidInput):
-        for shard_id, body in zip(given.root.participants, given.bodies, strict=False):
-            if shard_id in shards and len(body) > UNPREVIEWED_BYTES_MAX:
-                yield Preview(shard_id, rlp.split_list(rlp.wrap_list(body))[0])
+        for shard_id, block in _shard_blocks(following, has_excerpts=True).items():
+            size_bytes = len(block.entries) + len(block.legs[shard_id])
+            if shard_id in plan.blocks and size_bytes > UNPREVIEWED_BYTES_MAX:
+                yield Preview(shard_id, plan.round, block)
 
 
 def named_fault(now: AwaitingLane) -> str:

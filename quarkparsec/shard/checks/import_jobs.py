@@ -13,6 +13,8 @@ from contextlib import suppress
 from itertools import islice
 from typing import Any, Final
 
+from msgspec.structs import replace
+
 from quarkparsec.chain.block import BodyEntry
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.transaction import Transaction, decode_transaction
@@ -22,7 +24,7 @@ from quarkparsec.interfaces.effects import Effects, Job, JobDone
 from quarkparsec.shard.checks.importing import Divided, divide_legs, finish_import, import_round
 from quarkparsec.shard.lanes.open_round import OpenRound
 from quarkparsec.state.shard_state import ShardState
-from quarkparsec.wire.epoch import GivenBlock, OpenLane, Preview
+from quarkparsec.wire.epoch import GivenBlock, Open, OpenLane, Preview
 
 READ_AHEAD_BATCH: Final = 16
 """The transactions of one job. The master's next order may have to wait for it: a millisecond or two."""
@@ -35,12 +37,22 @@ class ImportJobs:
         self._genesis: Final = genesis
         self._state: Final = state
         self._effects: Final = effects
+        self._preview: Preview | None = None
         self._entries = b""
         """The encoded entries that are being read ahead."""
         self._unread: Iterator[Transaction] | None = None
         """Only jobs advance this, one at a time."""
         self._recovered: dict[bytes, Transaction] = {}
         self._job_id: int | None = None
+
+    def with_block(self, order: Open) -> Open | None:
+        """An order with the block of the preview that it names, if it does. None if that hasn't arrived."""
+        if order.previewed is None:
+            return order
+        if self._preview is None or self._preview.round != order.previewed:
+            return None
+        order, self._preview = replace(order, given=self._preview.given), None
+        return order
 
     def first_job(self, open_round: OpenRound, given: GivenBlock) -> Job:
         """The job that executes a block, or makes its excerpts if it has come without the other shards' legs."""
@@ -58,8 +70,9 @@ class ImportJobs:
 
     def read_ahead(self, event: object, *, is_waiting: bool) -> None:
         """Look at an event that the machine has handled, and start a short job if that has nothing to do."""
-        if isinstance(event, Preview) and event.entries != self._entries:
-            self._turn_to(event.entries)
+        if isinstance(event, Preview):
+            self._preview = event
+            self._turn_to(event.given.entries)
         elif isinstance(event, JobDone) and event.job_id == self._job_id:
             self._recovered.update({transaction.raw: transaction for transaction in event.result})
             self._job_id = None
