@@ -8,26 +8,25 @@ time.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from contextlib import suppress
-from itertools import islice
 from typing import Any, Final
 
 from msgspec.structs import replace
 
-from quarkparsec.chain.block import BodyEntry
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.chain.transaction import Transaction, decode_transaction
-from quarkparsec.codec import rlp
-from quarkparsec.errors import InvalidInput, Rejected
 from quarkparsec.interfaces.effects import Effects, Job, JobDone
-from quarkparsec.shard.checks.importing import Divided, divide_legs, finish_import, import_round
+from quarkparsec.shard.checks.importing import (
+    Divided,
+    GivenEntries,
+    divide_legs,
+    finish_import,
+    import_round,
+)
 from quarkparsec.shard.lanes.open_round import OpenRound
 from quarkparsec.state.shard_state import ShardState
 from quarkparsec.wire.epoch import GivenBlock, Open, OpenLane, Preview
 
-READ_AHEAD_BATCH: Final = 16
-"""The transactions of one job. The master's next order may have to wait for it: a millisecond or two."""
+READ_AHEAD_BATCH: Final = 32
+"""The transactions of one job. The master's next order may have to wait for it: up to 3 ms."""
 
 
 class ImportJobs:
@@ -38,11 +37,8 @@ class ImportJobs:
         self._state: Final = state
         self._effects: Final = effects
         self._preview: Preview | None = None
-        self._entries = b""
-        """The encoded entries that are being read ahead."""
-        self._unread: Iterator[Transaction] | None = None
-        """Only jobs advance this, one at a time."""
-        self._recovered: dict[bytes, Transaction] = {}
+        self._ahead: GivenEntries | None = None
+        self._has_unread = False
         self._job_id: int | None = None
 
     def with_block(self, order: Open) -> Open | None:
@@ -56,40 +52,34 @@ class ImportJobs:
 
     def first_job(self, open_round: OpenRound, given: GivenBlock) -> Job:
         """The job that executes a block, or makes its excerpts if it has come without the other shards' legs."""
+        entries = self._take(given)
         if open_round.lane_router.present <= given.legs.keys():
-            recovered = self._turn_to(b"")
-            return lambda _: import_round(self._genesis, self._state, open_round, given, recovered)
-        if given.entries != self._entries:
-            self._turn_to(given.entries)
+            return lambda _: import_round(self._genesis, self._state, open_round, given, entries)
+        self._turn_to(entries)
         return lambda _: divide_legs(open_round, given)
 
     def second_job(self, open_round: OpenRound, divided: Divided, order: OpenLane) -> Job:
         """The job that executes a block with the other shards' excerpts."""
-        genesis, state, recovered = self._genesis, self._state, self._turn_to(b"")
-        return lambda _: finish_import(genesis, state, open_round, divided, order, recovered)
+        genesis, state, entries = self._genesis, self._state, self._take(divided.given)
+        return lambda _: finish_import(genesis, state, open_round, divided, order, entries)
 
     def read_ahead(self, event: object, *, is_waiting: bool) -> None:
         """Look at an event that the machine has handled, and start a short job if that has nothing to do."""
         if isinstance(event, Preview):
             self._preview = event
-            self._turn_to(event.given.entries)
+            self._turn_to(self._take(event.given))
         elif isinstance(event, JobDone) and event.job_id == self._job_id:
-            self._recovered.update({transaction.raw: transaction for transaction in event.result})
-            self._job_id = None
-            if len(event.result) < READ_AHEAD_BATCH:
-                self._unread = None
-        if is_waiting and self._job_id is None and (unread := self._unread) is not None:
-            self._job_id = self._effects.run(lambda _: list(islice(unread, READ_AHEAD_BATCH)))
+            self._job_id, self._has_unread = None, event.result
+        if is_waiting and (ahead := self._ahead) and self._has_unread and self._job_id is None:
+            chain_id = self._genesis.chain_id
+            self._job_id = self._effects.run(
+                lambda _: ahead.recover_next(READ_AHEAD_BATCH, chain_id)
+            )
 
-    def _turn_to(self, entries: bytes) -> dict[bytes, Transaction]:
-        """Read these entries from now on. Returns what was read of the last ones, which no longer changes."""
-        recovered, self._recovered = self._recovered, {}
-        self._entries, self._job_id = entries, None
-        self._unread = _transactions_in(entries, self._genesis.chain_id) if entries else None
-        return recovered
+    def _take(self, given: GivenBlock) -> GivenEntries:
+        """Stop reading ahead, and return a block's entries with what has been read of them."""
+        ahead, self._ahead = self._ahead, None
+        return ahead if ahead and ahead.encoded == given.entries else GivenEntries(given.entries)
 
-
-def _transactions_in(entries: bytes, chain_id: int) -> Iterator[Transaction]:
-    with suppress(InvalidInput, Rejected):  # the import will name the fault
-        for item in rlp.decode_list(entries):
-            yield decode_transaction(BodyEntry.from_item(item).raw, cluster=chain_id)
+    def _turn_to(self, entries: GivenEntries) -> None:
+        self._ahead, self._has_unread, self._job_id = entries, True, None

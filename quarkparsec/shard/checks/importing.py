@@ -18,7 +18,7 @@ the clock. There, that is refused only for a payment to an account that has neve
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Set
-from functools import lru_cache, partial
+from functools import cached_property, lru_cache, partial
 from itertools import filterfalse
 from typing import Final, NamedTuple, NoReturn, TypeVar
 
@@ -31,6 +31,7 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.header import Header, differences
 from quarkparsec.chain.legs import Credit, ExecutionLeg, Intervention, Legs, TicketLeg, WriteSet
 from quarkparsec.chain.rules import CHECKED_PLACES, ONLY_GAS_DECIDES
+from quarkparsec.chain.transaction import Transaction, decode_transaction
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import EMPTY_HASH
 from quarkparsec.errors import InvalidBlock, InvalidInput, Rejected
@@ -41,7 +42,7 @@ from quarkparsec.runners.named_targets import (
 )
 from quarkparsec.runners.trial import abandonment_fault, is_given_up
 from quarkparsec.shard.blocks.building import BuiltBlock, build_block
-from quarkparsec.shard.blocks.replay import Due, Recovered, own_faults, run_lanes
+from quarkparsec.shard.blocks.replay import Due, own_faults, run_lanes
 from quarkparsec.shard.checks.excerpts import KnownLegs, OwnLegs, money_in
 from quarkparsec.shard.checks.legs import LegAgreement
 from quarkparsec.shard.checks.loans import (
@@ -80,6 +81,30 @@ FAULT_CHARACTERS_MAX: Final = 500
 _Result = TypeVar("_Result")
 
 
+class GivenEntries:
+    """The entries of a given block, with what has been read ahead of its import. Only jobs use this."""
+
+    def __init__(self, encoded: bytes) -> None:
+        self.encoded: Final = encoded
+        self.recovered: Final[dict[bytes, Transaction]] = {}
+        self._read_count = 0
+
+    @cached_property
+    def decoded(self) -> tuple[BodyEntry, ...]:
+        """Raises InvalidInput."""
+        return tuple(map(BodyEntry.from_item, rlp.decode_list(self.encoded)))
+
+    def recover_next(self, count: int, chain_id: int) -> bool:
+        """Decode some more transactions, and recover their senders. Returns whether any are left."""
+        start, self._read_count = self._read_count, self._read_count + count
+        try:
+            for entry in self.decoded[start : self._read_count]:
+                self.recovered[entry.raw] = decode_transaction(entry.raw, cluster=chain_id)
+        except (InvalidInput, Rejected):  # the import will name the fault
+            return False
+        return self._read_count < len(self.decoded)
+
+
 class Divided(NamedTuple):
     """A block that waits for the other shards' excerpts."""
 
@@ -107,13 +132,13 @@ def finish_import(
     open_round: OpenRound,
     divided: Divided,
     order: OpenLane,
-    recovered: Recovered,
+    entries: GivenEntries,
 ) -> BuiltBlock | str:
     """Like `import_round`, with the excerpts that the master has passed on."""
 
     def run() -> BuiltBlock:
         known = divided.own.with_excerpts(order.excerpts)
-        return _Import(genesis, state, open_round).run(divided.given, known, recovered)
+        return _Import(genesis, state, open_round).run(divided.given, known, entries)
 
     return _or_refusal(open_round, run)
 
@@ -123,7 +148,7 @@ def import_round(
     state: ShardState,
     open_round: OpenRound,
     given: GivenBlock,
-    recovered: Recovered | None = None,
+    entries: GivenEntries | None = None,
 ) -> BuiltBlock | str:
     """Execute a block that has all shards' legs. Returns it, or why it is invalid. `state` doesn't change.
 
@@ -133,7 +158,9 @@ def import_round(
     def run() -> BuiltBlock:
         known = _read_legs(tuple(given.legs.items()), state.shard_count)
         _check_forms(known.legs[state.shard_id])
-        return _Import(genesis, state, open_round).run(given, known, recovered or {})
+        return _Import(genesis, state, open_round).run(
+            given, known, entries or GivenEntries(given.entries)
+        )
 
     return _or_refusal(open_round, run)
 
@@ -180,13 +207,14 @@ class _Import:
         self._frame_keys = FrameKeys(draft)
         self._checks_places = draft.context.checks_places and not self._is_development
 
-    def run(self, given: GivenBlock, known: KnownLegs, recovered: Recovered) -> BuiltBlock:
+    def run(self, given: GivenBlock, known: KnownLegs, entries: GivenEntries) -> BuiltBlock:
         state, draft = self._state, self._draft
         legs, loans, paid_away = known
         self._participants = legs.keys()
-        entries = tuple(map(BodyEntry.from_item, rlp.decode_list(given.entries)))
         fees = Wei(rlp.scalar(rlp.decode(given.fees)))
-        block = ShardBlock(Header.decode(given.header), entries, legs[state.shard_id], fees)
+        block = ShardBlock(
+            Header.decode(given.header), entries.decoded, legs[state.shard_id], fees
+        )
         if block.in_shard_count < 0:
             _refuse("it has more calls and transfers than transactions")
         intervenes = any(isinstance(leg, Intervention) for leg in block.legs.tickets)
@@ -196,9 +224,8 @@ class _Import:
         draft.journal.note_only_next_uses()
         lent = loans.of_shard(state.shard_id, _refuse, checks_places=self._checks_places)
         watch = partial(self._watch, lent)
-        for due in run_lanes(
-            draft, block, watch, recovered=None if self._is_development else recovered
-        ):
+        recovered = None if self._is_development else entries.recovered
+        for due in run_lanes(draft, block, watch, recovered=recovered):
             self._check_last_key()
             self._check(due)
             if due.lane != Lane.TRANSFERS:  # `_check_transfer` has checked the key of a transfer
