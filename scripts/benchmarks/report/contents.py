@@ -50,6 +50,9 @@ SOURCES: Final = {
     **_further_model("scale-64", "coin-spread", "--slaves 64"),
     **_further_model("scale-distant", "coin-spread", "--slaves 16 --round-trip-ms 50"),
     **_further_model("scale-replicas", "coin-spread", "--slaves 16 --replicas 3"),
+    "scale-follower": Source(
+        "--load coin-spread --load swaps-spread --min-epoch-ms 250", {"scale-follower": PagePart()}
+    ),
     "call-cost": Source("--load coin-spread", {"call-cost": PagePart()}),
     "growth": Source("--load swaps --slaves 16 --hurried --jobs 1", {"growth": PagePart()}),
     "live-spreading": Source("", {"live-spreading": PagePart()}),
@@ -120,7 +123,7 @@ SOURCES: Final = {
 }
 """In the order in which they run."""
 
-SLOW: Final = ("scale-64", "growth", "live-spreading", "index", "aged")
+SLOW: Final = ("scale-64", "scale-follower", "growth", "live-spreading", "index", "aged")
 """What the report runs only if it is asked to."""
 
 PART_NAMES: Final = frozenset(name for each in SOURCES.values() for name in each.parts)
