@@ -65,7 +65,17 @@ def test_a_sample_of_calls_may_fail(play, role):
         ("a batch", produce, {"Batcher.advance", "Decider.decide", "WorkingState.take_back"}),
         ("a turn", produce, {"Turn.advance", "TurnRun._wait_for", "FetchingLoan.extend"}),
         ("rows", produce, {"Runtime.run", "WorkingState.credit_row"}),
-        ("a batch", follow, {"import_round", "result_fault", "ShardState.commit"}),
+        (
+            "a batch",
+            follow,
+            {
+                "divide_legs",
+                "finish_import",
+                "GivenEntries.recover_next",
+                "result_fault",
+                "ShardState.commit",
+            },
+        ),
     ],
 )
 def test_the_plays_reach_every_stage(play, role, functions):
