@@ -220,7 +220,7 @@ def _place(leg: TicketLeg) -> tuple[int, int]:
 
 def _has_new_words(copy: EntryCopy) -> bool:
     """Whether a copy says that only words of this epoch keep its address taken."""
-    account = account_of(copy) if UNSEALED_ROOT in copy.account else None
+    account = account_of(copy) if copy.account.count(UNSEALED_ROOT) else None
     is_new = account is not None and account.storage_root == UNSEALED_ROOT
     return is_new and facts_of(copy).account == account
 
