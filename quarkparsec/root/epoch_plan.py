@@ -74,7 +74,7 @@ class EpochPlan(NamedTuple):
     """The blocks of its participants."""
 
     previews: tuple[wire.Preview, ...] = ()
-    """Their large blocks of the next epoch."""
+    """The participants' large blocks of the next epoch."""
 
     turn: ShardId | None = None
     """The shard whose transactions get the epoch's turn."""

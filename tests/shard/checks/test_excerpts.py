@@ -3,14 +3,21 @@
 import pytest
 
 from quarkparsec.chain.legs import Credit, CreditsFrom, ExecutionLeg, Legs, WriteSet
+from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT
 from quarkparsec.root.following.relay import relay
 from quarkparsec.shard.checks.excerpts import KnownLegs, OwnLegs
 from quarkparsec.shard.checks.legs import LegAgreement
+from quarkparsec.state.account import Account
+from quarkparsec.wire.borrowing import EntryCopy
 from quarkparsec.wire.epoch import LaneEnded
-from tests.audit.test_legs import CONTRACT, copy
 from tests.shard.neighbours import SHARD_COUNT, Neighbours
 
-AT_HOME, AWAY, USED = copy(CONTRACT, 1), copy(CONTRACT, 1, 2), copy(CONTRACT, 1, 2, nonce=2)
+CONTRACT = b"\x77" * 19 + b"\0"
+"""An account without code, whose home is shard 0."""
+AT_HOME, AWAY, USED = (
+    EntryCopy(CONTRACT, Account(nonce, 1, EMPTY_TRIE_ROOT, EMPTY_HASH, key).encode())
+    for nonce, key in ((1, 0x77777700), (1, 2), (2, 2))
+)
 
 
 def call(*copies):
