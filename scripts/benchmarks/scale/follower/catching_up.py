@@ -80,7 +80,7 @@ async def _follow(world: World, folder: Path, slaves: int, counted: range) -> Ca
 
 
 async def _mark(client: RpcClient, number: int, *clusters: VirtualCluster) -> _Mark:
-    """Wait until the follower has a block. Raises Unavailable if it stops before."""
+    """Wait until the follower has a block. Raises Unavailable if it stops before, or is past it already."""
     head, since_s = 0, time.monotonic()
     while (latest := int(await client.call("eth_blockNumber"), 16)) < number:
         if latest > head:
@@ -88,5 +88,9 @@ async def _mark(client: RpcClient, number: int, *clusters: VirtualCluster) -> _M
         elif time.monotonic() > since_s + STALL_S:
             raise Unavailable(f"the follower has stayed at block {head} for {STALL_S} s")
         await asyncio.sleep(POLL_S * min(number - latest, POLL_FACTOR_MAX))
+    if latest > number:
+        raise Unavailable(
+            f"the follower has passed block {number} unseen; raise --warm or --backlog"
+        )
     kinds = [processes for cluster in clusters for processes in cluster.processes.values()]
     return _Mark(time.monotonic(), {process: process.busy_s for kind in kinds for process in kind})
