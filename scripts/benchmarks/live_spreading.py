@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import random
 from concurrent.futures import ThreadPoolExecutor
-from itertools import count
+from itertools import count, pairwise
 from typing import Final
 
 import orjson
@@ -75,6 +75,7 @@ def live_spreading(
             "committed/s",
             "of the first rate",
             "wait, p50, ms",
+            "longest block, ms",
             "largest slave, MB",
         ),
         rows,
@@ -141,6 +142,7 @@ class _Stages:
                 rate_of(blocks),
                 f"{rate_of(blocks) / rate_of(spans[0]):.2f}",
                 median_wait_ms(blocks),
+                1_000 * max(later.at_s - earlier.at_s for earlier, later in pairwise(blocks)),
                 self._peak_mb[stage],
             )
             for stage, blocks in zip(self._first_blocks, spans, strict=True)
