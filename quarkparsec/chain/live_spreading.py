@@ -26,7 +26,7 @@ from quarkparsec.state.history_contract import HISTORY_ADDRESS
 from quarkparsec.types import RECIPIENT_BYTES, SLOT_BYTES, Recipient, ShardId, ShardKey, shard_of
 
 QUOTA_MAX: Final = 8_192
-"""The highest quota. Nobody pays gas for these slots, and clearing so many takes a shard about two seconds."""
+"""The highest quota. Nobody pays gas for these slots, and clearing so many takes a shard some seconds."""
 
 LAST_SLOT: Final = b"\xff" * SLOT_BYTES
 

@@ -18,16 +18,17 @@ from quarkparsec.root.shard_tracker import ShardTracker
 from quarkparsec.root.store import EXEMPT_ROW
 from quarkparsec.types import RECIPIENT_BYTES, Address, Recipient, ShardId
 
-QUOTA_MIN: Final = 64
+QUOTA_MIN: Final = 32
 """The least quota beside transactions."""
 
-SLOTS_PER_MS: Final = 1.25
-"""What one shard handles for each millisecond between two blocks. Among a million slots, one takes about 0.3 ms."""
+SLOTS_PER_MS: Final = 0.6
+"""What one shard handles for each millisecond between two blocks. Among a million slots, one takes about 0.5 ms,
+with the compactions that it causes."""
 
-GAS_PER_SLOT: Final = 15_000
+GAS_PER_SLOT: Final = 25_000
 """A slot costs less time than so much gas of ordinary transactions, however slow the machine is."""
 
-IDLE_FACTOR: Final = 6
+IDLE_FACTOR: Final = 8
 """A chain without transactions has so many times the least quota. That takes about as long as a busy epoch."""
 
 IDLE_MS: Final = 2_000

@@ -12,7 +12,7 @@ from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.root.live_spreading import EXEMPT_MAX, Spreader
 from quarkparsec.root.shard_tracker import ShardTracker
 
-SLOT_MS = 0.3
+SLOT_MS = 0.5
 
 
 @pytest.mark.parametrize("stage", [Stage.COPYING, Stage.CLEARING])

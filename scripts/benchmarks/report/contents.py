@@ -55,7 +55,7 @@ SOURCES: Final = {
     ),
     "call-cost": Source("--load coin-spread", {"call-cost": PagePart()}),
     "growth": Source("--load swaps --slaves 16 --hurried --jobs 1", {"growth": PagePart()}),
-    "live-spreading": Source("", {"live-spreading": PagePart()}),
+    "live-spreading": Source("--slots 50000 --seconds 20", {"live-spreading": PagePart()}),
     "against-anvil": Source(
         "--rounds 5 --only writes --only reads --only single --only token --only v2 --only v3 --only v2-spread",
         {

@@ -235,6 +235,7 @@ def test_each_block_has_its_rules_and_the_changes_to_come(door, cluster) -> None
         "reserveRefills": "0x0",
         "directMints": False,
         "childrenAtHome": False,
+        "liveSpreading": False,
         "roleAdmins": [],
         "members": [],
         "threshold": "0x0",
