@@ -5,4 +5,5 @@ planner    the next move for such a cluster, with its reason. It serves `rebalan
 leveling   how evenly slaves and hosts are loaded, and what a move gains
 backlog    whether transactions keep waiting, and whether a split would help them
 autopilot  when the leading master takes the next step by itself
+spreading  when it spreads the storage of a contract
 """

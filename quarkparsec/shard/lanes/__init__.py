@@ -10,4 +10,6 @@
 The `lane_router` decides which lane a transaction takes. The `predictor` guesses what a call uses, and `tallies`
 counts what it has cost. All lanes write to the `draft` of a block, and keep the transactions that aren't in it yet in
 a `worklist`. An `open_round` has everything that the lanes work on, and `run` runs them in their order.
+
+While a contract is being spread, lanes 3 and 4 also copy or clear some of its slots: `live_spreading`.
 """
