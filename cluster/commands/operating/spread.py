@@ -26,7 +26,9 @@ NAMED_MAX: Final = 2
 """The contracts that a line of `status` names."""
 
 
-@click.command(cls=Command, examples=["spread $TOKEN", "spread $TOKEN --exempt"])
+@click.command(
+    cls=Command, examples=["spread", "spread 0x5FbDB2315678afecb367f032d93F642f64180aa3"]
+)
 @click.argument("contract", type=Account(), required=False)
 @click.option(
     "--exempt/--no-exempt",

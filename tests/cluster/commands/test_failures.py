@@ -115,6 +115,8 @@ REFUSALS = {
     "pause": "cannot connect",
     "reshard --shards 16": "cannot connect",
     "rebalance --yes --remove slave-1": "cannot connect",
+    f"spread 0x{'70' * 20}": "needs a running cluster",
+    "spread --exempt": "name the contract",
     "autopilot on": "cannot connect",
     "autopilot --max-shards 6": "power of two",
     "autopilot --replace-after 5": "write it as",
