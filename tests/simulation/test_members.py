@@ -35,7 +35,13 @@ def crash_after_signing(run, name):
     thief, signed = run.nodes["thief"].chain, run.signed[address_of(name)]
     run.faults = Faults(disk_ms_max=300)
     run.connect(name, "A")
-    run.run(lambda: any(thief.hash_of(number) not in (None, it) for number, it in signed))
+
+    def is_foreign(number):
+        """The thief may be behind. Waiting for its block of that number would give the member time to store."""
+        number = min(number, thief.head_number())
+        return thief.hash_of(number) != run.nodes["A"].chain.hash_of(number)
+
+    run.run(lambda: any(is_foreign(number) for number, _ in signed))
     run.connect(name, "thief")
     run.faults = Faults()
 
