@@ -320,8 +320,7 @@ def _set_rules(fields: dict[str, Any], options: dict[str, Any]) -> None:
     if options["transaction_gas_limit"] is not None:
         fields["transaction_gas_limit"] = hex(options["transaction_gas_limit"])
     _set_fees(fields, options)
-    _set_children(fields, options["children_at_home"])
-    _set_live_spreading(fields, options["live_spreading"])
+    _set_placement(fields, options)
     if denied := options["deny_sender"]:
         listed = [data(read_address(each)) for each in fields.get("denied_senders") or ()]
         fields["denied_senders"] = edited_denials(listed, denied)
@@ -330,29 +329,25 @@ def _set_rules(fields: dict[str, Any], options: dict[str, Any]) -> None:
             fields[f"{role}s"] = edited(fields.get(f"{role}s") or (), allowed)
 
 
-def _set_children(fields: dict[str, Any], at_home: bool | None) -> None:
+def _set_placement(fields: dict[str, Any], options: dict[str, Any]) -> None:
     """A base file that restricts calls or wants one key for all has chosen to keep contracts together."""
     is_any_key = fields["contract_calls"] == "any_key"
-    if at_home and not is_any_key:
-        raise click.UsageError(
-            "--children-at-home needs a base file with any_key: under same_key, a factory couldn't call its children"
-        )
-    if at_home is not None:
-        fields["children_at_home"] = at_home
-    elif is_any_key and fields["contract_key"] == "home":
-        fields.setdefault("children_at_home", True)
-
-
-def _set_live_spreading(fields: dict[str, Any], is_wanted: bool | None) -> None:
-    is_any_key = fields["contract_calls"] == "any_key"
-    if is_wanted and not is_any_key:
-        raise click.UsageError(
-            "--live-spreading needs a base file with any_key: under same_key, calls stay in their contracts' shards"
-        )
-    if is_wanted is not None:
-        fields["live_spreading"] = is_wanted
-    elif is_any_key:
-        fields.setdefault("live_spreading", True)
+    for rule, is_usual, obstacle in (
+        (
+            "children_at_home",
+            fields.get("contract_key") == "home",
+            "a factory couldn't call its children",
+        ),
+        ("live_spreading", True, "calls stay in their contracts' shards"),
+    ):
+        if options[rule] and not is_any_key:
+            raise click.UsageError(
+                f"--{rule.replace('_', '-')} needs a base file with any_key: under same_key, {obstacle}"
+            )
+        if options[rule] is not None:
+            fields[rule] = options[rule]
+        elif is_any_key and is_usual:
+            fields.setdefault(rule, True)
 
 
 def _set_fees(fields: dict[str, Any], options: dict[str, Any]) -> None:

@@ -224,7 +224,7 @@ def divide(summaries: tuple[ShardSummary, ...]) -> tuple[ShardSummary, ...]:
         each.carried_over()._replace(shard_id=ShardId(each.shard_id + len(summaries)))
         for each in summaries
     ]
-    halves = [each._replace(sweep=SWEEP_BEGINS) for each in (*summaries, *children)]
+    halves = [half._replace(sweep=SWEEP_BEGINS) for half in (*summaries, *children)]
     return _with_spreading(halves, summaries)
 
 
@@ -232,7 +232,7 @@ def undivided(block: RootBlock, parent: RootBlock) -> tuple[ShardSummary, ...]:
     """The summaries of the shards that ran the epoch of `block`, before a possible split."""
     if block.shard_count == parent.shard_count:
         return block.summaries
-    wholes = [each._replace(sweep=SWEPT) for each in block.summaries[: parent.shard_count]]
+    wholes = [half._replace(sweep=SWEPT) for half in block.summaries[: parent.shard_count]]
     return _with_spreading(wholes, block.summaries)
 
 

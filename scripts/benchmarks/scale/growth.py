@@ -46,8 +46,8 @@ def growth(
     """Model one busy shard on one slave, start further slaves, and leave the rest to the autopilot."""
     sizing = Sizing(0, backlog, 2, 2, ROUND_TRIP_MS, False, min_epoch_ms)
     settings = [
-        sizing.setting(it, slaves)._replace(slaves=1, joining=slaves - 1, is_hurried=hurried)
-        for it in names
+        sizing.setting(name, slaves)._replace(slaves=1, joining=slaves - 1, is_hurried=hurried)
+        for name in names
     ]
     found, rows = dict(zip(names, run_all(settings, jobs), strict=True)), []
     for name, each in found.items():
