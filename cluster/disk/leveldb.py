@@ -48,6 +48,7 @@ from cluster.disk.range_cache import RangeCache
 from cluster.disk.recovery import recover
 from cluster.disk.short_rows import MARK, TABLES, expand, shorten
 from cluster.disk.write_log import WriteLog
+from cluster.disk.write_throttle import WriteThrottle
 from quarkparsec.errors import Damaged, DiskFault, Incompatible, Unavailable
 from quarkparsec.operator_limits import DEFAULT_LIMITS, Limits
 from quarkparsec.structures.cache import share_of_room
@@ -82,8 +83,8 @@ _PREFIX_BYTES: Final = 32
 """Keys are divided into such pieces by so many of their bytes."""
 
 NICENESS: Final = 10
-"""While all cores are busy, compactions get a tenth of one. If that isn't enough, writers have to wait for them,
-which frees the cores."""
+"""While all cores are busy, compactions get a tenth of one. If that isn't enough, writers are slowed down
+(`write_throttle.py`), which frees the cores."""
 
 _BAD_TABLE: Final = f".ldb: {os.strerror(errno.EIO)}"
 """LevelDB's message when a compaction couldn't read a table, and also when it couldn't write one."""
@@ -160,6 +161,7 @@ class LevelDBStore(LevelDBReader):
             self._held: Final = held.pop_all()
         self._failure: DiskFault | Damaged | None = None
         self._cursor: Final = Cursor(database)
+        self._throttle: Final = WriteThrottle(partial(_level_0_tables, database))
         super().__init__(database, self._cursor.get)
         self._shortens = False
         self._ranges: RangeCache | None = None
@@ -183,6 +185,9 @@ class LevelDBStore(LevelDBReader):
                 writer.delete(key)
             else:
                 writer.put(key, shorten(value) if key.startswith(tables) else value)
+        if sync:
+            self._throttle.wait()
+        self._throttle.note_write(writer.approximate_size())
         with self._writing(), disk_monitor.timing(self):
             self._log.append(writer, sync=sync)
         if self._ranges is not None:
@@ -286,6 +291,10 @@ def _open(path: Path, sharers: Sharers) -> Any:
         write_buffer_size=sharers.buffer_bytes,
         compression=None,
     )
+
+
+def _level_0_tables(database: Any) -> int:
+    return int(database.get_property(b"leveldb.num-files-at-level0"))
 
 
 @contextmanager
