@@ -7,8 +7,8 @@ An account that a call names with a shard key is a user's account under that key
 same under every key.
 
 A spread contract appears as a plain one, whose words come straight from the rows of its parts. So a call reads none
-of the parts' accounts, which nearly every block changes. The lists of roles stay spread, because permissions are read
-from their parts.
+of the parts' accounts, which nearly every block changes. A contract stays spread if the call overrides one of its
+parts. So do the lists of roles, because permissions are read from their parts.
 """
 
 from __future__ import annotations
@@ -19,19 +19,30 @@ from typing import Final
 from quarkparsec.calls.past_shard import PastShards
 from quarkparsec.calls.state_reader import StateReader
 from quarkparsec.state.account import UNSEALED_ROOT, Account, Spread
-from quarkparsec.state.spreading import DEPLOYER_LIST, SENDER_LIST
+from quarkparsec.state.spreading import DEPLOYER_LIST, PREFIX_BYTES, SENDER_LIST, prefix_of
 from quarkparsec.state.visibility import is_contract
 from quarkparsec.types import Address, Recipient, ShardKey, Slot, home_key
+from quarkparsec.wire.overrides import AccountOverride
+
+_PREFIXES_OF_ROLES: Final = prefix_of(SENDER_LIST), prefix_of(DEPLOYER_LIST)
 
 
 class ClusterState:
     """A `StateSource` for the journal of a call."""
 
-    def __init__(self, shards: StateReader | PastShards, named: Iterable[Address] = ()) -> None:
+    def __init__(
+        self,
+        shards: StateReader | PastShards,
+        named: Iterable[Address] = (),
+        overridden: Iterable[AccountOverride] = (),
+    ) -> None:
         """`named`: accounts that the call names together with shard keys."""
         self.code: Final = shards.code
         self._shards: Final = shards
         self._named: Final = dict(named)
+        self._unjoined: Final = {account.recipient[:PREFIX_BYTES] for account in overridden}
+        """The prefixes of the parts that are read as accounts."""
+        self._unjoined.update(_PREFIXES_OF_ROLES)
         self._keys: Final[dict[Recipient, ShardKey]] = {}
         """The keys of the accounts that were found."""
         self.joined: Final[set[Recipient]] = set()
@@ -50,7 +61,7 @@ class ClusterState:
         if found is None:
             return None
         self._keys[recipient] = found.shard_key
-        if found.spread is not Spread.STORAGE or recipient in (SENDER_LIST, DEPLOYER_LIST):
+        if found.spread is not Spread.STORAGE or prefix_of(recipient) in self._unjoined:
             return found
         self.joined.add(recipient)
         return found._replace(spread=Spread.NOTHING, storage_root=UNSEALED_ROOT)

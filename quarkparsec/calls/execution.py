@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from typing import Final
 
 from quarkparsec.calls.cluster_state import ClusterState
@@ -30,6 +30,7 @@ from quarkparsec.state.place import Place
 from quarkparsec.types import Address, Gas, Hash32, ShardId, Wei
 from quarkparsec.wire import queries
 from quarkparsec.wire.amounts import from_amount
+from quarkparsec.wire.overrides import AccountOverride
 from quarkparsec.wire.queries import AccessesResponse, CallResponse
 from quarkparsec.wire.traces import TraceCall
 
@@ -53,7 +54,7 @@ class Scene:
         block = block or block_of(chain, reader.snapshot, query.environment)
         self.reader: Final = reader
         self.limits: Final = chain.limits
-        self.state: Final = state_of(reader, query.environment, named)
+        self.state: Final = state_of(reader, query.environment, named, query.overrides.accounts)
         self.working: Final = block.working_state(self.state, EVERYWHERE)
         self.journal: Final = self.working.journal
         if named:
@@ -118,7 +119,10 @@ def timed_out(limits: Limits) -> Rejected:
 
 
 def state_of(
-    reader: StateReader, environment: queries.BlockEnvironment, named: Collection[Address]
+    reader: StateReader,
+    environment: queries.BlockEnvironment,
+    named: Collection[Address],
+    overridden: Iterable[AccountOverride],
 ) -> ClusterState:
     """The state of all shards.
 
@@ -127,8 +131,8 @@ def state_of(
     """
     count = environment.shard_count
     if named and count and count != reader.place.shard_count:
-        return ClusterState(PastShards(reader, count), named)
-    return ClusterState(reader, named)
+        return ClusterState(PastShards(reader, count), named, overridden)
+    return ClusterState(reader, named, overridden)
 
 
 def block_of(

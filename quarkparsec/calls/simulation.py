@@ -116,7 +116,8 @@ def simulate(
         planned = planned_blocks(query)
         calls = (decode_call(each.call) for block in planned for each in block.calls)
         named = {address for call in calls for address in call.unsigned().named}
-        state = state_of(reader, query.environment, named)
+        overridden = (account for block in planned for account in block.overrides.accounts)
+        state = state_of(reader, query.environment, named, overridden)
         simulation = _Simulation(
             state,
             block_of(chain, reader.snapshot, query.environment),

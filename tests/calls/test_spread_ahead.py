@@ -11,6 +11,7 @@ from quarkparsec.errors import InvalidInput, Unavailable
 from quarkparsec.queries.accounts import ReadWords
 from quarkparsec.queries.table import decode_query
 from quarkparsec.runners.evm import call
+from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state import history
 from quarkparsec.state.spreading import part_of
 from quarkparsec.state.tables import (
@@ -20,7 +21,9 @@ from quarkparsec.state.tables import (
     encode_epoch,
     storage_key,
 )
+from quarkparsec.wire.overrides import NO_OVERRIDES, AccountOverride, Overrides
 from quarkparsec.wire.queries import BlockEnvironment, EstimateGas, ReadOnlyCall, SimpleCall
+from quarkparsec.wire.simulation import PlannedBlock, PlannedCall, Simulate
 from tests.calls.cluster_in_memory import GAS, ClusterInMemory, first_stores, genesis_with, message
 from tests.runners.assembler import assemble, returning
 from tests.spies import spy
@@ -155,3 +158,18 @@ def test_reads_before_and_after_the_block_that_spreads_a_token_are_interleaved()
     commit(2, token.stores[0], {storage_key(TOKEN, slot_of(number)): None for number in range(40)})
     for first, epoch in enumerate((2, 0, 1, 2)):
         read(epoch, range(4 * first, 4 * first + 5))
+
+
+@pytest.mark.parametrize("overridden", [TOKEN, part_of(TOKEN, slot_of(2))])
+def test_an_override_of_the_token_or_of_a_part_reaches_calls_and_simulations(overridden):
+    token, query = Token(), query_of(2)
+    overrides = Overrides((AccountOverride(overridden, storage={slot_of(2): (50).to_bytes(32)}),))
+    token.request(query)
+    assert int.from_bytes(token.request(replace(query, overrides=overrides)).output) == 53
+    calls = (PlannedCall(query.call, None, GAS),)
+    blocks = PlannedBlock(NO_OVERRIDES, calls), PlannedBlock(overrides, calls)
+    parent = BlockStore(token.stores[0]).header(0).encode()
+    simulated = token.request(
+        Simulate(0, SHARDS, blocks, query.environment, "", parent, b"", False, False)
+    )
+    assert [int.from_bytes(block.calls[0].output) for block in simulated.blocks] == [5, 53]
