@@ -23,6 +23,7 @@ from cluster.metrics.catalogue import Metric
 from cluster.metrics.gateway_meter import GatewayMeter
 from cluster.metrics.measuring import measure_peer
 from cluster.runtime.driver import now_ms
+from quarkparsec.chain.live_spreading import STAGE_NAMES, Spreading
 from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.method import Client
 from quarkparsec.jsonrpc.service import check_budget
@@ -104,6 +105,7 @@ class Scrapes:
             yield Metric.BLOCK_NUMBER.at(header.number)
             yield Metric.BLOCK_TIMESTAMP_SECONDS.at(header.timestamp)
             yield Metric.BASE_FEE_WEI.at(header.base_fee)
+            yield from _of_spreading(self._root.head().spreading_under_way)
             for shard_id, group in enumerate(self._slaves.topology.groups):
                 takes_part = is_up.get(group.leader, False) and shard_id not in away
                 yield Metric.SHARD_UP.at(takes_part, shard_id, group.leader)
@@ -115,6 +117,12 @@ class Scrapes:
                 yield from measure_network(self._root.network, self._root.head().number)
             if self._root.network.certification is not None:
                 yield Metric.UNFINALIZED_BYTES.at(self._root.cluster_health.unfinalized_bytes)
+
+
+def _of_spreading(progress: Spreading | None) -> Iterator[Measurement]:
+    for stage in STAGE_NAMES:
+        yield Metric.SPREADING.at(progress is not None and progress.stage_name == stage, stage)
+    yield Metric.SPREADING_PERCENT.at(progress.percent if progress else 0)
 
 
 def measure_network(status: NetworkStatus, head: int) -> Iterator[Measurement]:

@@ -94,7 +94,7 @@ class MasterAutopilot:
         )
         if step := self._autopilot.look(now_ms(), int(time.time()), situation):
             self._task = asyncio.create_task(self._take(step))
-        self._spreading.tick(has_backlog=self._autopilot.has_backlog)
+        self._spreading.tick(status.full_slaves, has_backlog=self._autopilot.has_backlog)
 
     async def give_way(self, order: MoveShard | RemoveSlave | Reshard) -> None:
         """Make way for an operator's order. Raises Rejected instead of cancelling a copy for one that must fail."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from typing import Final
 
 from cluster.runtime.driver import Driver, now_ms
@@ -54,9 +54,12 @@ class MasterSpreading:
         """Whether this cluster may begin to spread a contract."""
         return not (self._machine.role.follows or self._spreader.why_forbidden(self._machine.head))
 
-    def tick(self, *, has_backlog: bool) -> None:
+    def tick(self, full_slaves: Sequence[str], *, has_backlog: bool) -> None:
         """Judge the load, and begin the next contract if one is chosen."""
         machine, policy, exempt = self._machine, self._policy, self._spreader.exempt
+        if full_slaves != self._spreader.full_slaves:
+            note = self._spreader.note_full_slaves
+            self._driver.run(lambda: machine.request(now_ms(), note, full_slaves))
         if not self._is_allowed:
             policy.chosen.clear()
         if not self._is_allowed or machine.head.spreading_under_way or self._spreader.wanted:
@@ -95,10 +98,8 @@ class MasterSpreading:
             )
             return
         machine.role.check_produces()
-        if machine.shards.away and not machine.head.spreading_under_way:
-            raise Rejected(
-                f"spreading needs all shards, but shard {machine.shards.away[0]} is away"
-            )
+        if not machine.head.spreading_under_way:
+            self._check_can_begin()
         self._begin(Address(order.contract, order.shard_key), "an operator has asked for it")
         await self._until(lambda: spreader.wanted is None)
         progress = self._progress or machine.head.spreading
@@ -110,6 +111,13 @@ class MasterSpreading:
             raise Rejected(
                 f"the chain has changed meanwhile, and no block has begun to spread {data(order.contract)}"
             )
+
+    def _check_can_begin(self) -> None:
+        """Raise Rejected if an operator would have to wait for the first step."""
+        if away := self._machine.shards.away:
+            raise Rejected(f"spreading needs all shards, but shard {away[0]} is away")
+        if full := self._spreader.full_slaves:
+            raise Rejected(f"spreading needs room on all disks, but that of {full[0]} is full")
 
     def _begin(self, contract: Address, reason: str) -> None:
         machine, was_wanted = self._machine, self._spreader.wanted

@@ -100,6 +100,10 @@ class Metric(Enum):
     REPLICA_LAG_BLOCKS = "gauge", "shard slave", "Blocks that a working replica lacks."
     STANDBY_LAG_BLOCKS = "gauge", "process", "Blocks that a master lacks."
 
+    # --- spreading an existing contract
+    SPREADING = "gauge", "stage", "1 while a contract is being spread: copying or clearing."
+    SPREADING_PERCENT = "gauge", "", "The progress of that stage; 0 if there is none."
+
     # --- disks
     DATABASE_BYTES = "gauge", "process shard", "Size of a replica, without its latest writes."
     DISK_FREE_BYTES = "gauge", "process", "Free space on the disk with the data of a process."

@@ -30,6 +30,9 @@ QUOTA_MAX: Final = 8_192
 
 LAST_SLOT: Final = b"\xff" * SLOT_BYTES
 
+STAGE_NAMES: Final = "copying", "clearing"
+"""What operators are told before the switch, and after it."""
+
 
 class Stage(IntEnum):
     """What the next step does."""
@@ -71,6 +74,11 @@ class Spreading(NamedTuple):
     def switches(self) -> bool:
         """Whether this step makes the contract spread, in all shards."""
         return self.stage is Stage.COPIED and self.quota > 0
+
+    @property
+    def stage_name(self) -> str:
+        """The stage of a spreading that is under way, as operators are told it."""
+        return STAGE_NAMES[not self.is_plain]
 
     @property
     def percent(self) -> int:

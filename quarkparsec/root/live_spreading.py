@@ -5,6 +5,7 @@ A request lives in memory until a block has taken its first step. From then on, 
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Any, Final
 
 from quarkparsec.chain.block import RootBlock
@@ -53,6 +54,8 @@ class Spreader:
         self._writing: Final[set[int]] = set()
         self.wanted: Spreading | None = None
         """What the next epoch with all shards begins."""
+        self.full_slaves: Sequence[str] = []
+        """The slaves without room. They refuse transactions, and nothing else may fill their reserves either."""
         self._busy_ms: int | None = None
         """When the last block had transactions. A new master may face a backlog, so its first block counts, too."""
         self._committed_ms = 0
@@ -67,6 +70,10 @@ class Spreader:
     def written(self, token: int) -> None:
         """Note that a write batch is durable."""
         self._writing.discard(token)
+
+    def note_full_slaves(self, names: Sequence[str]) -> None:
+        """Pause until these slaves have room again."""
+        self.full_slaves = names
 
     def set_exempt(self, head: RootBlock, contract: Recipient, is_exempt: bool) -> None:
         """Keep a contract from being spread, or allow that again. Raises Rejected."""
@@ -113,8 +120,8 @@ class Spreader:
         self.wanted = Spreading(*contract)
 
     def can_go_on(self, head: RootBlock, shards: ShardTracker) -> bool:
-        """Whether a contract waits for a step, and the shards for that are present."""
-        if (progress := head.spreading_under_way or self.wanted) is None:
+        """Whether a contract waits for a step, and the shards for that are present and have room."""
+        if (progress := head.spreading_under_way or self.wanted) is None or self.full_slaves:
             return False
         if progress.is_plain:
             return not shards.away
@@ -123,7 +130,7 @@ class Spreader:
     def next_step(
         self, head: RootBlock, shards: ShardTracker, *, has_room: bool
     ) -> Spreading | None:
-        """Return the step of the epoch after `head`. `has_room`: whether the disk has room for optional work."""
+        """Return the step of the epoch after `head`. `has_room`: whether the master's disk has room."""
         progress = head.spreading_under_way
         if has_room and self.can_go_on(head, shards) and (progress := progress or self.wanted):
             return progress._replace(quota=self._quota(head, progress))

@@ -222,6 +222,16 @@ class ClusterHealth(BusMessage, frozen=True, tag="Attendance"):
         return process.upkeep.free_bytes
 
     @property
+    def full_slaves(self) -> list[str]:
+        """The slaves that are there and hold a replica, but whose disks have no room for new work."""
+        holders = {replica.slave for group in self.replicas for replica in group}
+        return [
+            process.name
+            for process in self.processes
+            if process.name in holders and process.upkeep.is_full and process.away_since_s is None
+        ]
+
+    @property
     def unfinalized_bytes(self) -> int:
         """The disk space that waits for certificates, in one replica of each shard."""
         return sum(max((it.unfinalized_bytes for it in some), default=0) for some in self.replicas)

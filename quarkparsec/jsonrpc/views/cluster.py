@@ -8,6 +8,7 @@ from collections.abc import Iterable
 from typing import Any, Final
 
 from quarkparsec.chain.block import RootBlock, ShardBlock
+from quarkparsec.chain.live_spreading import Spreading
 from quarkparsec.chain.rules import ChainRules, rules_in_force
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.following.urls import shown_url
@@ -111,26 +112,30 @@ def spreading_view(head: RootBlock, cluster: ClusterView) -> dict[str, Any]:
     autopilot, current = cluster.cluster_health.autopilot, None
     told = (autopilot and autopilot.spreading) or SpreadingView()
     if (progress := head.spreading_under_way) is not None:
-        needed = (
-            cluster.shards
-            if progress.is_plain
-            else [cluster.shards[progress.shard(len(cluster.shards))]]
-        )
-        away = [str(shard.shard_id) for shard in needed if shard.trouble]
         current = {
             "contract": data(progress.contract),
-            "stage": "copying" if progress.is_plain else "clearing",
+            "stage": progress.stage_name,
             "percent": quantity(progress.percent),
             "slots": quantity(progress.copied),
             "text": progress.text,
             "reason": told.reason if told.contract == progress.contract else None,
-            "waitsFor": f"shard{'s' * (len(away) > 1)} {', '.join(away)}" if away else None,
+            "waitsFor": _awaited_by(progress, cluster),
         }
     return {
         "current": current,
         "candidates": [*map(data, told.candidates)],
         "exempt": [*map(data, told.exempt)],
     }
+
+
+def _awaited_by(progress: Spreading, cluster: ClusterView) -> str | None:
+    """What keeps a spreading from going on, if anything does."""
+    if full := cluster.cluster_health.full_slaves:
+        return f"room on the disk of {', '.join(full)}"
+    shards = cluster.shards
+    needed = shards if progress.is_plain else [shards[progress.shard(len(shards))]]
+    away = [str(shard.shard_id) for shard in needed if shard.trouble]
+    return f"shard{'s' * (len(away) > 1)} {', '.join(away)}" if away else None
 
 
 def places_view(processes: Iterable[ProcessView]) -> dict[str, Any]:

@@ -5,8 +5,12 @@ from __future__ import annotations
 import contextlib
 import os
 import shutil
-from collections.abc import Iterable
+import subprocess
+from collections.abc import Iterable, Iterator
 from pathlib import Path
+
+from cluster.disk.free_space import DISK_RESERVE_BYTES
+from tests.needs import ROOT_USER
 
 
 def flip(table: Path, places: Iterable[int]) -> None:
@@ -40,3 +44,16 @@ def fill(disk: Path, left_bytes: int) -> Path:
             with contextlib.suppress(OSError):
                 os.posix_fallocate(file.fileno(), filler.stat().st_size, piece_bytes)
     return filler
+
+
+@contextlib.contextmanager
+def small_disk(folder: Path) -> Iterator[None]:
+    """Mount a small, empty disk on a folder. Skips the test if this user may not."""
+    size = DISK_RESERVE_BYTES + 256 * 2**20
+    mount = ["mount", "-t", "tmpfs", "-o", f"size={size}", "tmpfs", str(folder)]
+    if os.geteuid() != 0 or subprocess.run(mount, check=False, capture_output=True).returncode:
+        ROOT_USER.skip()
+    try:
+        yield
+    finally:
+        subprocess.run(["umount", "--lazy", str(folder)], check=True)

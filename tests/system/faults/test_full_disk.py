@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import os
-import subprocess
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -14,8 +12,7 @@ from eth_account.signers.local import LocalAccount
 
 from cluster.disk.free_space import DISK_RESERVE_BYTES
 from cluster.local.console.troubles import troubles_of
-from tests.needs import ROOT_USER
-from tests.system.faults.damage import fill
+from tests.system.faults.damage import fill, small_disk
 from tests.system.processes.json_rpc import JsonRpc, Refused
 from tests.system.processes.payers import ETHER, pay, sign
 from tests.system.processes.running_cluster import RunningCluster
@@ -29,12 +26,8 @@ HEARTBEATS_S = 5.0
 @pytest.fixture
 def disk(tmp_path: Path) -> Iterator[Path]:
     """A small separate disk."""
-    size = DISK_RESERVE_BYTES + 256 * 2**20
-    mount = ["mount", "-t", "tmpfs", "-o", f"size={size}", "tmpfs", str(tmp_path)]
-    if os.geteuid() != 0 or subprocess.run(mount, check=False, capture_output=True).returncode:
-        ROOT_USER.skip()
-    yield tmp_path
-    subprocess.run(["umount", "--lazy", str(tmp_path)], check=True)
+    with small_disk(tmp_path):
+        yield tmp_path
 
 
 def payer(shard: int) -> LocalAccount:

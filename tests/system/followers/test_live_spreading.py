@@ -1,9 +1,11 @@
 """A running chain adopts the rule and spreads its token. Answers stay right at every block, on every copy."""
 
 import json
+import shutil
 import sys
 
 import pytest
+import requests
 
 from cluster import ROOT
 from cluster.commands.auditing.command import main as audit
@@ -15,9 +17,11 @@ from cluster.commands.loadtest import token
 from cluster.commands.operating.change_rules import main as change_rules
 from cluster.commands.operating.spread import main as spread
 from cluster.commands.operating.status import main as status
+from cluster.disk.free_space import DISK_RESERVE_BYTES
 from quarkparsec.crypto.keccak import keccak
 from tests.cluster.commands.backups.restoring import restored, run
-from tests.patience import wait_for
+from tests.patience import PATIENCE_S, wait_for
+from tests.system.faults.damage import fill, small_disk
 from tests.system.followers.clusters import (
     catch_up,
     cluster_in,
@@ -211,3 +215,34 @@ def test_every_way_into_a_chain_works_in_the_middle_of_spreading(tmp_path):
         Operator(again).request("admin_resume")
         run(spread, "--data-dir", again.data_dir, coin.address)
         assert "part" in coin.check(again, head_of(again))["storageProof"][0]
+
+
+def test_a_full_disk_of_a_slave_pauses_the_spreading(tmp_path):
+    (brake := tmp_path / "sitecustomize.py.copying").touch()
+    flags, launcher = devnet_with(tmp_path), launcher_with_brake(tmp_path)
+    with cluster_in(tmp_path, "producer", *flags, installed=launcher) as producer:
+        allow(producer, coin := Token(producer))
+    here, disk = ("--data-dir", producer.data_dir), producer.data_dir / "slave-0"
+    kept = disk.rename(tmp_path / "kept")
+    disk.mkdir()
+
+    def now():
+        return producer.rpc("qp_getCluster")["spreading"]["current"]
+
+    with small_disk(disk):
+        shutil.copytree(kept, disk, dirs_exist_ok=True)
+        with producer:
+            Operator(producer).request("admin_spreadContract", coin.address)
+            wait_for(lambda: has_reached(producer, "copying"), "no copying")
+            filler = fill(disk, DISK_RESERVE_BYTES // 2)
+            wait_for(lambda: now()["waitsFor"] == "room on the disk of slave-0", "no reason")
+            paused = now()
+            brake.unlink()
+            run(change_rules, *here, "--no-live-spreading", "--yes")  # this takes a block
+            assert now() == paused
+            metrics = requests.get(f"{producer.url}/metrics", timeout=PATIENCE_S).text
+            assert 'quarkparsec_spreading{stage="copying"} 1.0' in metrics
+            assert f"quarkparsec_spreading_percent {int(paused['percent'], 16)}.0" in metrics
+            filler.unlink()
+            wait_for(lambda: now() is None, "it doesn't go on")
+            assert "part" in coin.check(producer, head_of(producer))["storageProof"][0]
