@@ -7,27 +7,27 @@ those blocks doesn't count, nor does what an idle cluster takes. No holder is as
 from __future__ import annotations
 
 import random
+import time
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Coroutine, Iterator, Mapping, Sequence
 from contextlib import nullcontext
 from functools import partial
-from operator import truediv
-from statistics import median
+from statistics import fmean, median
 from typing import Final, NamedTuple
 
 import uvloop
 
 from benchmarks.baseline import checked_out
-from benchmarks.cpu_time import US_PER_S, idle_shares
-from benchmarks.local_cluster import running_cluster
+from benchmarks.cpu_time import US_PER_S, cpu_meter, idle_shares
+from benchmarks.local_cluster import LocalCluster, running_cluster
 from benchmarks.options import commit_option, count_option, shards_option, slaves_option
 from benchmarks.ordinary.dapps import DEPLOYER, Dapp
 from benchmarks.ordinary.deployed import DeployedTraffic
 from benchmarks.ordinary.keys import addresses, sign_orders
 from benchmarks.ordinary.loads import LOADS
-from benchmarks.reads import ask_many
+from benchmarks.reads import IN_FLIGHT, ask_many
 from benchmarks.results import Results, benchmark
-from benchmarks.rounds import in_turn, summary
+from benchmarks.rounds import in_turn, ratio
 from benchmarks.workloads.deploying import calldata, words
 from cluster.access.rpc_client import Call, RpcClient
 from cluster.commands.loadtest.funding import POLL_S, RECEIPT_TIMEOUT_S
@@ -43,6 +43,8 @@ BALANCES: Final = 10
 """In one call of Multicall3."""
 TRANSFERS: Final = 32
 """Between two series of reads. They change nearly every shard."""
+SETTLING_S: Final = 0.1
+"""The shards index those blocks meanwhile."""
 PLAIN, SPREAD = (create_address(DEPLOYER.recipient, nonce) for nonce in (1, 3))
 
 _chance: Final = random.Random(1)  # noqa: S311 - it is no secret
@@ -87,12 +89,17 @@ class WalletRead(NamedTuple):
 
     draw: Callable[[Recipient, Iterator[Recipient]], Call]
     is_batch: bool = False
+    clients: int = 1
 
 
 READS: Final = {
     "`balanceOf`": WalletRead(_balance),
     "`balanceOf`, in one batch": WalletRead(_balance, is_batch=True),
+    f"`balanceOf`, {IN_FLIGHT} clients": WalletRead(_balance, clients=IN_FLIGHT),
     "`eth_call` of a transfer": WalletRead(partial(_transfer, "eth_call")),
+    f"`eth_call` of a transfer, {IN_FLIGHT} clients": WalletRead(
+        partial(_transfer, "eth_call"), clients=IN_FLIGHT
+    ),
     "`eth_estimateGas` of a transfer": WalletRead(partial(_transfer, "eth_estimateGas")),
     f"Multicall3 of {BALANCES} balances": WalletRead(_multicall),
 }
@@ -105,21 +112,48 @@ async def _make_blocks(client: RpcClient, traffic: DeployedTraffic) -> None:
         await wait_for_receipt(client, transfer.hash, POLL_S, RECEIPT_TIMEOUT_S)
 
 
-def _row(name: str, plain_us: Sequence[float], spread_us: Sequence[float]) -> list[object]:
-    return [
-        name,
-        median(plain_us),
-        median(spread_us),
-        summary(map(truediv, spread_us, plain_us), 2),
+class ReadCost(NamedTuple):
+    """The CPU time for a read, in µs."""
+
+    gateway: float
+    """With the master, in whose process it runs."""
+    busiest_slave: float
+    """That of the contract, which runs the call."""
+    other_slaves: float
+
+
+def _cost_of(
+    local: LocalCluster,
+    idle: Mapping[str, float],
+    ask: Callable[[], Coroutine[None, None, object]],
+    reads: int,
+) -> ReadCost:
+    """What `ask` costs for each of its reads, beyond the share of a core that each process takes when `idle`."""
+    meter, began_s = cpu_meter(local.processes), time.monotonic()
+    uvloop.run(ask())
+    spent_s, took_s = meter(), time.monotonic() - began_s
+    spent_us = {name: US_PER_S * (spent_s[name] - idle[name] * took_s) / reads for name in idle}
+    slaves_us = [spent_us.pop(name) for name in idle if name.startswith("slave")]
+    return ReadCost(sum(spent_us.values()), max(slaves_us), sum(slaves_us) - max(slaves_us))
+
+
+def _row(name: str, plain: Sequence[ReadCost], spread: Sequence[ReadCost]) -> list[object]:
+    plain_us, spread_us = [*map(sum, plain)], [*map(sum, spread)]
+    more_us = [
+        fmean(of_spread) - fmean(of_plain)
+        for of_spread, of_plain in zip(
+            zip(*spread, strict=True), zip(*plain, strict=True), strict=True
+        )
     ]
+    return [name, median(plain_us), ratio(spread_us, plain_us), *map(round, more_us[1:])]
 
 
 @benchmark("spread-reads")
 @shards_option()
 @slaves_option
 @count_option("--reads", 100, "reads between two blocks", most=1_000)
-@count_option("--rounds", 6, "rounds, after a warm-up")
-@count_option("--clients", 1, "requests that are on their way at once")
+@count_option("--rounds", 12, "rounds, after a warm-up")
+@count_option("--clients", 1, "requests that are on their way at once, unless a row says more")
 @commit_option
 def spread_reads(
     results: Results,
@@ -131,26 +165,27 @@ def spread_reads(
     commit: str | None,
 ) -> None:
     """Compare the CPU time of calls and estimates of a spread token with that of a plain one."""
-    users = addresses(4 * reads * (rounds + 1))
+    users = addresses(6 * reads * (rounds + 1))
     traffic = DeployedTraffic(LOADS["coin-spread"], TwoCoins, users, min_epoch_ms=20)
-    holders, spent_us = iter(users), defaultdict[tuple[str, Recipient], list[float]](list)
+    holders, costs = iter(users), defaultdict[tuple[str, Recipient], list[ReadCost]](list)
     with (
         checked_out(commit) if commit else nullcontext() as code,
         running_cluster(None, slaves, genesis=traffic.genesis(shards), code=code) as local,
     ):
         local.run(traffic.set_up)
         local.wait_until_at_rest()
-        idle_us_per_s = US_PER_S * sum(idle_shares(local.processes).values())
+        idle = idle_shares(local.processes)
         for name, read in READS.items():
             for coin, counts in [(SPREAD, False), *in_turn((PLAIN, SPREAD), rounds)]:
                 local.run(_make_blocks, traffic)
+                time.sleep(SETTLING_S)
                 draw, batch = partial(read.draw, coin, holders), reads if read.is_batch else 1
-                served = uvloop.run(ask_many(local, draw, reads, batch, clients))
-                spent_us[name, coin] += [served.cpu_us - idle_us_per_s / served.per_s] * counts
-    rows = [_row(name, spent_us[name, PLAIN], spent_us[name, SPREAD]) for name in READS]
+                ask = partial(ask_many, local, draw, reads, batch, max(clients, read.clients))
+                costs[name, coin] += [_cost_of(local, idle, ask, reads)] * counts
+    rows = [_row(name, costs[name, PLAIN], costs[name, SPREAD]) for name in READS]
     results.saved["reads"] = rows
     results.show(
         f"CPU time of the node for a read, on {shards} shards",
-        ("", "plain, µs", "spread, µs", "spread / plain"),
+        ("", "plain, µs", "spread ÷ plain", "more in its slave, µs", "more in the others, µs"),
         rows,
     )
