@@ -71,7 +71,7 @@ from quarkparsec.root.topology import Topology
 from quarkparsec.types import Recipient, ShardId
 from quarkparsec.wire.copies import ReadRootHashes
 from quarkparsec.wire.envelope import Message
-from quarkparsec.wire.epoch import FromMaster, FromShard, HeadAdvanced, Work
+from quarkparsec.wire.epoch import FromMaster, FromShard, HeadAdvanced, Preview, Work
 from quarkparsec.wire.health import (
     Measurements,
     ReadMeasurements,
@@ -508,7 +508,11 @@ class Master:
         )
 
     def _to_shard(self, message: FromMaster) -> None:
-        self._tell(self._topology.holder(message.shard_id), message)
+        holder = self._topology.holder(message.shard_id)
+        if isinstance(message, Preview):  # the small orders of the same step leave first
+            asyncio.get_running_loop().call_soon(self._tell, holder, message)
+        else:
+            self._tell(holder, message)
 
     def _tell(self, name: str, message: Message) -> None:
         connection = self._slaves.get(name)

@@ -110,8 +110,8 @@ class EpochPlan(NamedTuple):
 
     @property
     def needs_excerpts(self) -> bool:
-        """Whether the shards of the given block get only their own legs."""
-        return any(len(block.legs) < len(self.blocks) for block in self.blocks.values())
+        """Whether the shards of the given block have to exchange excerpts before they can execute it."""
+        return lack_excerpts(self.blocks)
 
     def under(self, rules: ChainRules | None, parent: RootBlock) -> EpochPlan:
         """This plan with its final rules. Those of the first true block may change its base fee."""
@@ -193,3 +193,10 @@ def missing_participants(plan: EpochPlan, ended: Iterable[LaneEnded]) -> tuple[S
     if next_lane(Lane.IN_SHARD, answers) == Lane.TICKETS and not plan.enlists_late:
         reached |= set(plan.present)
     return plan.outsiders(reached)
+
+
+def lack_excerpts(blocks: Mapping[ShardId, wire.GivenBlock]) -> bool:
+    """Whether the blocks of an epoch's participants have neither each other's legs nor excerpts of them."""
+    return any(
+        len(block.legs) < len(blocks) and block.excerpts is None for block in blocks.values()
+    )

@@ -445,6 +445,10 @@ class RootMachine:
             return self._abort(now)
         return self._open(now.enlist(missing), missing)
 
+    def _relay_ahead(self, now: State, event: wire.ExcerptsMade) -> State:
+        self.importer.take_excerpts(event)
+        return now
+
     def _count_lane(self, now: AwaitingLane, event: LaneEnded) -> State:
         shard = self._shards.hear(self._now_ms, event)
         if shard is None or event.round != now.plan.round or event.lane != now.lane:
@@ -580,6 +584,7 @@ TRANSITIONS: Final[Mapping[type, Mapping[type, Transition]]] = {
     Working: once_started(RootMachine._hear_of_progress),
     LaneEnded: {AwaitingLane: RootMachine._count_lane},
     wire.Enlist: {AwaitingLane: RootMachine._enlist},
+    wire.ExcerptsMade: once_started(RootMachine._relay_ahead),
     Hurry: always(RootMachine._hurry),
     Sealed: {AwaitingSeals: RootMachine._hear_of_sealed},
     LinkUp: once_started(RootMachine._link_up),

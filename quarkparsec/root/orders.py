@@ -135,9 +135,8 @@ class Orders:
             self._shards.wake(shard_id)
             self._opened.add(shard_id)
             order = self._lane_order(now, self._shards[shard_id])
-            sent = self._previews.pop(shard_id, None)
-            if sent and isinstance(order, wire.Open) and order.given == sent.given:
-                order = replace(order, given=None, previewed=sent.round)
+            if (sent := self._previews.pop(shard_id, None)) and isinstance(order, wire.Open):
+                order = _without_previewed(order, sent)
             self._shards.request(now_ms, order)
         # These leave while the shards execute, so nobody waits for them.
         if now.lane != Lane.IN_SHARD or not now.plan.needs_excerpts:
@@ -236,6 +235,14 @@ class Orders:
         return commit_order(
             self._head, self._term, shard.shard_id, first_kept, skipped, self._finalized
         )
+
+
+def _without_previewed(order: wire.Open, sent: wire.Preview) -> wire.Open:
+    """Leave out of an order what the shard has been sent ahead."""
+    if order.given is None or replace(order.given, excerpts=None) != sent.given:
+        return order
+    was_relayed = order.given.excerpts is not None
+    return replace(order, given=None, previewed=sent.round, was_relayed=was_relayed)
 
 
 def _due(parent: RootBlock, head: RootBlock) -> Iterable[ShardId]:

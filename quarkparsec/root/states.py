@@ -242,6 +242,7 @@ Event = Union[
     HasWork,
     LaneEnded,
     wire.Enlist,
+    wire.ExcerptsMade,
     Hurry,
     Sealed,
     Committed,

@@ -81,6 +81,7 @@ Event = Union[
     Commit,
     Abort,
     Preview,
+    wire.ExcerptsRelayed,
     Persisted,
     JobDone,
     DatabaseSplit,

@@ -576,6 +576,7 @@ TRANSITIONS: Final[Mapping[type, Mapping[type, _Transition]]] = {
     },
     wire.Abort: _once_idle(ShardMachine._abort) | {Committing: ShardMachine._abort},
     wire.Preview: {},
+    wire.ExcerptsRelayed: {},
     JobDone: {
         Replaying: ShardMachine._finish_replay,
         Executing: ShardMachine._end_first_lane,

@@ -23,6 +23,9 @@ nor a block, gets no `Commit`. Its slave gets one `HeadAdvanced` for all such sh
 
 A follower's `Open` brings the producer's block, and the shard runs all its lanes at once. If it brings only the
 shard's own legs, the shard first answers with their `Excerpts`. It runs the block when `OpenLane` brings the others'.
+A follower that is catching up saves that barrier, because its shards exchange the excerpts of the next block while
+they execute this one: `Preview`, `ExcerptsMade`, `ExcerptsRelayed`. If any of those is lost, the barrier takes place,
+or the repeated `Open` brings everything.
 
 `Abort` can end a round until its root block is being written. Messages may be lost, repeated, delayed and reordered.
 The master repeats messages without an answer, and the shard repeats Join and HasWork. A shard that is still working
@@ -262,6 +265,8 @@ class GivenBlock(Struct, frozen=True, array_like=True):
     fees: bytes
     legs: dict[ShardId, bytes]
     """The legs of all participants. Once all processes know excerpts, large blocks have only the shard's own."""
+    excerpts: dict[ShardId, list[bytes]] | None = None
+    """What concerns the shard in the others' legs, by source, if the master has that before the epoch."""
 
 
 class Open(Struct, frozen=True, tag=True):
@@ -315,6 +320,9 @@ class Open(Struct, frozen=True, tag=True):
     """In place of `given`: the round whose `Preview` had the block. A shard that lacks it waits for the repetition of
     this message, which has the block."""
 
+    was_relayed: bool = False
+    """With `previewed`: whether the shard needs that round's `ExcerptsRelayed`, too."""
+
 
 class OpenLane(Struct, frozen=True, tag=True):
     """All participants have finished the last lane: run lane 2 or 3."""
@@ -331,11 +339,30 @@ class OpenLane(Struct, frozen=True, tag=True):
 
 
 class Preview(Struct, frozen=True, tag=True):
-    """To a follower's shard, during a round: its block of the next epoch. This has no answer, and isn't repeated."""
+    """To a follower's shard, during a round: its block of the next epoch. This isn't repeated."""
 
     shard_id: ShardId
     round: Round
     given: GivenBlock
+    participants: tuple[ShardId, ...] = ()
+    """Those of the next epoch, if the shard is to answer with `ExcerptsMade`."""
+    shard_count: CountField = 0
+
+
+class ExcerptsMade(Struct, frozen=True, tag=True):
+    """From a follower's shard: the excerpts of the block in this round's `Preview`."""
+
+    shard_id: ShardId
+    round: Round
+    excerpts: Excerpts
+
+
+class ExcerptsRelayed(Struct, frozen=True, tag=True):
+    """To a follower's shard: the `excerpts` that belong to the block in this round's `Preview`."""
+
+    shard_id: ShardId
+    round: Round
+    excerpts: dict[ShardId, list[bytes]]
 
 
 class Seal(Struct, frozen=True, tag=True):
@@ -391,5 +418,7 @@ class Abort(Struct, frozen=True, tag=True):
     round: Round
 
 
-FromShard = Join | HasWork | LaneEnded | Enlist | Sealed | Committed | Working | Down
-FromMaster = Invite | Welcome | Open | OpenLane | Seal | Commit | Abort | Preview
+FromShard = (
+    Join | HasWork | LaneEnded | Enlist | Sealed | Committed | Working | Down | ExcerptsMade
+)
+FromMaster = Invite | Welcome | Open | OpenLane | Seal | Commit | Abort | Preview | ExcerptsRelayed

@@ -14,7 +14,7 @@ Empty blocks need no shard, so many in a row are written at once.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from itertools import islice
 from typing import Any, Final
@@ -31,13 +31,14 @@ from quarkparsec.interfaces.store import WriteBatch
 from quarkparsec.limits import BLOCK_HASH_WINDOW
 from quarkparsec.root.blocks import build_root_block
 from quarkparsec.root.epoch_plan import EpochPlan
+from quarkparsec.root.following.previews import Previews
 from quarkparsec.root.following.successor import check_successor, plan_of, stated_load
 from quarkparsec.root.shard_tracker import ShardTracker
 from quarkparsec.root.states import AwaitingLane, AwaitingSeals, Refuted
 from quarkparsec.root.store import block_batch, copied_signatures, signature_batch
 from quarkparsec.types import ShardId, Wei
 from quarkparsec.wire.amounts import from_amount
-from quarkparsec.wire.epoch import Down, GivenBlock, Preview, Round, Tickets
+from quarkparsec.wire.epoch import Down, ExcerptsMade, GivenBlock, Round, Tickets
 
 QUEUED_RANGES_MAX: Final = 3
 """Block ranges that may wait: one is executed, and the next one is read ahead, while the third arrives."""
@@ -45,9 +46,6 @@ QUEUED_RANGES_MAX: Final = 3
 WHOLE_LEGS_BYTES_MAX: Final = 2**14
 """Every shard gets all legs of a block if they are this small: decoding them takes about as long as the round trip
 for excerpts would."""
-
-UNPREVIEWED_BYTES_MAX: Final = 2**12
-"""A shard's block of this size isn't worth a preview."""
 
 _NO_TICKETS: Final = Tickets(0, 0, 0)
 
@@ -59,6 +57,8 @@ class Importer:
         self._genesis: Final = genesis
         self._effects: Final = effects
         self._queue: Final[deque[SignedBlock]] = deque()
+        self._ahead: tuple[SignedBlock, Previews] | None = None
+        """The block after the one that was opened last."""
         self._range_count = 0
         self._highest = 0
         """The last block that a source claims to have."""
@@ -105,6 +105,7 @@ class Importer:
     def clear(self) -> None:
         """Forget all that waits."""
         self._queue.clear()
+        self._ahead = None
         self._range_count, self.failure, self.early, self.held = 0, "", None, None
 
     def empty_blocks(self, head: RootBlock) -> list[SignedBlock]:
@@ -141,12 +142,32 @@ class Importer:
             self.refute(fault, is_in_root=True)
             return None
         try:
-            plan = given_plan(self._queue[0], head, round_, has_excerpts=is_upgraded)
+            blocks = self._first_blocks(has_excerpts=is_upgraded)
         except InvalidInput as error:
             self.refute(str(error))
             return None
-        if is_upgraded and len(self._queue) > 1:
-            return plan._replace(previews=tuple(_previews(self._queue[1], plan)))
+        plan = given_plan(self._queue[0], head, round_, blocks)
+        return self._with_previews(plan, head) if is_upgraded and len(self._queue) > 1 else plan
+
+    def take_excerpts(self, made: ExcerptsMade) -> None:
+        """Take what a shard has made of its preview, and relay all excerpts once they are complete."""
+        for message in self._ahead[1].take(made) if self._ahead else ():
+            self._effects.send(message)
+
+    def _first_blocks(self, *, has_excerpts: bool) -> dict[ShardId, GivenBlock]:
+        """The shards' blocks of the next epoch. Raises InvalidInput."""
+        ahead, self._ahead = self._ahead, None
+        if ahead and ahead[0] is self._queue[0]:
+            return ahead[1].blocks
+        return _shard_blocks(self._queue[0], has_excerpts=has_excerpts)
+
+    def _with_previews(self, plan: EpochPlan, head: RootBlock) -> EpochPlan:
+        """If the block after the plan's is malformed, its own epoch refutes it."""
+        following = self._queue[1]
+        with suppress(InvalidInput):
+            blocks = _shard_blocks(following, has_excerpts=True)
+            self._ahead = following, (previews := Previews(plan, head.shard_count, blocks))
+            return plan._replace(previews=previews.messages)
         return plan
 
     def _is_early(self, block: RootBlock, parent: RootBlock) -> bool:
@@ -196,10 +217,14 @@ def root_fault(genesis: Genesis, block: RootBlock, parent: RootBlock) -> str:
 
 
 def given_plan(
-    given: SignedBlock, parent: RootBlock, round_: Round, *, has_excerpts: bool = False
+    given: SignedBlock,
+    parent: RootBlock,
+    round_: Round,
+    blocks: Mapping[ShardId, GivenBlock] | None = None,
 ) -> EpochPlan:
-    """The epoch that should give a block. Raises InvalidInput."""
-    root, blocks = given.root, _shard_blocks(given, has_excerpts=has_excerpts)
+    """The epoch that should give a block. By default, each shard gets all legs. Raises InvalidInput."""
+    root = given.root
+    blocks = _shard_blocks(given, has_excerpts=False) if blocks is None else blocks
     tickets = dict.fromkeys(root.participants, _NO_TICKETS)
     return plan_of(root, parent)._replace(round=round_, tickets=tickets, given=root, blocks=blocks)
 
@@ -220,15 +245,6 @@ def _shard_blocks(given: SignedBlock, *, has_excerpts: bool) -> dict[ShardId, Gi
         )
         for shard_id, (entries, own, fees, _) in fields.items()
     }
-
-
-def _previews(following: SignedBlock, plan: EpochPlan) -> Iterator[Preview]:
-    """The previews of the block after a plan's. If that is malformed, its own epoch refutes it."""
-    with suppress(InvalidInput):
-        for shard_id, block in _shard_blocks(following, has_excerpts=True).items():
-            size_bytes = len(block.entries) + len(block.legs[shard_id])
-            if shard_id in plan.blocks and size_bytes > UNPREVIEWED_BYTES_MAX:
-                yield Preview(shard_id, plan.round, block)
 
 
 def named_fault(now: AwaitingLane) -> str:

@@ -1,7 +1,7 @@
 """A follower's master passes excerpts of legs from shard to shard, without reading them (`shard.checks.excerpts`).
 
-They travel with the messages of a barrier, which the master repeats, and it knows when a shard has dropped out. So
-shards need no protocol among themselves. Only the master learns which shard has executed each ticket.
+They travel with messages that the master repeats, and it knows when a shard has dropped out. So shards need no
+protocol among themselves. Only the master learns which shard has executed each ticket.
 """
 
 from __future__ import annotations
@@ -10,10 +10,12 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping
 
 from quarkparsec.types import ShardId
-from quarkparsec.wire.epoch import LaneEnded
+from quarkparsec.wire.epoch import ExcerptsMade, LaneEnded
 
 
-def relay(reports: Iterable[LaneEnded]) -> Mapping[ShardId, dict[ShardId, list[bytes]]]:
+def relay(
+    reports: Iterable[LaneEnded | ExcerptsMade],
+) -> Mapping[ShardId, dict[ShardId, list[bytes]]]:
     """Sort the excerpts in the participants' reports by receiver and source."""
     sent = sorted((report.shard_id, report.excerpts) for report in reports if report.excerpts)
     executors = {ticket: (source, leg) for source, own in sent for ticket, leg in own.executed}

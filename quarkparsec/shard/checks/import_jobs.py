@@ -3,7 +3,7 @@
 Decoding a transaction and recovering its sender take a fifth of an import, and need no state. A shard waits about as
 long at the barriers of an epoch. So it does that work then, in short jobs, for the block that it will execute next.
 A result depends only on the transaction's bytes. So a `Preview` that is lost, late or of another block costs only
-time.
+time. The same holds for the excerpts of a previewed block (`root.following.previews`).
 """
 
 from __future__ import annotations
@@ -14,16 +14,25 @@ from msgspec.structs import replace
 
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.interfaces.effects import Effects, Job, JobDone
+from quarkparsec.shard.blocks.building import BuiltBlock
 from quarkparsec.shard.checks.importing import (
     Divided,
     GivenEntries,
     divide_legs,
+    divide_preview,
     finish_import,
     import_round,
 )
 from quarkparsec.shard.lanes.open_round import OpenRound
 from quarkparsec.state.shard_state import ShardState
-from quarkparsec.wire.epoch import GivenBlock, Open, OpenLane, Preview
+from quarkparsec.wire.epoch import (
+    ExcerptsMade,
+    ExcerptsRelayed,
+    GivenBlock,
+    Open,
+    OpenLane,
+    Preview,
+)
 
 READ_AHEAD_BATCH: Final = 32
 """The transactions of one job. The master's next order may have to wait for it: up to 3 ms."""
@@ -37,37 +46,63 @@ class ImportJobs:
         self._state: Final = state
         self._effects: Final = effects
         self._preview: Preview | None = None
+        self._divided: Divided | None = None
+        """The block of that preview, if its excerpts were made."""
+        self._relayed: ExcerptsRelayed | None = None
         self._ahead: GivenEntries | None = None
         self._has_unread = False
         self._job_id: int | None = None
 
     def with_block(self, order: Open) -> Open | None:
         """An order with the block of the preview that it names, if it does. None if that hasn't arrived."""
+        preview, relayed = self._preview, self._relayed
         if order.previewed is None:
+            self._divided = None
             return order
-        if self._preview is None or self._preview.round != order.previewed:
+        if preview is None or preview.round != order.previewed:
             return None
-        order, self._preview = replace(order, given=self._preview.given), None
-        return order
+        given = preview.given
+        if order.was_relayed:
+            if relayed is None or relayed.round != order.previewed:
+                return None
+            given = replace(given, excerpts=relayed.excerpts)
+        self._preview = self._relayed = None
+        return replace(order, given=given)
 
     def first_job(self, open_round: OpenRound, given: GivenBlock) -> Job:
         """The job that executes a block, or makes its excerpts if it has come without the other shards' legs."""
-        entries = self._take(given)
+        genesis, state, entries = self._genesis, self._state, self._take(given)
+        ahead, self._divided = self._divided, None
         if open_round.lane_router.present <= given.legs.keys():
-            return lambda _: import_round(self._genesis, self._state, open_round, given, entries)
-        self._turn_to(entries)
-        return lambda _: divide_legs(open_round, given)
+            return lambda _: import_round(genesis, state, open_round, given, entries)
+        if given.excerpts is None:
+            self._turn_to(entries)
+
+        def job(_: object) -> BuiltBlock | Divided | str:
+            divided = ahead or divide_legs(open_round, given)
+            if given.excerpts is None or isinstance(divided, str):
+                return divided
+            return finish_import(genesis, state, open_round, divided, given.excerpts, entries)
+
+        return job
 
     def second_job(self, open_round: OpenRound, divided: Divided, order: OpenLane) -> Job:
         """The job that executes a block with the other shards' excerpts."""
         genesis, state, entries = self._genesis, self._state, self._take(divided.given)
-        return lambda _: finish_import(genesis, state, open_round, divided, order, entries)
+        return lambda _: finish_import(
+            genesis, state, open_round, divided, order.excerpts, entries
+        )
 
     def read_ahead(self, event: object, *, is_waiting: bool) -> None:
         """Look at an event that the machine has handled, and start a short job if that has nothing to do."""
         if isinstance(event, Preview):
             self._preview = event
             self._turn_to(self._take(event.given))
+            self._divided = divided = divide_preview(event) if event.participants else None
+            if divided is not None:
+                self._effects.send(ExcerptsMade(event.shard_id, event.round, divided.excerpts))
+        elif isinstance(event, ExcerptsRelayed):
+            self._relayed = event
         elif isinstance(event, JobDone) and event.job_id == self._job_id:
             self._job_id, self._has_unread = None, event.result
         if is_waiting and (ahead := self._ahead) and self._has_unread and self._job_id is None:

@@ -17,7 +17,8 @@ the clock. There, that is refused only for a payment to an account that has neve
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Set
+from collections.abc import Callable, Collection, Iterable, Mapping, Set
+from contextlib import suppress
 from functools import cached_property, lru_cache, partial
 from itertools import filterfalse
 from typing import Final, NamedTuple, NoReturn, TypeVar
@@ -34,7 +35,7 @@ from quarkparsec.chain.rules import CHECKED_PLACES, ONLY_GAS_DECIDES
 from quarkparsec.chain.transaction import Transaction, decode_transaction
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import EMPTY_HASH
-from quarkparsec.errors import InvalidBlock, InvalidInput, Rejected
+from quarkparsec.errors import InvalidBlock, InvalidInput, QuarkparsecError, Rejected
 from quarkparsec.runners.named_targets import (
     is_between_own_accounts,
     key_of_contract,
@@ -73,7 +74,7 @@ from quarkparsec.types import (
     shard_of,
 )
 from quarkparsec.wire.amounts import to_amount
-from quarkparsec.wire.epoch import Excerpts, GivenBlock, LaneEnded, OpenLane
+from quarkparsec.wire.epoch import Excerpts, GivenBlock, LaneEnded, Preview
 
 FAULT_CHARACTERS_MAX: Final = 500
 """The length of the reason why a block is invalid. The reason may quote the block."""
@@ -116,14 +117,25 @@ class Divided(NamedTuple):
 def divide_legs(open_round: OpenRound, given: GivenBlock) -> Divided | str:
     """Make the excerpts of a block's own legs, or say why those are invalid. Raises ExecutionFault."""
     router = open_round.lane_router
-
-    def divide() -> Divided:
-        legs = Legs.decode(given.legs[router.shard_id])
-        _check_forms(legs)
-        own = OwnLegs(router.shard_id, legs, router.present, router.shard_count)
-        return Divided(given, own, own.excerpts())
-
+    divide = partial(_divide, given, router.shard_id, router.present, router.shard_count)
     return _or_refusal(open_round, divide)
+
+
+def divide_preview(preview: Preview) -> Divided | None:
+    """Make the excerpts of a previewed block. None if that fails: the block's own epoch will say why."""
+    shard_id, participants = preview.shard_id, frozenset(preview.participants)
+    with suppress(QuarkparsecError), own_faults(preview.round.epoch + 1):
+        return _divide(preview.given, shard_id, participants, preview.shard_count)
+    return None
+
+
+def _divide(
+    given: GivenBlock, shard_id: ShardId, participants: Collection[ShardId], shard_count: int
+) -> Divided:
+    legs = Legs.decode(given.legs[shard_id])
+    _check_forms(legs)
+    own = OwnLegs(shard_id, legs, participants, shard_count)
+    return Divided(given, own, own.excerpts())
 
 
 def finish_import(
@@ -131,13 +143,13 @@ def finish_import(
     state: ShardState,
     open_round: OpenRound,
     divided: Divided,
-    order: OpenLane,
+    excerpts: Mapping[ShardId, Iterable[bytes]],
     entries: GivenEntries,
 ) -> BuiltBlock | str:
     """Like `import_round`, with the excerpts that the master has passed on."""
 
     def run() -> BuiltBlock:
-        known = divided.own.with_excerpts(order.excerpts)
+        known = divided.own.with_excerpts(excerpts)
         return _Import(genesis, state, open_round).run(divided.given, known, entries)
 
     return _or_refusal(open_round, run)

@@ -8,11 +8,13 @@ import pytest
 from quarkparsec.root.following import importer
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.shard.blocks import replay
-from quarkparsec.wire.epoch import Open, OpenLane, Preview
+from quarkparsec.shard.checks import importing
+from quarkparsec.wire.epoch import ExcerptsMade, ExcerptsRelayed, Open, OpenLane, Preview
 from tests.simulation.contracts import words
 from tests.simulation.lockstep.cluster import Cluster, new_disks
 from tests.simulation.lockstep.scenes import TABLE, Clients, _slots_in, genesis_with, user
 from tests.simulation.scenery import relay_of
+from tests.spies import spy
 
 
 def chain_with(others, blocks=1):
@@ -68,3 +70,55 @@ def test_a_previewed_block_is_sent_again_only_if_the_preview_is_lost(monkeypatch
     last = [order for order in sent_of(follower, Open) if order.round.epoch == len(blocks)]
     assert [bool(order.given) for order in last] == [False] * 4 + [True] * 4 * (not copies)
     late.assert_not_called()
+
+
+def follow_with(monkeypatch, follower, blocks, deliver):
+    """`deliver` turns each event into those that arrive. Returns the lane orders of the last block's epoch."""
+    give = follower._give
+    monkeypatch.setattr(
+        follower, "_give", lambda name, event: [give(name, copy) for copy in deliver(event)]
+    )
+    assert follower.follow(blocks) is None
+    assert follower.chain.head().hash == blocks[-1].root.hash
+    return [order for order in sent_of(follower, OpenLane) if order.round.epoch == len(blocks)]
+
+
+@pytest.mark.parametrize("copies", [1, 2])
+def test_a_previewed_block_needs_no_barrier_for_its_excerpts(monkeypatch, copies):
+    follower, blocks = chain_with(1, blocks=3)
+    ahead = Preview | ExcerptsMade | ExcerptsRelayed
+    divided = spy(monkeypatch, importing, "_divide")
+    assert not follow_with(
+        monkeypatch,
+        follower,
+        blocks,
+        lambda event: [event] * (copies if isinstance(event, ahead) else 1),
+    )
+    assert len(divided) == 4 * (1 + copies * (len(blocks) - 1))
+
+
+@pytest.mark.parametrize("shard_id", range(4))
+@pytest.mark.parametrize("kind", [Preview, ExcerptsMade, ExcerptsRelayed])
+def test_a_lost_message_about_the_next_block_costs_only_time(monkeypatch, kind, shard_id):
+    follower, blocks = chain_with(1, blocks=3)
+
+    def deliver(event):
+        return [] if isinstance(event, kind) and event.shard_id == shard_id else [event]
+
+    assert bool(follow_with(monkeypatch, follower, blocks, deliver)) == (
+        kind is not ExcerptsRelayed
+    )
+
+
+@pytest.mark.parametrize("kind", [Preview, ExcerptsMade, ExcerptsRelayed])
+def test_what_arrives_an_epoch_late_is_not_taken_for_the_next_block(monkeypatch, kind):
+    follower, blocks, held = *chain_with(1, blocks=4), {}
+
+    def deliver(event):
+        if not isinstance(event, kind) or event.shard_id != 1:
+            return [event]
+        late, held[kind] = held.get(kind), event
+        return [late] if late else []
+
+    follow_with(monkeypatch, follower, blocks, deliver)
+    assert held
