@@ -122,3 +122,18 @@ def test_what_arrives_an_epoch_late_is_not_taken_for_the_next_block(monkeypatch,
 
     follow_with(monkeypatch, follower, blocks, deliver)
     assert held
+
+
+def test_a_shard_that_fails_on_a_preview_makes_its_excerpts_in_the_epoch(monkeypatch):
+    follower, blocks = chain_with(1, blocks=2)
+    divide = importing._divide
+
+    def fail_ahead(given, shard_id, *rest):
+        if shard_id == 1 and follower.chain.head_number() == 0 and given.header != first:
+            raise MemoryError
+        return divide(given, shard_id, *rest)
+
+    first = blocks[0].root.summaries[1].header
+    monkeypatch.setattr(importing, "_divide", fail_ahead)
+    assert follow_with(monkeypatch, follower, blocks, lambda event: [event])
+    assert not follower.stops

@@ -1,6 +1,8 @@
 """Each forged block ends in evidence, or gives the receipts and the state of an honest run in its order."""
 
+from contextlib import suppress
 from functools import cache
+from itertools import pairwise
 from random import Random
 from typing import NamedTuple
 
@@ -8,7 +10,9 @@ import pytest
 
 from quarkparsec.audit.importing import EpochImport
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
-from quarkparsec.errors import ExecutionFault
+from quarkparsec.errors import ExecutionFault, InvalidInput
+from quarkparsec.following.block_range import BlockRange, authenticate
+from quarkparsec.root.states import Refuted
 from quarkparsec.shard.checks import importing, legs, loans
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.frame_keys import FrameKeys
@@ -232,3 +236,33 @@ def test_a_planted_bug_is_found_by_the_name_of_its_field(monkeypatch, name):
     monkeypatch.setattr(*plant)
     court, symptom = Court(scenes()[scene]), Symptom(f"a forged {field}: .*{words}")
     expect(symptom, lambda index: court.hear(some[index]), range(len(some)))
+
+
+def _is_authentic(scene, block):
+    with suppress(InvalidInput):
+        return authenticate(scene.genesis, None, scene.parent, BlockRange.of([block], 1))
+
+
+def _outcome(follower, blocks):
+    refuted = follower.follow(blocks)
+    return (refuted.reason, refuted.blocks[0].root) if refuted else follower.state
+
+
+def test_a_sample_of_forgeries_has_the_same_verdicts_if_their_excerpts_are_made_ahead():
+    """The forged block waits behind an honest one in which all its shards take part."""
+    refuted_ahead = 0
+    for (_, before), (name, scene) in pairwise(scenes().items()):
+        participants = {*scene.block.root.participants}
+        if scene.parent != before.block.root or not participants <= {*scene.parent.participants}:
+            continue
+        forger, in_bodies = Forger(scene), [one for one in forgeries(name) if one.is_in_bodies]
+        for forgery in Random(name).sample(in_bodies, min(SAMPLE // 5, len(in_bodies))):
+            if (block := forger.seal(forgery)) is None or not _is_authentic(scene, block):
+                continue
+            alone = Cluster(scene.genesis, scene.disks, follows=True)
+            behind = Cluster(scene.genesis, before.disks, follows=True)
+            outcome = _outcome(behind, [before.block, block])
+            assert outcome == _outcome(alone, [block]), forgery
+            was_relayed = any(getattr(order, "was_relayed", False) for order in behind.sent)
+            refuted_ahead += was_relayed and bool(behind.of_kind(Refuted))
+    assert refuted_ahead >= 10
