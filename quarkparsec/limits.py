@@ -53,6 +53,10 @@ than 8 gas for each of its bytes, even after refunds (EIP-7623), so the gas of a
 OSAKA_TRANSACTION_GAS_MAX: Final = 2**24
 """The highest gas limit of a transaction that a genesis file can set under Osaka (EIP-7825)."""
 
+REARRANGED_POLL_MS: Final = 20
+"""A gateway asks again after this delay if the slaves disagree with it about which slave holds which shard. They all
+hear of a change at nearly the same time."""
+
 SUCCESSOR_POLL_MS: Final = 200
 """A search starts over after this delay if a slave was lost whose shards other slaves will lead. That takes about a
 second, and many clients may wait at once."""

@@ -28,7 +28,7 @@ from typing import Final, NamedTuple
 from cluster.following.forwarding import Forwarder
 from cluster.gateway.pointer_post import PointerPost
 from cluster.gateway.resubmitter import Resubmitter, Verdict, is_temporary
-from cluster.gateway.router import Arrangement, Router
+from cluster.gateway.router import Router
 from cluster.gateway.transaction_search import TransactionSearch
 from cluster.limits import (
     ADMISSION_BATCH_MAX,
@@ -46,7 +46,7 @@ from quarkparsec.gateway.fee_cap import check_fee
 from quarkparsec.gateway.resubmission import LocalTransactions
 from quarkparsec.jsonrpc.limits import BLOCK_WAITS_MAX
 from quarkparsec.jsonrpc.node import Acknowledged
-from quarkparsec.limits import FRAME_BYTES_MAX
+from quarkparsec.limits import CATCH_UP_TIMEOUT_MS, FRAME_BYTES_MAX
 from quarkparsec.structures.cache import Cache
 from quarkparsec.types import RECIPIENT_BYTES, Epoch, Hash32, Recipient, ShardId, Stage
 from quarkparsec.wire.development import refusal_of
@@ -298,21 +298,24 @@ class Admission:
                 waiting |= valid
                 if refused:
                     batch.decide(refused)
-            while waiting:
-                known = self._router.arrangement
-                waiting = await self._send_all(batch, waiting, known.shard_count)
-                if waiting:
-                    await self._until_rearranged(known, batch.in_doubt.get(min(waiting)))
+            await self._deliver(batch, waiting)
         except QuarkparsecError as error:
             batch.fail(error)
         finally:
             batch.fail(Unavailable("the transaction could not be admitted"))
 
-    async def _until_rearranged(self, known: Arrangement, doubt: str | None) -> None:
-        try:
-            await self._router.rearranged(known)
-        except Unavailable as error:
-            raise (Unavailable(doubt) if doubt else error) from None
+    async def _deliver(self, batch: _AdmissionBatch, waiting: _Waiting) -> None:
+        """Send transactions until each has its verdict. Raises Unavailable."""
+        router, waited_ms = self._router, 0
+        while waiting:
+            known = router.arrangement
+            waiting = await self._send_all(batch, waiting, known.shard_count)
+            # After a doubt, only another leader helps.
+            if doubt := waiting and batch.in_doubt.get(min(waiting)):
+                if not await router.is_rearranged(known, CATCH_UP_TIMEOUT_MS):
+                    raise Unavailable(doubt)
+            elif waiting:
+                waited_ms = await router.pause_after_elsewhere(known, waited_ms)
 
     async def _decode(self, raws: Sequence[bytes], positions: range) -> _Decoded:
         """Decode the transactions at some positions. The threads share many."""

@@ -5,7 +5,8 @@ one to each slave. It asks the master's directory for the locations that `quarkp
 and for the filter that spares most of those questions.
 
 Shards may be split or moved while a query is on its way. Then the slave answers Elsewhere. The master will soon
-tell the gateway about the change, and the router asks again.
+tell the gateway about the change, and the router asks again. It may also be the slave that hasn't heard of a change
+yet, so the router asks again without any news, too, after pauses that double.
 """
 
 from __future__ import annotations
@@ -33,6 +34,7 @@ from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPositions
 from quarkparsec.limits import (
     CATCH_UP_TIMEOUT_MS,
     MENTIONED_CODE_TIMEOUT_MS,
+    REARRANGED_POLL_MS,
 )
 from quarkparsec.queries.accounts import ReadAccount, ReadCode
 from quarkparsec.queries.query import Query
@@ -202,11 +204,12 @@ class Router:
 
     async def settled(self, attempt: Callable[[], Awaitable[Outcome]]) -> Outcome:
         """Repeat an attempt until no slave answers Elsewhere. Raises Unavailable."""
+        waited_ms = 0
         while True:
             known = self.arrangement
             with contextlib.suppress(Elsewhere):
                 return await attempt()
-            await self.rearranged(known)
+            waited_ms = await self.pause_after_elsewhere(known, waited_ms)
 
     @property
     def arrangement(self) -> Arrangement:
@@ -214,14 +217,23 @@ class Router:
         head, topology = self.root.head(), self.slaves.topology
         return Arrangement(head.shard_count, topology.version, self._returns)
 
-    async def rearranged(self, known: Arrangement) -> None:
-        """Wait until the arrangement isn't `known` any more. Raises Unavailable."""
-        try:
-            async with asyncio.timeout(CATCH_UP_TIMEOUT_MS / 1000):
+    async def pause_after_elsewhere(self, known: Arrangement, waited_ms: int) -> int:
+        """Wait until another attempt is due. Raises Unavailable if the pauses have taken too long.
+
+        `waited_ms` is their sum since the arrangement last changed. Returns the new sum.
+        """
+        if waited_ms >= CATCH_UP_TIMEOUT_MS:
+            raise Unavailable("shards are being moved, try again in a moment")
+        pause_ms = min(max(REARRANGED_POLL_MS, waited_ms), CATCH_UP_TIMEOUT_MS - waited_ms)
+        return 0 if await self.is_rearranged(known, pause_ms) else waited_ms + pause_ms
+
+    async def is_rearranged(self, known: Arrangement, timeout_ms: int) -> bool:
+        """Wait until the arrangement isn't `known` any more, but only for `timeout_ms`. Raises Unavailable."""
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(timeout_ms / 1000):
                 while self.arrangement == known:
                     await self.head_changed.wait()
-        except TimeoutError as error:
-            raise Unavailable("shards are being moved, try again in a moment") from error
+        return self.arrangement != known
 
     # --- within
 

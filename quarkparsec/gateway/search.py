@@ -24,7 +24,7 @@ from enum import Enum, auto
 from typing import Final, Generic, NamedTuple, Protocol, TypeVar
 
 from quarkparsec.errors import Elsewhere, QuarkparsecError, Unavailable
-from quarkparsec.limits import CATCH_UP_TIMEOUT_MS, SUCCESSOR_POLL_MS
+from quarkparsec.limits import CATCH_UP_TIMEOUT_MS, REARRANGED_POLL_MS, SUCCESSOR_POLL_MS
 from quarkparsec.root.topology import Topology
 from quarkparsec.shard.transaction_status import furthest
 from quarkparsec.types import Hash32, ShardId, ShardKey, Stage, shard_of
@@ -36,10 +36,6 @@ from quarkparsec.wire.queries import (
     StatusResponse,
     TransactionResponse,
 )
-
-REARRANGED_POLL_MS: Final = 20
-"""A search starts over after this delay if the slaves disagreed about which slave holds which shard. They all hear of
-a change at nearly the same time."""
 
 Sought = TypeVar("Sought", FoundTransaction, FoundStatus)
 Seen = TypeVar("Seen", covariant=True)

@@ -17,7 +17,7 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
 from quarkparsec.types import Stage, home_key, shard_of
 from quarkparsec.wire.network import NetworkStatus
-from quarkparsec.wire.queries import Admit
+from quarkparsec.wire.queries import Admit, Admitted
 from quarkparsec.wire.session import Role
 from tests.cluster.moving_cluster import until
 from tests.cluster.one_loop import (
@@ -218,7 +218,7 @@ def test_a_transaction_whose_first_answer_was_lost_is_not_reported_as_known(tmp_
 
             monkeypatch.setattr(router.slaves, "request", lose_an_answer)
             monkeypatch.setattr(router.slaves, "is_replicated", lambda _: True)
-            monkeypatch.setattr(router, "rearranged", AsyncMock())
+            monkeypatch.setattr(router, "is_rearranged", AsyncMock(return_value=True))
             return await admission.submit([gapped, typed(gas=1)]) + await admission.submit(
                 [gapped]
             )
@@ -227,6 +227,28 @@ def test_a_transaction_whose_first_answer_was_lost_is_not_reported_as_known(tmp_
     assert accepted.transaction_hash == keccak(gapped)
     assert "intrinsic gas too low" in str(invalid)
     assert str(repeated) == "already known"
+
+
+def test_a_transaction_is_sent_again_to_a_slave_that_had_not_heard_of_its_shard(
+    tmp_path, monkeypatch
+):
+    raw, returned = transfer(ALICE, BOB), []
+
+    async def scene():
+        async with running(make_identity(tmp_path)) as (router, admission):
+            request = router.slaves.request
+
+            async def lag_behind(name, message, kind):
+                if isinstance(message, Admit) and len(returned) < 2:
+                    returned.append(message)
+                    return Admitted([None], [])
+                return await request(name, message, kind)
+
+            monkeypatch.setattr(router.slaves, "request", lag_behind)
+            return await admission.submit([raw])
+
+    (accepted,) = run_steadily(scene())
+    assert (accepted.transaction_hash, len(returned)) == (keccak(raw), 2)
 
 
 @pytest.mark.parametrize(("is_replicated", "window"), [(False, 2), (True, 4)])

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from pathlib import Path
 from typing import NamedTuple
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -338,6 +339,16 @@ def test_a_misdirected_query_is_repeated_with_the_new_topology(
 
     assert run_steadily(scene()) == "found"
     assert [each.topology for each in attempts] == [1, 2]
+
+
+def test_a_query_is_repeated_if_the_slave_hears_of_a_change_after_the_gateway(tmp_path):
+    attempt = AsyncMock(side_effect=[Elsewhere, Elsewhere, "found"])
+
+    async def scene():
+        async with running(make_identity(tmp_path)) as (router, _):
+            return await router.settled(attempt)
+
+    assert run_steadily(scene()) == "found"
 
 
 def test_a_misdirected_query_fails_without_a_new_topology(
