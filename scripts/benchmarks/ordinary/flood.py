@@ -7,7 +7,7 @@ import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import islice
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 import aiohttp
 
@@ -43,16 +43,6 @@ def rate_of(blocks: Sequence[SeenBlock]) -> float:
 def median_wait_ms(blocks: Sequence[SeenBlock]) -> float:
     waits_s = sorted(wait for each in blocks[1:] for wait in each.waits_s) or [0]
     return 1_000 * waits_s[len(waits_s) // 2]
-
-
-async def _read_block(reader: RpcClient, number: str) -> Any:
-    """Ask until the shards have written the block. Their delay shows in the rate and in the waits."""
-    while True:
-        try:
-            return await reader.call("eth_getBlockByNumber", number, False)
-        except (Rejected, Unavailable) as error:
-            if "is catching up" not in str(error):
-                raise
 
 
 class Flood:
@@ -160,7 +150,7 @@ class Flood:
             async with asyncio.timeout(STALL_S) as stall:
                 async for head in heads:
                     number = head.json()["params"]["result"]["number"]
-                    block = await _read_block(reader, number)
+                    block = await reader.call("eth_getBlockByNumber", number, False)
                     if block["transactions"] or self.is_resting:
                         stall.reschedule(asyncio.get_running_loop().time() + STALL_S)
                     elif not self.blocks:

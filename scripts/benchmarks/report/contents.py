@@ -51,11 +51,11 @@ SOURCES: Final = {
     **_further_model("scale-distant", "coin-spread", "--slaves 16 --round-trip-ms 50"),
     **_further_model("scale-replicas", "coin-spread", "--slaves 16 --replicas 3"),
     "scale-follower": Source(
-        "--load coin-spread --load swaps-spread --min-epoch-ms 250", {"scale-follower": PagePart()}
+        "--load coin-spread --load swaps-spread", {"scale-follower": PagePart()}
     ),
     "call-cost": Source("--load coin-spread", {"call-cost": PagePart()}),
     "growth": Source("--load swaps --slaves 16 --hurried --jobs 1", {"growth": PagePart()}),
-    "live-spreading": Source("--slots 50000 --seconds 20", {"live-spreading": PagePart()}),
+    "live-spreading": Source("--seconds 60", {"live-spreading": PagePart()}),
     "against-anvil": Source(
         "--rounds 5 --only writes --only reads --only single --only token --only v2 --only v3 --only v2-spread",
         {
@@ -64,9 +64,9 @@ SOURCES: Final = {
             )
         },
     ),
-    "spread-reads": Source("--slaves 4 --rounds 5 --reads 50", {"spread-reads": PagePart()}),
+    "spread-reads": Source("--slaves 4", {"spread-reads": PagePart()}),
     "spread-reads-16": Source(
-        "--shards 16 --slaves 16 --rounds 3 --reads 50",
+        "--shards 16 --slaves 16",
         {"spread-reads-16": PagePart()},
         benchmark="spread-reads",
     ),

@@ -1,8 +1,11 @@
 """A running chain adopts the rule and spreads its token. Answers stay right at every block, on every copy."""
 
 import json
+import os
 import shutil
+import signal
 import sys
+from functools import partial
 
 import pytest
 import requests
@@ -31,9 +34,11 @@ from tests.system.followers.clusters import (
     pay_at,
 )
 from tests.system.processes.crowd import ACCOUNTS
+from tests.system.processes.failover import leader, replace_leader
 from tests.system.processes.json_rpc import JsonRpc
 from tests.system.processes.operator import Operator
 from tests.system.processes.payers import ask_all
+from tests.system.processes.running_cluster import RunningCluster
 from tests.system.processes.wallet import padded, recipient
 from tests.system.processes.web3_wallets import FEES, send, word
 
@@ -246,3 +251,58 @@ def test_a_full_disk_of_a_slave_pauses_the_spreading(tmp_path):
             filler.unlink()
             wait_for(lambda: now() is None, "it doesn't go on")
             assert "part" in coin.check(producer, head_of(producer))["storageProof"][0]
+
+
+def replace_shard_leader(cluster, shard_id):
+    def holder():
+        return Operator(cluster).holders()[shard_id]
+
+    old = holder()
+    pid = cluster.pid(old)
+    with cluster.launcher_paused():
+        os.kill(pid, signal.SIGKILL)
+        wait_for(lambda: holder() != old, f"{old} still leads")
+    wait_for(lambda: cluster.pid(old) != pid, f"{old} was not started again")
+
+
+def is_whole(cluster):
+    shards = cluster.rpc("qp_getCluster")["shards"]
+    states = {replica["state"] for shard in shards for replica in shard["replicas"]}
+    return states <= {"leading", "following"} and leader(cluster)
+
+
+def test_a_spreading_outlasts_failovers_and_the_pruning_of_its_first_blocks(tmp_path):
+    brakes = {stage: tmp_path / f"sitecustomize.py.{stage}" for stage in ("copying", "clearing")}
+    for brake in brakes.values():
+        brake.touch()
+    flags = *devnet_with(tmp_path), "--replicas", "3", "--keep-blocks", "32"
+    with RunningCluster(
+        tmp_path / "data", *flags, installed=launcher_with_brake(tmp_path)
+    ) as cluster:
+        leader(cluster)
+        allow(cluster, coin := Token(cluster))
+        Operator(cluster).request("admin_spreadContract", coin.address)
+        for stage, brake in brakes.items():
+            wait_for(lambda stage=stage: has_reached(cluster, stage), f"no {stage}")
+            reached = head_of(cluster)
+            for fail_over in (
+                partial(replace_shard_leader, shard_id=recipient(HOLDERS[0])[-1] % 2),
+                replace_leader,
+            ):
+                coin.pay(cluster)
+                fail_over(cluster)
+                wait_for(lambda: is_whole(cluster), "a replica stays away")
+            wait_for(
+                lambda reached=reached: coin.pay(cluster) or oldest_block(cluster) > reached,
+                "nothing is pruned",
+            )
+            coin.check(cluster, head_of(cluster))
+            brake.unlink()
+        wait_for(lambda: not cluster.rpc("qp_getCluster")["spreading"]["current"], "no end")
+        coin.check_export_and_light_client(cluster, tmp_path / "spread.json")
+        assert "part" in coin.check(cluster, head_of(cluster))["storageProof"][0]
+        run(audit, "--data-dir", cluster.data_dir, "--all")
+
+
+def oldest_block(cluster):
+    return int(cluster.rpc("eth_capabilities")["blocks"]["oldestBlock"], 16)
