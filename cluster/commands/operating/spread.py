@@ -68,7 +68,8 @@ def main(contract: Recipient | None, exempt: bool | None, yes: bool, data_dir: P
             raise
     else:
         ask_admin(data_dir, "admin_exemptContract", data(contract), exempt)
-        click.echo(f"This cluster {'will not' if exempt else 'may'} spread {data(contract)}.")
+        name = data(contract)
+        click.echo(f"This cluster will not spread {name}." if exempt else f"{name} is not exempt.")
 
 
 async def _spread(contract: str, data_dir: Path) -> None:
