@@ -7,8 +7,7 @@ at the end lists the events that each state handles. Rules, which `invariants` c
 2. An epoch goes on to its next lane only when *every* participant has answered. If one is silent for too long, gives
    a wrong answer or has to join again, the attempt is aborted for all, and the next one is made without it. While any
    participant reports that it is working, none counts as silent. A participant that has finished its own part of lane
-   2 or 3 may still work for others, so it is asked until theirs is finished, too. `epoch_plan` says which lane is
-   next.
+   2 or 3 may still work for others, so it is asked until theirs is finished, too. `epoch_plan` chooses the next lane.
 3. A `Join` is answered with a `Welcome` only once the fate of the sealed block that it reports is known: its epoch is
    committed, or its round is over. If that round is still open, the report counts as `Sealed`.
 4. A message without an answer is repeated. The shards' answers are idempotent, and so is counting them.

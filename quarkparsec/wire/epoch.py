@@ -345,7 +345,7 @@ class Preview(Struct, frozen=True, tag=True):
     round: Round
     given: GivenBlock
     participants: tuple[ShardId, ...] = ()
-    """Those of the next epoch, if the shard is to answer with `ExcerptsMade`."""
+    """The shards of the next epoch, if this one is to answer with `ExcerptsMade`."""
     shard_count: CountField = 0
 
 

@@ -116,9 +116,9 @@ class ReadCost(NamedTuple):
     """The CPU time for a read, in µs."""
 
     gateway: float
-    """With the master, in whose process it runs."""
+    """The gateway shares its process with the master."""
     busiest_slave: float
-    """That of the contract, which runs the call."""
+    """The contract's slave, which runs the call."""
     other_slaves: float
 
 
