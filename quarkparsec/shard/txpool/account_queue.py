@@ -119,6 +119,12 @@ class AccountQueue:
         del self.queued[0]
         return self._trim_queued()
 
+    def clear(self) -> list[Pooled]:
+        """Remove all transactions, and return them."""
+        items = self.pending + self.queued
+        self.pending, self.queued, self.pending_cost = [], [], 0
+        return items
+
     def advance(self, nonce: int, balance: int) -> list[Pooled]:
         """Update nonce and balance after a commit. Returns the transactions that have to leave the pool."""
         executed = nonce - self.nonce

@@ -10,10 +10,11 @@ has stalled is noticed, too.
 
 from __future__ import annotations
 
+from collections import deque
 from typing import Final
 
 from quarkparsec.shard.txpool.pool import Pool
-from quarkparsec.types import Hash32, Wei
+from quarkparsec.types import Wei
 from quarkparsec.wire.health import Starving
 
 STARVING_MS: Final = 30_000
@@ -25,8 +26,8 @@ class StarvationDetector:
 
     def __init__(self, pool: Pool) -> None:
         self._pool: Final = pool
-        self._since_ms: dict[tuple[Hash32, int, int], int] = {}
-        """Since when each transaction could run, by its hash and the two counts of which every turn changes one."""
+        self._looks: Final = deque[tuple[int, int]]()
+        """For each look that has seen new waits: the highest number of a wait then, and when those have begun."""
         self.longest_ms = 0
         """The longest wait at the last look."""
 
@@ -35,15 +36,17 @@ class StarvationDetector:
 
         `next_block_ms`: the chain's settings allow no block before this time, so no wait begins earlier.
         """
-        known, begin_ms = self._since_ms.get, max(now_ms, next_block_ms)
-        waiting = [
-            (each.transaction.hash, each.progress, each.setbacks)
-            for each in self._pool.runnable(base_fee)
-        ]
-        self._since_ms = since_ms = {each: known(each, begin_ms) for each in waiting}
-        self.longest_ms = max(0, now_ms - min(since_ms.values(), default=now_ms))
+        looks, found = self._looks, self._pool.longest_runnable(base_fee)
+        if found is None:
+            self.longest_ms = 0
+            return None
+        longest, number, last_number = found
+        if not looks or looks[-1][0] < last_number:
+            looks.append((last_number, max(now_ms, next_block_ms)))
+        while looks[0][0] < number:
+            looks.popleft()
+        self.longest_ms = max(0, now_ms - looks[0][1])
         if self.longest_ms < STARVING_MS:
             return None
         is_stalled = now_ms - next_block_ms >= STARVING_MS
-        longest = min(since_ms, key=since_ms.__getitem__)[0]
         return Starving(longest, self.longest_ms // 1000, is_stalled)
