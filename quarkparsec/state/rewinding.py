@@ -23,7 +23,6 @@ from quarkparsec.errors import Corrupt, PrunedHistory
 from quarkparsec.interfaces.store import Reader, WriteBatch
 from quarkparsec.state.history import changed_lists, value_as_of
 from quarkparsec.state.saved_tries import copying_epochs, forgetting_batch
-from quarkparsec.state.sealing import node_reader
 from quarkparsec.state.stored import StateHead, decode_account, decode_flat_keys, read_oldest
 from quarkparsec.state.tables import (
     ACCOUNT,
@@ -36,7 +35,7 @@ from quarkparsec.state.tables import (
     diff_keys,
     storage_node_prefix,
 )
-from quarkparsec.trie.nodes import NodeCache
+from quarkparsec.trie.nodes import NodeCache, Read
 from quarkparsec.trie.trie import Trie
 from quarkparsec.types import RECIPIENT_BYTES, Epoch, Hash32, Recipient
 
@@ -88,7 +87,7 @@ def _rewind_accounts(
         for key, value in values.items()
         if key.startswith(ACCOUNT)
     }
-    root, changed = Trie(node_reader(reader, ACCOUNT_NODE), now, nodes).update(accounts)
+    root, changed = Trie(_node_reader(reader, ACCOUNT_NODE), now, nodes).update(accounts)
     if root != then.root:
         raise NoWayBack(f"the history doesn't lead back to the state of block {then.epoch}")
     return {ACCOUNT_NODE + path: node for path, node in changed.items()}
@@ -136,10 +135,15 @@ def _rewind_storage(
     """`later`: the account with the storage trie from which to go back."""
     key, prefix = account_key(recipient), storage_node_prefix(recipient)
     before, after = _storage_root(later), _storage_root(values.get(key, later))
-    root, changed = Trie(node_reader(reader, prefix), before, nodes).update(leaves)
+    root, changed = Trie(_node_reader(reader, prefix), before, nodes).update(leaves)
     if root != after:
         raise NoWayBack(f"the history doesn't lead back to the storage of {recipient.hex()}")
     return {prefix + path: node for path, node in changed.items()}
+
+
+def _node_reader(reader: Reader, prefix: bytes) -> Read:
+    """Reads the nodes of one trie by path."""
+    return lambda path: reader.get(prefix + path)
 
 
 def _storage_root(encoded: bytes | None) -> Hash32:

@@ -6,8 +6,12 @@ overwritten. A proof begins at the next saved trie, and undoes at most one perio
 saves nothing.
 
     SAVED_ROOT   epoch              → the state root that was saved after it
-    OLD_NODE     hash prefix, epoch → a node that this epoch has overwritten
+    OLD_NODE     hash prefix, epoch → a node that this epoch has overwritten, or a delta
     OLD_NODES    epoch              → those hash prefixes
+
+Most copies are branches of half a kilobyte, in which one child has changed. So three in four of those are *deltas*
+(`trie.writing`), which lead back from the node that has taken their place. That node is copied in its turn when it is
+overwritten, even within the period. So a chain of deltas ends at a whole copy, or at the present trie.
 
 Nothing commits to these rows, and replicas may have different ones. A node is found by its hash, and a proof must
 lead to its root. So a missing row can make a proof unavailable, but never wrong.
@@ -15,10 +19,13 @@ lead to its root. So a missing row can make a proof unavailable, but never wrong
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from functools import reduce
 from typing import Final, NamedTuple
 
 from quarkparsec.crypto.keccak import keccak
+from quarkparsec.errors import InvalidInput
 from quarkparsec.interfaces.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.state.history import changes_bytes
 from quarkparsec.state.stored import StateHead
@@ -30,20 +37,14 @@ from quarkparsec.state.tables import (
     decode_epoch,
     encode_epoch,
 )
+from quarkparsec.trie.forest import DELTA, NAME_BYTES
 from quarkparsec.trie.nodes import NodeCache, Reference, hash_reference
-from quarkparsec.trie.update import Replaced
+from quarkparsec.trie.writing import TrieWriter, old_branch, successor_in
 from quarkparsec.types import Epoch, Hash32
 
 PERIOD_BYTES: Final = 2**16
 """The changed keys of one period: 3,000 accounts or 1,200 slots. A longer one copies fewer nodes near the roots, but
 makes proofs slower."""
-
-_PREFIX_BYTES: Final = 8
-_PREFIX: Final = slice(1, 1 + _PREFIX_BYTES)
-"""The beginning of the hash in a reference."""
-
-OldNodes = dict[bytes, Replaced | None]
-"""For the key of each node that an epoch writes or deletes: the node that was there, if any."""
 
 
 class Saving(NamedTuple):
@@ -54,7 +55,7 @@ class Saving(NamedTuple):
     size_bytes: int
     """The size of its changed keys."""
     node_keys: set[bytes]
-    """The nodes that it writes or deletes, and that no earlier epoch of the period has."""
+    """The rows of the nodes that it writes or deletes, and that the period needn't copy again."""
 
 
 class TrieSaver:
@@ -63,10 +64,10 @@ class TrieSaver:
     def __init__(self, reader: Reader) -> None:
         self._reader: Final = reader
         self._touched: set[bytes] = set()
-        """The keys of the nodes that are newer than the last saved trie."""
+        """The keys of the nodes that are newer than the last saved trie, and that no delta needs."""
         self._read()
 
-    def saving(self, root: Hash32, epoch: Epoch, size_bytes: int, nodes: OldNodes) -> Saving:
+    def saving(self, root: Hash32, epoch: Epoch, size_bytes: int, tries: TrieWriter) -> Saving:
         """The rows for an epoch that follows this root, and whose changed keys take so many bytes.
 
         An epoch that doesn't fit begins the next period. So no proof has to undo it, however large it is.
@@ -74,15 +75,20 @@ class TrieSaver:
         begins_period = self._size_bytes + size_bytes > PERIOD_BYTES
         if not (begins_period or self._has_saved):
             return Saving({}, False, size_bytes, set())
-        new = nodes.keys() - (() if begins_period else self._touched)
-        old = [each for each in map(nodes.__getitem__, sorted(new)) if each is not None]
-        suffix = encode_epoch(epoch)
-        batch: WriteBatch = {OLD_NODE + each[_PREFIX] + suffix: node for each, node in old}
-        if old or begins_period:
-            batch[OLD_NODES + suffix] = b"".join([reference[_PREFIX] for reference, _ in old])
+        old, suffix = tries.old, encode_epoch(epoch)
+        copies: Iterable[tuple[bytes, bytes]] = zip(old.names, old.forms, strict=True)
+        if not begins_period:
+            pairs = zip(old.keys, copies, strict=True)
+            copies = [copy for key, copy in pairs if key not in self._touched]
+        forms = dict(copies)
+        batch: WriteBatch = {OLD_NODE + name + suffix: form for name, form in forms.items()}
+        if forms or begins_period:
+            batch[OLD_NODES + suffix] = b"".join(forms)
         if begins_period:
             batch[SAVED_ROOT + encode_epoch(epoch - 1)] = root
-        return Saving(batch, begins_period, size_bytes, new)
+        fills_period = size_bytes >= PERIOD_BYTES
+        settled = set() if fills_period else tries.rows.keys() - old.needed_keys
+        return Saving(batch, begins_period, size_bytes, settled)
 
     def commit(self, saving: Saving) -> None:
         """The epoch has been written."""
@@ -119,9 +125,31 @@ class SavedNodes(NodeCache):
         return super().pop(key) or self._copied(key)
 
     def _copied(self, reference: Reference) -> bytes | None:
-        prefix = OLD_NODE + reference[_PREFIX]
-        found = (node for _, node in self._reader.scan(prefix, prefix_stop(prefix)))
-        return next((each for each in found if hash_reference(keccak(each)) == reference), None)
+        for epoch, form in self._copies(reference[1 : 1 + NAME_BYTES], 0):
+            with suppress(InvalidInput, IndexError):  # a delta has met another node than its own
+                node = self._whole(epoch, form)
+                if hash_reference(keccak(node)) == reference:
+                    return node
+        return None
+
+    def _whole(self, epoch: Epoch, form: bytes) -> bytes:
+        """The node of which an epoch has made a copy. The result is wrong if a row is missing."""
+        deltas = []
+        while form[0] == DELTA:
+            deltas.append(form)
+            name, key = successor_in(form)
+            later = next(self._copies(name, epoch + 1), None)
+            if later is None:
+                form = self._reader.get(key) or b""
+                break
+            epoch, form = later
+        return reduce(old_branch, reversed(deltas), form)
+
+    def _copies(self, name: bytes, first: int) -> Iterator[tuple[Epoch, bytes]]:
+        """The copies of the nodes with a name that were made in the epoch `first` or later."""
+        prefix = OLD_NODE + name
+        for key, form in self._reader.scan(prefix + encode_epoch(first), prefix_stop(prefix)):
+            yield decode_epoch(key[-EPOCH_BYTES:]), form
 
 
 def saved_roots(reader: Reader, first: Epoch) -> Iterator[StateHead]:
@@ -138,6 +166,6 @@ def copying_epochs(reader: Reader, first: int) -> Iterator[tuple[Epoch, bytes]]:
 
 def forgetting_batch(epoch: Epoch, listed: bytes) -> WriteBatch:
     """Delete the nodes that an epoch has copied, and the root that it has saved."""
-    suffix, starts = encode_epoch(epoch), range(0, len(listed), _PREFIX_BYTES)
-    nodes = [OLD_NODE + listed[start : start + _PREFIX_BYTES] + suffix for start in starts]
+    suffix, starts = encode_epoch(epoch), range(0, len(listed), NAME_BYTES)
+    nodes = [OLD_NODE + listed[start : start + NAME_BYTES] + suffix for start in starts]
     return dict.fromkeys((*nodes, OLD_NODES + suffix, SAVED_ROOT + encode_epoch(epoch - 1)))

@@ -15,10 +15,12 @@ WORDS = {slot(number): 2**200 + number for number in range(1, 30)}
 
 
 class Shard:
-    def __init__(self, seed):
+    def __init__(self, seed, words=0):
+        """`words`: further slots, which make the branches of the storage tries full."""
+        storage = WORDS | {slot(100 + number): 1 for number in range(words)}
         self.dice = random.Random(seed)
         self.store = fresh_store(
-            {each: ModelEntry(OTHER_KEY, 1, 0, CODES[0], WORDS) for each in TWINS}
+            {each: ModelEntry(OTHER_KEY, 1, 0, CODES[0], storage) for each in TWINS}
         )
         self.proofs = {}
         self.restart()

@@ -6,6 +6,7 @@ from quarkparsec.errors import PrunedHistory
 from quarkparsec.state import saved_tries
 from quarkparsec.state.stored import read_head
 from quarkparsec.state.tables import OLD_NODE, OLD_NODES, SAVED_ROOT
+from quarkparsec.trie.forest import DELTA
 from tests.state.opening import rows
 from tests.state.random_shard import Shard
 
@@ -25,6 +26,19 @@ def test_every_state_is_proved_through_restarts_aborts_and_rewinds(seed):
     for event in shard.dice.choices(events, k=50):
         event()
     assert len(rows(shard.store, SAVED_ROOT)) > 2
+    assert {then: shard.proofs_at(then) for then in shard.proofs} == shard.proofs
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("short_periods")
+@pytest.mark.parametrize("seed", range(4))
+def test_deltas_lead_back_through_many_periods_restarts_and_rewinds(seed):
+    shard = Shard(seed, words=600)
+    events = [shard.commit] * 12 + [shard.restart, shard.abort, shard.rewind]
+    for event in shard.dice.choices(events, k=60):
+        event()
+    forms = [form for _, form in rows(shard.store, OLD_NODE)]
+    assert sum(form[0] == DELTA for form in forms) > 50
     assert {then: shard.proofs_at(then) for then in shard.proofs} == shard.proofs
 
 
