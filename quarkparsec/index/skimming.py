@@ -96,10 +96,10 @@ def signed_transaction(row: bytes) -> bytes:
 
 @contextmanager
 def whole_rows() -> Iterator[None]:
-    """A context that raises Corrupt if a row that is skimmed is cut short."""
+    """A context that raises Corrupt if a row that is skimmed is cut short, or has an absurd size in it."""
     try:
         yield
-    except IndexError as error:
+    except (IndexError, OverflowError) as error:
         raise Corrupt("the row of a transaction is malformed") from error
 
 

@@ -1,15 +1,25 @@
 """Skimming a row gives what decoding it gives."""
 
+import random
+import struct
+from zlib import crc32
+
 import pytest
+from msgspec import msgpack
 
 from quarkparsec.chain.block import BodyEntry
-from quarkparsec.chain.log import Log
+from quarkparsec.chain.log import Log, LogFilter
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.errors import Corrupt
 from quarkparsec.index import skimming
-from quarkparsec.shard.blocks.rows import StoredTransaction, entry_row
+from quarkparsec.index.postings import Postings
+from quarkparsec.index.segments import BUCKETS, TERM_BITS
+from quarkparsec.index.terms import ACCOUNT, log_clauses
+from quarkparsec.kernels.running import borrowed
+from quarkparsec.shard.blocks.rows import StoredTransaction, entry_in, entry_row
 from tests.chain import signed
+from tests.kernels.modes import as_python, in_both_modes
 
 CONTRACT = b"c" * 20
 LOGS = tuple(
@@ -53,6 +63,58 @@ def test_every_kind_of_transaction_and_log_is_read(number, logs, before, gas_use
         for address, topics, end in skimming.skim_logs(row, at)
     ]
     assert found == list(logs)
+
+
+def postings_in(rows, is_untraced):
+    with borrowed(Postings, sum(map(len, rows))) as kernel:
+        has_run_code = kernel.collect(msgpack.encode(rows), 7, is_untraced)
+        return has_run_code, set(struct.iter_unpack(">BI", kernel.results.since(0)))
+
+
+@in_both_modes
+@pytest.mark.parametrize("is_untraced", [False, True])
+@pytest.mark.parametrize(("logs", "gas_used"), [((), 21_000), (LOGS, 21_001)])
+def test_the_kernel_finds_the_terms_by_which_a_search_looks(mode, is_untraced, logs, gas_used):
+    rows, terms = zip(*[row_of(raw, logs, 5, gas_used) for raw in RAWS], strict=True)
+    of_logs = {crc32(log.recipient, ACCOUNT) for log in logs if is_untraced}
+    for log in logs:
+        wanted = LogFilter(frozenset([log.recipient]), tuple(frozenset([it]) for it in log.topics))
+        of_logs.update(clause[0] for clause in log_clauses(wanted))
+    expected = {
+        (term % BUCKETS, term & TERM_BITS | number)
+        for number, target in enumerate(terms, 7)
+        for term in (crc32(b"s" * 20, ACCOUNT), crc32(target, ACCOUNT), *of_logs)
+    }
+    with mode(Postings):
+        assert postings_in(rows, is_untraced) == (bool(logs), expected)
+
+
+def test_the_kernel_meets_a_damaged_row_as_python_does():
+    dice, (row, _), faults = random.Random(0), row_of(RAWS[6], LOGS[6:9], 0, 50_000), 0
+
+    def outcome(damaged):
+        try:
+            with skimming.whole_rows():
+                return postings_in([damaged], False)
+        except Corrupt:
+            return None
+
+    for _ in range(400):
+        at = dice.randrange(len(row))
+        damaged = row[:at] + dice.choice((b"", dice.randbytes(1) + row[at + 1 :], b"\xff" * 9))
+        with as_python(Postings):
+            expected = outcome(damaged)
+        assert outcome(damaged) == expected
+        faults += expected is None
+    assert 100 < faults < 400
+
+
+@pytest.mark.parametrize("number", range(len(RAWS)))
+@pytest.mark.parametrize("before", [0, 200, 70_000, 2**24, 2**31])
+def test_an_entry_is_read_by_its_offsets_as_decoding_reads_it(number, before):
+    for abandoned_gas in (0, 5):
+        entry = BodyEntry(RAWS[number], b"s" * 20, before, abandoned_gas)
+        assert entry_in(entry_row(StoredTransaction(entry, b"receipt", before % 999))) == entry
 
 
 def test_a_row_that_is_cut_short_is_corrupt():
