@@ -36,7 +36,7 @@ from quarkparsec.chain.live_spreading import Spreading
 from quarkparsec.chain.rules import ChainRules, RuleChange, decode_rules, encode_rules, revision_of
 from quarkparsec.chain.serial_order import SerialOrder, serial_order
 from quarkparsec.codec import columns, rlp
-from quarkparsec.crypto.keccak import keccak
+from quarkparsec.crypto.keccak import keccak, keccak_each
 from quarkparsec.errors import InvalidInput
 from quarkparsec.limits import SHARDS_MAX
 from quarkparsec.state.sweeping import FIRST
@@ -104,6 +104,18 @@ class BlockEntries(tuple[BodyEntry, ...]):
     def raws(self) -> list[bytes]:
         """The signed transactions."""
         return list(map(attrgetter("raw"), self))
+
+    @classmethod
+    def with_hashes(cls, entries: Sequence[BodyEntry], hashes: list[Hash32]) -> BlockEntries:
+        """Entries whose transactions are known to have these hashes."""
+        hashed = cls(entries)
+        vars(hashed)["hashes"] = hashes
+        return hashed
+
+    @cached_property
+    def hashes(self) -> list[Hash32]:
+        """The hashes of the transactions."""
+        return keccak_each(self.raws)
 
     @cached_property
     def encoded(self) -> list[bytes]:

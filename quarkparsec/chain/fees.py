@@ -85,6 +85,11 @@ def floor_gas(transaction: Transaction, fork: Fork) -> Gas:
     return intrinsic_and_floor_gas(transaction, fork)[1]
 
 
+def gas_after_refund(spent: int, refund: int, floor: int) -> Gas:
+    """The gas that is paid for: at most a fifth is refunded (EIP-3529), and never below the floor (EIP-7623)."""
+    return Gas(max(spent - min(refund, spent // 5), floor))
+
+
 def effective_gas_price(transaction: Priced, base_fee: Wei) -> Wei:
     """The price per gas that the sender pays (EIP-1559). The fee cap must cover the base fee."""
     return Wei(min(transaction.max_fee_per_gas, base_fee + transaction.max_priority_fee_per_gas))

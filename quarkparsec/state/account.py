@@ -32,6 +32,8 @@ NO_STORAGE_NO_CODE: Final = b"\xa0" + EMPTY_TRIE_ROOT + b"\xa0" + EMPTY_HASH
 UNSEALED_ROOT: Final = Hash32(bytes(32))
 """Stands for the root of storage that was only created in this epoch."""
 
+_scalar_of: Final = rlp.encode_scalar
+
 
 class Spread(IntEnum):
     """What an account spreads over the shards."""
@@ -69,16 +71,11 @@ class Account(NamedTuple):
 
     def encode(self) -> bytes:
         """The RLP that the state trie commits to."""
-        return rlp.wrap_list(
-            rlp.encode_scalar(self.nonce)
-            + rlp.encode_scalar(self.balance)
-            + b"\xa0"
-            + self.storage_root
-            + b"\xa0"
-            + self.code_hash
-            + rlp.encode_scalar(self.shard_key)
-            + (rlp.encode_scalar(self.spread) if self.spread else b"")
-        )
+        nonce, balance, storage_root, code_hash, shard_key, spread = self
+        numbers, key = _scalar_of(nonce) + _scalar_of(balance), _scalar_of(shard_key)
+        last = key + _scalar_of(spread) if spread else key
+        size = len(numbers) + 66 + len(last)  # always above 55, and below 256
+        return b"\xf8%c%b\xa0%b\xa0%b%b" % (size, numbers, storage_root, code_hash, last)
 
     @classmethod
     def decode(cls, encoded: bytes) -> Account:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import random
+
 import pytest
 from eth.rlp.logs import Log as ReferenceLog
 from eth.rlp.receipts import Receipt as ReferenceReceipt
@@ -10,10 +12,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from quarkparsec.chain.log import EMPTY_BLOOM, Log, bloom, may_contain, union
-from quarkparsec.chain.receipt import Receipt
+from quarkparsec.chain.log_encoding import LogEncoder
+from quarkparsec.chain.receipt import BlockReceipts, Receipt
 from quarkparsec.codec import rlp
 from quarkparsec.errors import InvalidInput
 from quarkparsec.types import Gas, Hash32, Recipient, Wei
+from tests.kernels.modes import in_both_modes
 
 RECIPIENTS = st.binary(min_size=20, max_size=20).map(Recipient)
 TOPICS = st.binary(min_size=32, max_size=32).map(Hash32)
@@ -112,3 +116,24 @@ def test_a_bloom_never_denies_what_went_in(logs: tuple[Log, ...]) -> None:
 def test_an_empty_bloom_contains_nothing(recipient: Recipient) -> None:
     assert bloom(()) == EMPTY_BLOOM
     assert not may_contain(EMPTY_BLOOM, recipient)
+
+
+@in_both_modes
+def test_the_kernel_encodes_random_logs_and_their_blooms_as_python_does(mode) -> None:
+    dice, sizes = random.Random(0), (0, 1, 1, 2, 32, 55, 56, 255, 256, 70_000)
+
+    def random_log() -> Log:
+        topics = tuple(dice.randbytes(32) for _ in range(dice.randrange(5)))
+        return Log(dice.randbytes(20), topics, dice.randbytes(dice.choice(sizes)))
+
+    for count in (0, 1, 2, 17, 40):
+        logs = [
+            tuple(random_log() for _ in range(dice.choice((0, 1, 3, 17)))) for _ in range(count)
+        ]
+        with mode(LogEncoder):
+            receipts = BlockReceipts.with_blooms(
+                [Receipt(2, 1, 5, EMPTY_BLOOM, own, 5, 7, None) for own in logs]
+            )
+        assert [receipt.bloom for receipt in receipts] == list(map(bloom, logs))
+        assert receipts.bloom == union(map(bloom, logs))
+        assert list(map(Receipt.decode_stored, receipts.encode_stored())) == list(receipts)

@@ -10,6 +10,7 @@ from typing import Final
 
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.legs import Credit, ExecutionLeg, TicketLeg, WriteSet
+from quarkparsec.chain.receipt import BlockReceipts
 from quarkparsec.chain.transaction import Transaction, decode_transaction
 from quarkparsec.runners.dispatch import execute
 from quarkparsec.runners.outcome import Done, Outcome
@@ -45,7 +46,7 @@ class Reexecution:
     @property
     def receipts(self):
         """The receipts of the transactions that have been executed."""
-        return self._draft.receipts
+        return BlockReceipts.with_blooms(self._draft.receipts)
 
     def run(self, watch: Watch) -> BuiltBlock:
         """Execute all lanes and rebuild the block. Raises Violation if the block differs.

@@ -16,7 +16,6 @@ from quarkparsec.chain.block_order import BlockOrder
 from quarkparsec.chain.commitments import list_parts, whole_lists
 from quarkparsec.chain.header import Header
 from quarkparsec.chain.legs import Legs, WriteSet
-from quarkparsec.chain.log import union
 from quarkparsec.chain.receipt import BlockReceipts, Receipt
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.shard.candidate import Candidate, Invalid
@@ -82,7 +81,10 @@ def build_block(
     legs = draft.legs
     if expected is not None and legs == expected:
         legs = expected
-    entries, receipts = BlockEntries(draft.entries), BlockReceipts(draft.receipts)
+    entries, receipts = (
+        BlockEntries.with_hashes(draft.entries, draft.hashes),
+        BlockReceipts.with_blooms(draft.receipts),
+    )
     extra_data = extra_data_of(entries, legs, fees, sealed.sweep, opening.rules)
     header = _header(opening, entries, receipts, extra_data, sealed.root)
     block = ShardBlock(header, entries, legs, fees, sealed.sweep, opening.rules)
@@ -159,14 +161,13 @@ def _header(
     state_root: Hash32,
 ) -> Header:
     context = opening.context
-    blooms = [receipt.bloom for receipt in receipts if receipt.logs]
     return Header(
         parent_hash=opening.parent_hash,
         coinbase=context.coinbase,
         state_root=state_root,
         transactions_root=ordered_root(entries.raws),
         receipts_root=ordered_root(receipts.encode()),
-        logs_bloom=union(blooms),
+        logs_bloom=receipts.bloom,
         number=Epoch(context.number),
         gas_limit=context.gas_limit,
         gas_used=receipts[-1].cumulative_gas_used if receipts else Gas(0),

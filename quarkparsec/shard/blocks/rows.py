@@ -26,6 +26,7 @@ it.
 
 from __future__ import annotations
 
+import re
 import struct
 from collections.abc import Iterable, Sequence
 from itertools import accumulate
@@ -48,7 +49,7 @@ from quarkparsec.shard.blocks.building import BuiltBlock, Callees
 from quarkparsec.shard.blocks.sealed_record import SealedRecord
 from quarkparsec.state.stored import read_first_kept
 from quarkparsec.state.tables import KEPT_KEY
-from quarkparsec.types import Epoch, Hash32, Wei
+from quarkparsec.types import Epoch, Hash32, Recipient, ShardKey, Wei
 from quarkparsec.versions import FORMAT_ROW, TRUE_BLOCKS_MARK, TRUE_BLOCKS_MARKS
 
 HEADER: Final = b"h"
@@ -70,6 +71,13 @@ ROOT_KEY_BYTES: Final = len(ROOT) + EPOCH_BYTES
 
 CALLEE: Final = struct.Struct(">I20s")
 """An item of a CALLEES row."""
+
+_LONG_LIST: Final = rb"(?:\xf8.|\xf9..|\xfa...)"
+_ENTRY_START: Final = re.compile(
+    _LONG_LIST + rb"(?:[\0-\x80]|\x81.|\x82..)" + _LONG_LIST + rb"(?:\xb8(.)|\xb9(..))", re.DOTALL
+)
+_ENTRY_END: Final = re.compile(rb"\x94(.{20})\x84(.{4})\x80", re.DOTALL)
+"""What the usual row has before its signed transaction, with that one's size, and behind it."""
 
 
 class TransactionPlace(NamedTuple):
@@ -245,6 +253,17 @@ def decode_entry_row(row: bytes) -> StoredTransaction:
         raise Corrupt(f"transaction row: {error}") from error
 
 
+def entry_in(row: bytes) -> BodyEntry:
+    """Read only the entry of a transaction's row, by its offsets. Raises Corrupt."""
+    found = _ENTRY_START.match(row)
+    size = int.from_bytes(found[1] or found[2]) if found else 0
+    rest = found and _ENTRY_END.match(row, found.end() + size)
+    if not (found and rest):
+        return decode_entry_row(row).entry
+    raw = row[found.end() : found.end() + size]
+    return BodyEntry(raw, Recipient(rest[1]), ShardKey(int.from_bytes(rest[2])))
+
+
 def callees_row(callees: Callees) -> bytes:
     return b"".join(
         [CALLEE.pack(position, each) for position, some in callees.items() for each in some]
@@ -287,9 +306,9 @@ def body_batch(
     receipts, prefix = BlockReceipts.of(receipts), epoch_key(b"", epoch)
     *logs_before, logs = accumulate(receipts.log_counts, initial=0)
     rows = _entry_rows(logs_before, entries.encoded, receipts.encode_stored())
-    for position, (raw, row) in enumerate(zip(entries.raws, rows, strict=True)):
-        place = prefix + position.to_bytes(POSITION_BYTES)
-        batch[ENTRY + place], batch[INDEX + keccak(raw)] = row, place
+    places = [prefix + position.to_bytes(POSITION_BYTES) for position in range(len(rows))]
+    batch.update(zip(map(ENTRY.__add__, places), rows, strict=True))
+    batch.update(zip(map(INDEX.__add__, entries.hashes), places, strict=True))
     if logs:
         batch[epoch_key(BLOOM, epoch)] = header.logs_bloom
     if callees is not None:

@@ -90,7 +90,7 @@ class BlockStore:
         row = self._header_row(epoch)
         if row is None:
             return None
-        entries = [transaction.entry for transaction in self.transactions(epoch)]
+        entries = list(map(rows.entry_in, self._entry_rows(epoch, 0)))
         if len(entries) != (count := rows.transaction_count_in(row)):
             raise Corrupt(f"the transaction count of block {epoch} is {len(entries)}, not {count}")
         return entries
