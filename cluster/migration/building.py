@@ -18,6 +18,7 @@ from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.locating import candidates
 from cluster.disk.shard_folders import shard_folder
 from cluster.disk.topology_file import TOPOLOGY_FILE, save_topology
+from cluster.runtime.engine import start_engine
 from quarkparsec.audit.auditor import Auditor, Databases
 from quarkparsec.chain.genesis import Genesis, parse_genesis, with_first_block
 from quarkparsec.chain.genesis.format_2 import old_gas_limit
@@ -45,6 +46,7 @@ class Migrated(NamedTuple):
 
 def build(folder: Path, draft: Path, text: bytes, track: Track) -> Migrated:
     """Fill `draft` from the data directory `folder` and its genesis file. Raises QuarkparsecError, OSError."""
+    start_engine()
     genesis, gas_limit = parse_genesis(text, track=track), old_gas_limit(text)
     with ExitStack() as held:
         copies = _OldDatabases(folder, draft, held, genesis)

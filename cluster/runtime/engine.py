@@ -8,12 +8,13 @@ from __future__ import annotations
 
 import fcntl
 import hashlib
+import inspect
 import logging
 import os
 import stat
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
-from functools import cache
+from functools import cache, partial
 from importlib import import_module
 from pathlib import Path
 from typing import Final, NamedTuple
@@ -22,10 +23,12 @@ from cluster import IS_MCL_REFUSED
 from cluster.disk.durable import make_folder, write_file
 from quarkparsec.errors import InvalidInput
 from quarkparsec.interfaces.libraries import FAILURES, OptionalLibrary, first_line
+from quarkparsec.kernels.running import constants_of, modules_of, use_machine_code
+from quarkparsec.kernels.subset import Record
 
 VARIABLE: Final = "QUARKPARSEC_ENGINE"
-CACHED_MAX: Final = 16
-"""Files in the cache, one for each release and kind of processor. The oldest ones go."""
+CACHED_MAX: Final = 48
+"""Files in the cache, three for each release and kind of processor. The oldest ones go."""
 
 _SUFFIX: Final = ".evm"
 _UNUSABLE: Final = "machine code can't be kept in %s (%s), so each start takes longer"
@@ -75,19 +78,60 @@ _LIBRARIES: Final = (
 @cache
 def start_engine() -> Engine:
     """Load the EVM, and make it use the native interpreter if that can run here. Raises InvalidInput."""
+    from quarkparsec.chain.log_encoding import LogEncoder
+    from quarkparsec.index.postings import Postings
     from quarkparsec.runners.evm.forks import use_interpreter
+    from quarkparsec.trie.forest import Forest
+    from quarkparsec.trie.list_hashing import ListHasher
 
     if wanted_engine() == "plain":
         return Engine("plain")
     with OptionalLibrary("llvmlite") as library:
-        from quarkparsec.runners.evm.native import compiler
-        from quarkparsec.runners.evm.native.host import NativeInterpreter
+        from quarkparsec.runners.evm.native import compiler, table
+        from quarkparsec.runners.evm.native.batches import BatchHost
+        from quarkparsec.runners.evm.native.interpreter import NativeInterpreter
 
-        sources = sorted(Path(compiler.__file__).parent.parent.rglob("*.py"))
-        name = _digest(compiler.target().encode(), *map(Path.read_bytes, sources)).hex()
+        sources = [*Path(compiler.__file__).parent.parent.rglob("*.py")]
+        name = _name_for(compiler.target(), sources)
         machine = compiler.load(cached(cache_folder(), name, compiler.compile_machine))
-        use_interpreter(NativeInterpreter(machine).run)
+        if wanted_engine() != "debug":
+            load_kernels((BatchHost, Forest, ListHasher, LogEncoder, Postings))
+            load_decoder()
+        interpreter = NativeInterpreter(machine, os.urandom(table.SEED_BYTES))
+        use_interpreter(interpreter.run, interpreter.run_batch)
     return Engine("plain", first_line(library.failure)) if library.failure else Engine("native")
+
+
+@cache
+def load_decoder() -> None:
+    """Load the kernel that decodes transactions, if it can run here. A gateway needs no other."""
+    from quarkparsec.chain.usual_transactions import UsualTransactions
+
+    if wanted_engine() == "native":
+        with OptionalLibrary("llvmlite"):
+            load_kernels((UsualTransactions,))
+
+
+def load_kernels(kernels: Sequence[type[Record]]) -> None:
+    """Run `kernels` in machine code from now on. Raises any error of LLVM."""
+    from quarkparsec.kernels import llvm
+
+    def write(module: object) -> None:
+        from quarkparsec.kernels.compiler import translate
+
+        translate(module, kernels, inspect.getsource)
+
+    modules = modules_of(kernels)
+    target = repr((llvm.target(), [kernel.__name__ for kernel in kernels], constants_of(modules)))
+    name = _name_for(target, [Path(str(module.__file__)) for module in modules])
+    compiled = cached(cache_folder(), name, partial(llvm.compile_module, write))
+    use_machine_code(kernels, llvm.Library(compiled))
+
+
+def _name_for(target: str, sources: Iterable[Path]) -> str:
+    """The name in the cache of what the package `kernels` makes of `sources`."""
+    paths = sorted({*sources, *Path(inspect.getfile(Record)).parent.glob("*.py")})
+    return _digest(target.encode(), *map(Path.read_bytes, paths)).hex()
 
 
 def warn_of_fallbacks() -> None:
@@ -115,8 +159,10 @@ def _lack(module: str, failure: BaseException) -> str:
 def wanted_engine() -> str:
     """What the environment asks for. Raises InvalidInput."""
     wanted = os.environ.get(VARIABLE) or "native"
-    if wanted not in ("native", "plain"):
-        raise InvalidInput(f"{VARIABLE} must be native or plain, not {wanted!r}")
+    if wanted not in ("native", "plain", "debug"):
+        raise InvalidInput(
+            f"{VARIABLE} must be native or plain, not {wanted!r}; debug is for stepping through kernels"
+        )
     return wanted
 
 

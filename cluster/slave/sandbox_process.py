@@ -50,7 +50,7 @@ from quarkparsec.errors import QuarkparsecError, Unavailable, answer_of
 from quarkparsec.limits import (
     FRAME_BYTES_MAX,
 )
-from quarkparsec.runners.evm.native.layout import ARENA_BYTES
+from quarkparsec.runners.evm.native.batches import BatchHost
 from quarkparsec.wire.envelope import Failure, raise_failure, to_failure
 from quarkparsec.wire.frames import FrameBuffer, frame
 
@@ -170,7 +170,9 @@ class ForkServer:
         self._control.close()
         os.nice(NICENESS)
         if sys.platform == "linux":  # macOS counts memory that is only reserved, and would refuse
-            resource.setrlimit(resource.RLIMIT_DATA, (SANDBOX_MEMORY_BYTES_MAX + ARENA_BYTES,) * 2)
+            resource.setrlimit(
+                resource.RLIMIT_DATA, (SANDBOX_MEMORY_BYTES_MAX + BatchHost.SIZE,) * 2
+            )
         SandboxProcess(end).work()
         sys.exit()  # not back into the fork server's loop
 

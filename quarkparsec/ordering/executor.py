@@ -10,9 +10,8 @@ have changed something already, and another replica might have run it to its end
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from functools import partial
-from typing import Final
+from collections.abc import Callable, Iterable, Sequence
+from typing import Any, Final
 
 from msgspec import Struct, field
 
@@ -43,13 +42,14 @@ NO_VALUES: Final[Values] = {}
 
 Requests = list[KVSReadRequest]
 
+BlindProgram = Callable[[Sequence[Any]], Iterable[Ending]]
+"""Runs the candidates of a strand in their order, on values that it finds where they are stored."""
+
 
 class Executor(Struct):
     """The life of one strand."""
 
     strand: Strand
-    is_blind: bool = False
-    """Whether the program finds values by itself, and is given none."""
     known: Values | None = None
     """The values read so far. None until the first KVSRead, which may be empty."""
     asked: Keys = NO_KEYS
@@ -74,9 +74,9 @@ class Executor(Struct):
 
     def run(self, fingerprint: Fingerprint, program: Program) -> Ended | Requests:
         """Continue as far as the known values allow. Returns how all transactions ended, or the next reads."""
-        endings, run = self.endings, program if self.is_blind else partial(self._look, program)
+        endings = self.endings
         for candidate in self.strand.candidates[len(endings) :]:
-            outcome = run(candidate, NO_VALUES)
+            outcome = self._look(program, candidate)
             if isinstance(outcome, Wants):
                 asked = frozenset(outcome.keys)
                 self.asked |= asked
@@ -84,7 +84,11 @@ class Executor(Struct):
             endings.append(outcome)
         return Ended(fingerprint, tuple(endings), self.known or NO_VALUES)
 
-    def _look(self, program: Program, candidate: TransactionCandidate, _: Values) -> Outcome:
+    def run_blindly(self, fingerprint: Fingerprint, program: BlindProgram) -> Ended:
+        """Run all transactions with a program that finds values by itself, and is given none."""
+        return Ended(fingerprint, tuple(program(self.strand.candidates)), self.known or NO_VALUES)
+
+    def _look(self, program: Program, candidate: TransactionCandidate) -> Outcome:
         """Run the program with the values that the transaction may see, until it ends or needs others."""
         label = candidate.label
         while not (missing := self._missing(label)):

@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections import deque
 from typing import Any, Final
 
-from quarkparsec.ordering.executor import Executor
+from quarkparsec.ordering.executor import BlindProgram, Executor
 from quarkparsec.ordering.messages import (
     Ended,
     ExecuteTransaction,
@@ -35,9 +35,11 @@ Reply = ExecutorPIDAssigned | KVSReadRequest | KVSWrite | ExecutorFinished | Exe
 class Supervisor:
     """The executors of one shard and epoch."""
 
-    def __init__(self, program: Program, pool: int = 1, *, is_blind: bool = False) -> None:
-        """`is_blind`: the program finds values where they are stored; the timeline has only stand-ins."""
-        self._program: Final = program
+    def __init__(
+        self, program: Program | BlindProgram, pool: int = 1, *, is_blind: bool = False
+    ) -> None:
+        """`is_blind`: the program is a `BlindProgram`, and the timeline has only stand-ins."""
+        self._program: Final[Any] = program
         self._is_blind: Final = is_blind
         self._pool: Final = pool
         self._numbers: dict[Fingerprint, int] = {}
@@ -111,14 +113,16 @@ class Supervisor:
             if strand is None:
                 return
             queue.popleft()
-            executor = Executor(strand, self._is_blind, known.pop(fingerprint, None))
+            executor = Executor(strand, known.pop(fingerprint, None))
             if not (executor.is_ready and run(fingerprint, executor)):
                 working[fingerprint] = executor
 
     def _run(self, fingerprint: Fingerprint, executor: Executor) -> bool:
         """Let a strand work. Returns whether it has ended. Then all its markers are resolved, however it ended
         (R15)."""
-        ended = executor.run(fingerprint, self._program)
+        ended = (executor.run_blindly if self._is_blind else executor.run)(
+            fingerprint, self._program
+        )
         if not isinstance(ended, Ended):
             self._requests += ended
             return False

@@ -9,7 +9,7 @@ half a second.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from functools import cache
 from types import SimpleNamespace
 from typing import cast
@@ -18,7 +18,7 @@ from quarkparsec.chain.transaction import Transaction
 from quarkparsec.errors import Rejected
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.named_targets import find_target
-from quarkparsec.runners.outcome import Failed, NeedKeys, Outcome
+from quarkparsec.runners.outcome import BatchCall, BatchResult, Failed, NeedKeys, Outcome, ReadWord
 from quarkparsec.runners.transfer import is_transfer, transfer
 from quarkparsec.runners.trial import FIRST_TRIAL, Trial
 from quarkparsec.runners.validity import GasLimitReached, GasTerms, check
@@ -36,6 +36,16 @@ def the_evm() -> Callable[[Journal, Transaction, BlockContext, GasTerms, Trial],
     from quarkparsec.runners.evm.runner import run_in_evm
 
     return run_in_evm
+
+
+@cache
+def the_batch_runner() -> Callable[
+    [Journal, BlockContext, Sequence[BatchCall], ReadWord, bool], tuple[list[BatchResult], object]
+]:
+    """The runner for the calls of a `batch`. Like `the_evm`, it loads the EVM."""
+    from quarkparsec.runners.evm.runner import run_batch
+
+    return run_batch
 
 
 def execute(

@@ -7,12 +7,14 @@ NeedKeys and Failed, the journal is as it was before.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Final, NamedTuple
 
 from msgspec import Struct
 
 from quarkparsec.chain.log import Log
-from quarkparsec.types import Gas, Recipient, Wei
+from quarkparsec.chain.transaction import Transaction
+from quarkparsec.types import Gas, Recipient, Slot, Wei
 from quarkparsec.wire.borrowing import Need, RowCredit
 
 FAILURE: Final = 0
@@ -61,3 +63,24 @@ class Failed(NamedTuple):
 
 
 Outcome = Done | NeedKeys | Failed
+
+BatchCall = tuple[Transaction, int, int, bytes]
+"""A call for the interpreter in a `batch`: the gas of its outermost frame, its gas price, and its target's code."""
+
+ReadWord = Callable[[Recipient, Slot], int | None]
+"""Gives a word from before a batch, or None if the call that wants it can't be in one."""
+
+
+class BatchResult(Struct, frozen=True, gc=False, array_like=True):
+    """What the interpreter says about a call in a batch."""
+
+    error: str | None
+    gas_left: int
+    output: bytes
+    refund: int
+    logs: tuple[Log, ...]
+    callees: tuple[Recipient, ...]
+    changed: dict[bytes, bytes]
+    """recipient ‖ slot → the new word."""
+    accessed: list[bytes]
+    """What the call has made warm, also in frames that failed; empty unless that was asked for."""

@@ -15,6 +15,7 @@ from cluster.commands.backups.backup_file import BackupReader, Description, open
 from cluster.disk.leveldb import LevelDBStore, Sharers
 from cluster.disk.shard_folders import shard_folder
 from cluster.disk.workspace import leave_room, new_databases, put
+from cluster.runtime.engine import start_engine
 from quarkparsec.audit.auditor import Auditor, Databases
 from quarkparsec.audit.backup_proof import prove_backup
 from quarkparsec.chain.block import RootBlock
@@ -94,6 +95,7 @@ def unpack(
             _fill(backup, shards[ShardId(shard_id)], chain)
         backup.check_is_over()
         replicas = {shard_id: {"": store} for shard_id, store in shards.items()}
+        start_engine()
         auditor = Auditor(Databases(genesis, root, replicas, (), True, empty_store), track)
         auditor.check_stored(builds_genesis=backup.summary is None)
         _check_findings(auditor)

@@ -13,7 +13,7 @@ from itertools import groupby
 from operator import attrgetter
 from typing import Final, NamedTuple
 
-from quarkparsec.chain.fees import effective_gas_price, intrinsic_and_floor_gas
+from quarkparsec.chain.fees import effective_gas_price, gas_after_refund, intrinsic_and_floor_gas
 from quarkparsec.chain.log import Log
 from quarkparsec.errors import Rejected
 from quarkparsec.runners.block_context import BlockContext
@@ -22,7 +22,7 @@ from quarkparsec.runners.evm import interpreter
 from quarkparsec.runners.evm.authorizations import apply_authorizations
 from quarkparsec.runners.evm.faults import reason_for
 from quarkparsec.runners.evm.forks import rules_in
-from quarkparsec.runners.evm.outermost import gas_after_refund, make_warm, run_outermost
+from quarkparsec.runners.evm.outermost import make_warm, run_outermost
 from quarkparsec.runners.evm.rules import Rules
 from quarkparsec.runners.evm.runner import end
 from quarkparsec.runners.evm.world import World
@@ -249,7 +249,7 @@ def _run(world: World, call: CallMessage) -> CallResult:
     intrinsic, floor = _gas_of_data(call, world.block)
     outermost = run_outermost(world, call.to, call.value, call.data, limit - intrinsic)
     spent = limit - outermost.gas_left
-    gas_used = gas_after_refund(world, limit, outermost.gas_left, floor)
+    gas_used = gas_after_refund(spent, world.refund, floor)
     fault = outermost.fault
     return CallResult(
         Gas(gas_used),

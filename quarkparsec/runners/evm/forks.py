@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Final
+from typing import Any, Final
 
 from quarkparsec.chain.fork import FEATURES, Fork
 from quarkparsec.runners.block_context import BlockContext
@@ -29,9 +29,12 @@ RULES: Final[dict[Fork, Rules]] = {
 }
 
 
-def use_interpreter(run_frame: Callable[[Frame], None]) -> None:
+def use_interpreter(
+    run_frame: Callable[[Frame], None], run_batch: Callable[..., Any] | None = None
+) -> None:
     """Run all code of this process with this interpreter from now on. At first, it is the plain one."""
-    RULES.update({fork: rules._replace(run=run_frame) for fork, rules in RULES.items()})
+    for fork, rules in RULES.items():
+        RULES[fork] = rules._replace(run=run_frame, run_batch=run_batch)
 
 
 def rules_in(block: BlockContext) -> Rules:

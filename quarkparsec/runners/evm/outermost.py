@@ -18,9 +18,6 @@ from quarkparsec.state.account import delegate_of
 from quarkparsec.state.spreading import SPREAD_ADDRESS, SWITCH_ON
 from quarkparsec.types import Recipient
 
-REFUND_QUOTIENT = 5
-"""At most a fifth of the gas is refunded (EIP-3529)."""
-
 
 class Outermost(Struct, frozen=True):
     """The result of the outermost frame."""
@@ -71,13 +68,6 @@ def run_outermost(
 def give_up(world: World, to: Recipient | None) -> Outermost:
     """The result of a transaction that is given up without a run: no effects, and no gas left."""
     return Outermost(0, b"", None if to else _contract(world), VMError(faults.GIVEN_UP))
-
-
-def gas_after_refund(world: World, gas_limit: int, gas_left: int, floor: int) -> int:
-    """The gas that is paid for (EIP-3529, EIP-7623). Refunds for authorizations remain after a failure."""
-    used = gas_limit - gas_left
-    used -= min(world.refund, used // REFUND_QUOTIENT)
-    return max(used, floor)
 
 
 def _create(world: World, value: int, initcode: bytes, gas: int) -> Outermost:

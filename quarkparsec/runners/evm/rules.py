@@ -39,3 +39,5 @@ class Rules(NamedTuple):
     """Whether accounts can delegate to another account's code (EIP-7702)."""
     run_watched_call: Callable[..., Any] | None = None
     """Runs and reports each call that the native interpreter would make, if the execution is watched (`watched`)."""
+    run_batch: Callable[..., Any] | None = None
+    """Runs many calls in a row (`runners.batch`). Only the native interpreter can."""

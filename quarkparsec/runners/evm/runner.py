@@ -14,8 +14,10 @@ journal itself, its undo log may be wrong. Then the error is raised on, and the 
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from traceback import walk_tb
 
+from quarkparsec.chain.fees import gas_after_refund
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.errors import ExecutionFault, InvariantBroken, QuarkparsecError
 from quarkparsec.runners.block_context import BlockContext
@@ -25,7 +27,6 @@ from quarkparsec.runners.evm.faults import reason_for
 from quarkparsec.runners.evm.forks import rules_in
 from quarkparsec.runners.evm.outermost import (
     Outermost,
-    gas_after_refund,
     give_up,
     make_warm,
     run_outermost,
@@ -33,7 +34,16 @@ from quarkparsec.runners.evm.outermost import (
 from quarkparsec.runners.evm.rules import Rules
 from quarkparsec.runners.evm.watched import Watcher, watched
 from quarkparsec.runners.evm.world import OutOfTime, World
-from quarkparsec.runners.outcome import FAILURE, SUCCESS, Done, NeedKeys, Outcome
+from quarkparsec.runners.outcome import (
+    FAILURE,
+    SUCCESS,
+    BatchCall,
+    BatchResult,
+    Done,
+    NeedKeys,
+    Outcome,
+    ReadWord,
+)
 from quarkparsec.runners.trial import FIRST_TRIAL, Trial, is_given_up
 from quarkparsec.runners.validity import GasTerms
 from quarkparsec.state.journal import Fault, Journal
@@ -74,6 +84,32 @@ def run_in_evm(
     raise ExecutionFault(
         f"this node has failed to run transaction 0x{transaction.hash.hex()}: {cause!r}"
     ) from cause
+
+
+def run_batch(
+    journal: Journal,
+    block: BlockContext,
+    calls: Sequence[BatchCall],
+    read_word: ReadWord,
+    tells_accesses: bool,
+) -> tuple[list[BatchResult], object]:
+    """Run the first calls of a batch, perhaps none (`native.batches`). Only the readers of the journal change.
+
+    Returns their results, and the version that the journal may take once it has their words. After a fault of this
+    node, it has run none: `run_in_evm` will meet the fault again, or get by without the native interpreter.
+    """
+    rules = rules_in(block)
+    if rules.run_batch is not None:
+        world = World(journal, block, rules, calls[0][0].sender, 0)
+        try:
+            return rules.run_batch(world, calls, read_word, tells_accesses)  # type: ignore[no-any-return]
+        except (QuarkparsecError, InvariantBroken):
+            raise
+        except Exception as error:
+            if _has_interrupted_journal(error):
+                raise
+            journal.faults.append(Fault(calls[0][0].hash, error))
+    return [], journal.version
 
 
 def _has_interrupted_journal(error: Exception) -> bool:
@@ -164,7 +200,7 @@ def _run(
         if journal.accounts.missing:
             # In a variable, it would form a cycle with its traceback, and keep the whole round in memory.
             raise KeysNeeded(gas_left=outermost.gas_left)
-    gas_used = gas_after_refund(world, limit, outermost.gas_left, terms.floor_gas)
+    gas_used = gas_after_refund(limit - outermost.gas_left, world.refund, terms.floor_gas)
     journal.add_balance(sender, (limit - gas_used) * terms.gas_price)
     return outermost, Gas(gas_used)
 

@@ -10,13 +10,16 @@ from quarkparsec.chain.permissions.roles import ROLE_CONTRACTS
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.errors import ExecutionFault, Rejected
 from quarkparsec.runners import dispatch
+from quarkparsec.runners.batch import BATCH_GAS_MAX, GivenUp, done_of, special_targets
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.outcome import Done
 from quarkparsec.runners.trial import FIRST_TRIAL, Trial
+from quarkparsec.runners.validity import GasTerms
+from quarkparsec.state.account import RESERVED_BYTE
 from quarkparsec.state.history_contract import HISTORY_ADDRESS
 from quarkparsec.state.missing import KeysNeeded
 from quarkparsec.state.word_table import EXISTS, MASKS, NONCE, WordJournal, WordTable
-from quarkparsec.types import RECIPIENT_BYTES, WORD_MAX
+from quarkparsec.types import RECIPIENT_BYTES, WORD_MAX, Recipient, Slot
 
 
 class WordRun(Struct, gc=False):
@@ -36,6 +39,8 @@ class WordRunner:
         self.table: Final = table
         self.journal: Final = WordJournal(table)
         self._block: Final = block
+        self._special: Final = special_targets(block)
+        self._given_up: Final = GivenUp()
         # The history contract isn't stored, and the check of a transaction reads roles under other keys.
         table.barred.update([HISTORY_ADDRESS, *ROLE_CONTRACTS])
 
@@ -50,6 +55,8 @@ class WordRunner:
         try:
             terms = dispatch.terms_on(journal, call, block)
             read.discard(call.sender)
+            if trial is FIRST_TRIAL and (run := self._run_as_batch(call, terms)):
+                return run
             done = dispatch.the_evm()(journal, call, block, terms, trial)
         except (Rejected, KeysNeeded, ExecutionFault):
             return WordRun(None, {}, {}, is_barred=True)
@@ -71,3 +78,35 @@ class WordRunner:
             added[recipient], words[recipient] = (new - words[recipient]) & mask, new
         is_barred = not table.barred.isdisjoint(read)
         return WordRun(done if isinstance(done, Done) else None, seen, added, is_barred)
+
+    def _run_as_batch(self, call: Transaction, terms: GasTerms) -> WordRun | None:
+        """Run a checked call as a `batch` of one, which spares the journal. None if it isn't ordinary."""
+        table, journal, block, to = self.table, self.journal, self._block, call.to
+        is_usual = not (call.value or call.access_list or call.authorizations)
+        if not (is_usual and to in table.at_hand and to and call.gas_limit <= BATCH_GAS_MAX):
+            return None
+        code = journal.code(to)
+        if code[0] == RESERVED_BYTE or to in self._special or self._given_up.excludes(call):
+            return None
+        calls = [(call, call.gas_limit - terms.intrinsic_gas, terms.gas_price, code)]
+        results, version = dispatch.the_batch_runner()(journal, block, calls, self._word, True)
+        self._given_up.note(len(results), None if results else call)
+        if not results:
+            journal.version = version
+            return None
+        (result,), words, read = results, table.words, table.read
+        done = done_of(result, call, terms.floor_gas, terms.tip)
+        read.update(result.accessed)
+        seen, added = {key: words[key] for key in read if key in words}, {}
+        for key, word in result.changed.items():
+            words[key] = new = int.from_bytes(word)
+            added[key] = (new - seen[key]) & WORD_MAX
+        added[call.sender] = change = NONCE - done.gas_used * terms.gas_price
+        words[call.sender] += change
+        journal.version = object() if block.coinbase in read else version
+        return WordRun(done, seen, added, not table.barred.isdisjoint(read))
+
+    def _word(self, recipient: Recipient, slot: Slot) -> int:
+        key = recipient + slot
+        word = self.table.words.get(key)
+        return self.table.word(key) if word is None else word

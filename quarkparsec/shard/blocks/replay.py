@@ -21,6 +21,7 @@ from quarkparsec.errors import (
     QuarkparsecError,
     Rejected,
 )
+from quarkparsec.runners.batch import BATCH_MIN, Batches
 from quarkparsec.runners.dispatch import execute
 from quarkparsec.runners.outcome import Done, Failed, Outcome
 from quarkparsec.runners.transfer import debit
@@ -83,7 +84,7 @@ def replay(
     try:
         with own_faults(block.header.number):
             sweep(draft, state)
-            for _ in run_lanes(draft, block, watch):
+            for _ in run_lanes(draft, block, watch, in_batches=True):
                 pass
             draft.credits = {each.source: each.credits for each in block.legs.credits}
             built = build_block(state, draft, block.fees, opening)
@@ -118,21 +119,50 @@ def run_lanes(
     watch: Watch | None = None,
     *,
     recovered: Recovered | None = None,
+    in_batches: bool = False,
 ) -> Iterator[Due]:
     """Run the transactions of a block. Stops before each one, so that others can look at it first.
+
+    `in_batches`: ordinary transactions of lane 1 may run ahead, before their stops (`runners.batch`).
 
     With `recovered`, which may be empty, all senders are checked against the signatures. Raises Rejected and
     InvalidBlock if the block isn't valid.
     """
     entries = iter([_decode(entry, draft.context.chain_id, recovered) for entry in block.entries])
-    for _ in range(block.in_shard_count):
-        signed = _next(entries)
-        yield Due(signed, Lane.IN_SHARD)
-        _run_in_shard(draft, signed)
+    in_shard = [_next(entries) for _ in range(block.in_shard_count)]
+    yield from _run_lane_1(draft, in_shard, in_batches=in_batches)
     yield from _run_tickets(draft, block, entries, watch or _look_away)
     for signed in entries:
         yield Due(signed, Lane.TRANSFERS)
         _run_transfer(draft, signed)
+
+
+def _run_lane_1(
+    draft: BlockDraft, in_shard: list[BodyTransaction], *, in_batches: bool
+) -> Iterator[Due]:
+    batches, position, singles_until = Batches(draft.state, draft.context), 0, 0
+    in_batches &= batches.are_possible
+    while position < len(in_shard):
+        yield Due(in_shard[position], Lane.IN_SHARD)
+        end = position
+        if in_batches and singles_until <= position <= len(in_shard) - BATCH_MIN:
+            batches.begin(draft.gas_left)
+            while end < len(in_shard) and _joins(batches, in_shard[end]):
+                end += 1
+            singles_until = end + 1 if end - position < BATCH_MIN else 0
+        executed = batches.run() if end - position >= BATCH_MIN else []
+        for index, (done, _) in enumerate(executed, position):
+            if index > position:
+                yield Due(in_shard[index], Lane.IN_SHARD)
+            draft.include(in_shard[index].transaction, in_shard[index].frame_key, done)
+        if not executed:
+            _run_in_shard(draft, in_shard[position])
+        position += len(executed) or 1
+
+
+def _joins(batches: Batches, signed: BodyTransaction) -> bool:
+    transaction, frame_key, trial = signed
+    return not trial.abandoned_gas and batches.add(transaction, frame_key, is_call=None)
 
 
 def _run_in_shard(draft: BlockDraft, signed: BodyTransaction) -> None:

@@ -70,6 +70,11 @@ class BlockTime:
         return self._unpaid_ms < UNPAID_TIME_MS * self._later_ms / LATER_LANE_TIME_MS
 
     @property
+    def has_time_for_batch(self) -> bool:
+        """Whether payments and light transactions both have time left, as far as is known."""
+        return self._left_ms[Kind.PAYMENT] > 0 < self._left_ms[Kind.LIGHT]
+
+    @property
     def job_ms(self) -> float:
         """For how long the present job has run."""
         return self._watch.elapsed_ms()

@@ -16,10 +16,16 @@ from tests.shard.neighbours import Neighbours
 def runs(monkeypatch: pytest.MonkeyPatch) -> Counter[bytes]:
     """How often the EVM has run each transaction, by its hash. Replays don't count."""
     counted, evm, check_replay = Counter[bytes](), dispatch.the_evm(), Neighbours.check_replay
+    batch_runner = dispatch.the_batch_runner()
 
     def run(journal: Any, transaction: Transaction, *rest: Any) -> Any:
         counted[transaction.hash] += 1
         return evm(journal, transaction, *rest)
+
+    def run_batch(journal: Any, block: Any, calls: Any, *rest: Any) -> Any:
+        results, version = batch_runner(journal, block, calls, *rest)
+        counted.update(call.hash for call, *_ in calls[: len(results)])
+        return results, version
 
     def replay(*arguments: Any) -> None:
         before = counted.copy()
@@ -27,5 +33,6 @@ def runs(monkeypatch: pytest.MonkeyPatch) -> Counter[bytes]:
         counted.subtract(counted - before)
 
     monkeypatch.setattr(dispatch, "the_evm", lambda: run)
+    monkeypatch.setattr(dispatch, "the_batch_runner", lambda: run_batch)
     monkeypatch.setattr(Neighbours, "check_replay", replay)
     return counted

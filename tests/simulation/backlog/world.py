@@ -120,8 +120,13 @@ class BacklogWorld:
 
         evm = counting("runs", dispatch.the_evm())
         stack.enter_context(patch.object(dispatch, "the_evm", lambda: evm))
+        batch = counting(
+            "runs", dispatch.the_batch_runner(), lambda _, __, calls, *___: len(calls)
+        )
+        stack.enter_context(patch.object(dispatch, "the_batch_runner", lambda: batch))
         for name, owner, method, *amount in (
-            ("candidates", Taker, "take"),
+            ("candidates", Taker, "_take"),
+            ("candidates", Taker, "_run_batch", lambda _, batch: len(batch)),
             ("submitted", Task, "__init__"),
             ("submitted", Leg, "begin", lambda _, dealt: len(dealt)),
             ("locks", Owner, "answer", lambda _, heard: sum(len(it.amounts) for it in heard)),

@@ -60,7 +60,7 @@ def test_a_sample_of_calls_may_fail(play, role):
         (
             "payments",
             produce,
-            {"Taker.take", "TransferLane.step", "seal_block", "ShardState.commit"},
+            {"Taker.take_all", "TransferLane.step", "seal_block", "ShardState.commit"},
         ),
         ("a batch", produce, {"Batcher.advance", "Decider.decide", "WorkingState.take_back"}),
         ("a turn", produce, {"Turn.advance", "TurnRun._wait_for", "FetchingLoan.extend"}),
@@ -95,7 +95,7 @@ def test_every_call_from_lua_may_fail(role):
 
 
 def _swallow_errors(monkeypatch):
-    take = Taker.take
+    take = Taker._take
 
     def swallowing(*arguments):
         try:
@@ -103,7 +103,7 @@ def _swallow_errors(monkeypatch):
         except (MemoryError, RecursionError, KeyError):
             return NoEffect("it has failed")
 
-    monkeypatch.setattr(Taker, "take", swallowing)
+    monkeypatch.setattr(Taker, "_take", swallowing)
 
 
 def _trust_the_journal(monkeypatch):

@@ -12,6 +12,7 @@ from unittest.mock import patch
 
 from quarkparsec.interfaces.effects import Stopwatch
 from quarkparsec.runners import dispatch
+from quarkparsec.runners.batch import Batches
 from quarkparsec.runners.outcome import Failed
 from tests.simulation.network import Network
 from tests.simulation.process import Process
@@ -57,8 +58,25 @@ class Processor:
     def counting(self) -> Iterator[None]:
         """Count all runs of transactions."""
         self._evm, self._transfer = dispatch.the_evm(), dispatch.transfer
-        with patch.multiple(dispatch, the_evm=lambda: self._run, transfer=self._pay):
+        self._batch, self._calls = Batches.run, dispatch.the_batch_runner()
+        with (
+            patch.multiple(dispatch, the_evm=lambda: self._run, transfer=self._pay),
+            patch.object(dispatch, "the_batch_runner", lambda: self._run_calls),
+            patch.object(Batches, "run", lambda batches: self._run_batch(batches)),
+        ):
             yield
+
+    def _run_batch(self, batches: Batches) -> Any:
+        """Count a batch's payments. `_run_calls` counts the rest."""
+        before_ms, executed = self.worked_ms, self._batch(batches)
+        self.worked_ms = max(self.worked_ms, before_ms + RUN_MS * len(executed))
+        return executed
+
+    def _run_calls(self, journal: Any, block: Any, calls: Any, *rest: Any) -> Any:
+        results, version = self._calls(journal, block, calls, *rest)
+        for (call, *_), result in zip(calls, results, strict=False):
+            self.worked_ms += RUN_MS + (call.gas_limit - result.gas_left) * GAS_MS
+        return results, version
 
     def _pay(self, *arguments: Any) -> Any:
         self.worked_ms += RUN_MS

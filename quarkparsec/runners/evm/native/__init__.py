@@ -1,23 +1,26 @@
 """The native interpreter: Python writes it as LLVM IR, and llvmlite turns that into machine code once.
 
-The machine code writes nothing but an *arena*, one piece of memory with all frames of a transaction and a cache of
-the state. It runs until an instruction needs something that isn't there, and returns to Python. The *host* does that
-instruction on the journal, with the plain interpreter's own functions, and lets the machine go on. Machine code never
-calls Python, so no exception has to pass through it. Of Python's objects, it reads only the bytes of codes and their
-jump destinations.
+The *machine* runs a frame's code in an *arena*, one piece of memory with all frames of a transaction. An instruction
+that uses the state is left to the *host*, a kernel (`quarkparsec.kernels`) with a table of the block's words. Only
+what that table lacks is a *request* to Python, which answers from the journal. Machine code never calls Python, so no
+exception has to pass through it. Of Python's objects, it reads only the bytes of codes and their jump destinations.
 
 Both interpreters give the same results, errors and accessed keys. The plain one is the oracle in tests.
 
-layout       where things are in an arena, and what host and machine tell each other
-arena        the memory itself, between guard pages
+interpreter  runs a frame of Python's in a host
+requests     answers the host from the journal
+flushing     keeps the host's table and the journal in step
 analyses     codes as the machine needs them, and their cache
-state_cache  keeps the arena's cache and write buffer in step with the journal
-host         runs a frame, and does what the machine asks for
+arena        the memory itself, between guard pages
+layout       where things are in an arena
+
+host         storage, accounts, logs, calls and failures
+batches      the same for many calls in a row
+table        the host's slots and codes
+events       what the host has changed, and how that is undone
 
 opcodes      what each instruction does, a line each
 machine      the loop around them: gas, stack, memory
-accesses     storage, accounts, calls and logs, on the cache
-routines     Keccak, division, powers, and the search for jump destinations
-writer       Python's operators on values of LLVM
-compiler     from IR to machine code, and from there into the process
+routines     division, powers, and the search for jump destinations
+compiler     from the machine's IR into the process
 """

@@ -37,9 +37,15 @@ class Analyses:
     def __init__(self, analyse: Callable[[int, int, int], object]) -> None:
         self._analyse: Final = analyse
         self._cached: Final[Cache[bytes, Analysis]] = Cache(ANALYSES_MAX)
+        self._has_long_code = False
         self._in_use: Final[dict[bytes, Analysis]] = {}
-        """The analyses that this transaction uses. It can call more contracts than the cache holds, each again for
-        100 gas."""
+        """The analyses whose addresses the host may have. A transaction can call more contracts than the cache
+        holds, each again for 100 gas."""
+
+    @property
+    def are_too_many(self) -> bool:
+        """Whether more analyses are in use than should outlast a transaction."""
+        return len(self._in_use) > ANALYSES_MAX or self._has_long_code
 
     def of_contract(self, code: bytes) -> Analysis:
         """The analysis of a code that may run again. It lives until `release`."""
@@ -50,6 +56,8 @@ class Analyses:
                 analysis = self.fresh(code)
                 if len(code) <= CODE_SIZE_LIMIT_MAX:
                     self._cached.put(code, analysis)
+                else:
+                    self._has_long_code = True
             self._in_use[code] = analysis
         return analysis
 
@@ -62,5 +70,6 @@ class Analyses:
         return Analysis(code_address, marks_address, code, marks)
 
     def release(self) -> None:
-        """The transaction has ended."""
+        """The host has forgotten all codes, and no frame is running."""
         self._in_use.clear()
+        self._has_long_code = False

@@ -1,42 +1,39 @@
-"""The memory in which the machine works (`layout`). Before and behind it are pages that nothing may touch, so a
-mistake of the machine ends the process instead of changing its other memory."""
+"""The memory of a host. Before and behind its arena (`layout`) are pages that nothing may touch, so a mistake of the
+machine ends the process instead of changing its other memory."""
 
 from __future__ import annotations
 
 import ctypes
 import mmap
-from typing import Final
+from typing import Final, cast
 
-from quarkparsec.runners.evm.native.layout import ARENA_BYTES, FRAMES, KEPT_BYTES, RETURNED
-
-GUARD_BYTES: Final = 2**20
-"""More than a frame without its memory, so that no fixed offset reaches across."""
+from quarkparsec.kernels.running import new_instance
+from quarkparsec.kernels.subset import address_of
+from quarkparsec.runners.evm.native.batches import BatchHost
+from quarkparsec.runners.evm.native.layout import FRAMES, KEPT_BYTES, RETURNED
 
 _NO_ACCESS: Final = 0
 _libc: Final = ctypes.CDLL(None, use_errno=True)
 
 
-class Arena:
-    """One arena. It belongs to one transaction at a time."""
+def guarded_host() -> BatchHost:
+    """Reserve the memory. Raises OSError if the system refuses the addresses."""
+    host = new_instance(BatchHost)
+    for guard in (host.guard_before, host.guard_behind):
+        start, size = ctypes.c_void_p(address_of(guard)), ctypes.c_size_t(len(guard))
+        if _libc.mprotect(start, size, _NO_ACCESS):
+            raise OSError(ctypes.get_errno(), "can't protect the guard pages")
+    return host
 
-    __slots__ = ("_mapped", "address", "bytes", "registers")
 
-    def __init__(self) -> None:
-        """Reserve the memory. Raises OSError if the system refuses the addresses."""
-        self._mapped: Final = mmap.mmap(-1, ARENA_BYTES + 2 * GUARD_BYTES, flags=mmap.MAP_PRIVATE)
-        self.bytes: Final = memoryview(self._mapped)[GUARD_BYTES:-GUARD_BYTES]
-        self.registers: Final = self.bytes.cast("q")
-        self.address: Final = ctypes.addressof(ctypes.c_char.from_buffer(self.bytes))
-        for guard in (self.address - GUARD_BYTES, self.address + ARENA_BYTES):
-            if _libc.mprotect(ctypes.c_void_p(guard), ctypes.c_size_t(GUARD_BYTES), _NO_ACCESS):
-                raise OSError(ctypes.get_errno(), "can't protect the guard pages")
-        if hasattr(mmap, "MADV_NOHUGEPAGE"):  # each touched byte would take 2 MB
-            _libc.madvise(
-                ctypes.c_void_p(self.address), ctypes.c_size_t(ARENA_BYTES), mmap.MADV_NOHUGEPAGE
-            )
-
-    def shrink(self) -> None:
-        """Give the system back what a transaction with deep calls or a large memory has touched."""
-        for start, end in ((RETURNED, FRAMES), (FRAMES, ARENA_BYTES)):
-            first, last = (each - each % mmap.PAGESIZE for each in (start + KEPT_BYTES, end))
-            self._mapped.madvise(mmap.MADV_DONTNEED, GUARD_BYTES + first, last - first)
+def shrink(host: BatchHost) -> None:
+    """Give the system back what a transaction with deep calls, a large memory or large logs has touched."""
+    mapped, events = cast("mmap.mmap", host.memory.obj), host.events
+    buffers = events.logs, events.flushed, host.results
+    parts = host.arena[RETURNED:FRAMES], host.arena[FRAMES:], *[one.data for one in buffers]
+    for part in parts:
+        start = address_of(part) - address_of(host.memory)
+        first, last = (
+            end - end % mmap.PAGESIZE for end in (start + KEPT_BYTES, start + len(part))
+        )
+        mapped.madvise(mmap.MADV_DONTNEED, first, last - first)

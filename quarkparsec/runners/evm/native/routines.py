@@ -1,76 +1,14 @@
-"""What is too long to stand in the machine's loop: Keccak, division, powers, and the search for jump destinations."""
+"""What is too long to stand in the machine's loop: division, powers, and the search for jump destinations."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from functools import reduce
-from operator import xor
 from typing import Any, Final
 
+from quarkparsec.kernels.writer import Function, Value, Variable
 from quarkparsec.runners.evm.instructions import opcodes as op
-from quarkparsec.runners.evm.native.writer import Function, Value, Variable
 
-_RATE: Final = 136
-"""The bytes that Keccak-256 absorbs at once."""
-_ROUNDS: Final = 24
 _DIGIT: Final = 32
 """The bits of a digit in long division. Processors divide two such digits by one."""
-
-
-def keccak(module: Any) -> Function:
-    """(address, size) → Keccak-256 as a word. FIPS 202 has the steps; Ethereum's padding begins with 1, not 6."""
-    f = Function(module, "keccak", 256, 64, 64)
-    start, size = f.arguments
-    constants, last, rest = f.table([*_round_constants()]), f.scratch(_RATE), size % _RATE
-    end = start + size - rest
-    f.clear(last, f.constant(_RATE))
-    f.move(last, end, rest)
-    (last + rest).store(f.constant(1, 8))
-    (last + (_RATE - 1)).store((last + (_RATE - 1)).load(8) | 0x80)
-    lanes, at = [Variable(f.constant(0)) for _ in range(25)], Variable(start)
-    with f.loop(lambda: at() <= end):
-        block, round_number = at().equals(end).choose(last, at()), Variable(f.constant(0))
-        for n in range(_RATE // 8):
-            lanes[n].set(lanes[n]() ^ (block + 8 * n).load())
-        with f.loop(lambda: round_number() < _ROUNDS):
-            mixed = _round([lane() for lane in lanes], (constants + round_number() * 8).load())
-            for lane, value in zip(lanes, mixed, strict=True):
-                lane.set(value)
-            round_number.set(round_number() + 1)
-        at.set(at() + _RATE)
-    f.give(reduce(xor, [lanes[n]().to(256) << 64 * n for n in range(4)]).swapped())
-    return f
-
-
-def _round_constants() -> Iterator[int]:
-    state = 1
-    for _ in range(_ROUNDS):
-        constant = 0
-        for bit in range(7):
-            constant |= (state & 1) << 2**bit - 1
-            state = (state << 1 ^ (state >> 7) * 0x71) & 255
-        yield constant
-
-
-def _round(lanes: list[Value], constant: Value) -> list[Value]:
-    """Theta, rho with pi, chi, and iota."""
-    columns = [reduce(xor, lanes[x::5]) for x in range(5)]
-    parities = [columns[x - 1] ^ _rotated(columns[(x + 1) % 5], 1) for x in range(5)]
-    lanes = [lane ^ parities[n % 5] for n, lane in enumerate(lanes)]
-    moved, x, y = {0: lanes[0]}, 1, 0
-    for round_number in range(24):
-        lane, x, y = lanes[x + 5 * y], y, (2 * x + 3 * y) % 5
-        moved[x + 5 * y] = _rotated(lane, (round_number + 1) * (round_number + 2) // 2 % 64)
-    lanes = [
-        moved[row + x] ^ ~moved[row + (x + 1) % 5] & moved[row + (x + 2) % 5]
-        for row in range(0, 25, 5)
-        for x in range(5)
-    ]
-    return [lanes[0] ^ constant, *lanes[1:]]
-
-
-def _rotated(lane: Value, bits: int) -> Value:
-    return lane << bits | lane >> 64 - bits
 
 
 def quotient(module: Any) -> Function:

@@ -1,267 +1,289 @@
-"""The native interpreter at its limits: depth, memory, input, code, threads and time."""
+"""The host's table and its events change no result, over many transactions of one block."""
 
-import ctypes
 import random
-import signal
-import subprocess
-import sys
-from concurrent.futures import ThreadPoolExecutor
+from operator import methodcaller
+from typing import NamedTuple
 
-import psutil
 import pytest
 
-from quarkparsec.chain.rules import CODE_SIZE_LIMIT_MAX
-from quarkparsec.limits import BLOCK_GAS_MAX, CALL_DEPTH_MAX
 from quarkparsec.runners.dispatch import execute
-from quarkparsec.runners.evm import interpreter
-from quarkparsec.runners.evm.destinations import Destinations
-from quarkparsec.runners.evm.forks import RULES
-from quarkparsec.runners.evm.frame import Frame, Message
-from quarkparsec.runners.evm.native import host, layout
-from quarkparsec.runners.evm.native.arena import GUARD_BYTES, Arena
-from quarkparsec.runners.evm.world import OutOfTime, World
-from quarkparsec.runners.machines import CALL_GAS_MIN
-from quarkparsec.runners.outcome import NeedKeys
-from quarkparsec.runners.trial import FIRST_TRIAL, Trial
-from quarkparsec.state import missing
-from tests.runners.assembler import assemble, push, returning
-from tests.runners.evm.engines import native, plain
-from tests.runners.scene import KEY, SENDER, Scene, recipient
+from quarkparsec.runners.evm.native import events, host, table
+from quarkparsec.runners.evm.native.flushing import Flusher
+from quarkparsec.runners.evm.native.interpreter import _HostRunner
+from quarkparsec.state.journal import Journal
+from tests.plants import expect
+from tests.runners.assembler import assemble, deploying, returning
+from tests.runners.evm.engines import DIFFERENT, in_a_plain_host, native, plain, require_agreement
+from tests.runners.scene import COINBASE, KEY, OTHER_KEY, SENDER, Scene, recipient
+from tests.settings import amount
 
-FIRST, SECOND = recipient(1), recipient(2)
-TO_SECOND = f"0x{SECOND.hex()}"
-INIT_CODE_BYTES_MAX = 2 * CODE_SIZE_LIMIT_MAX
+CONTRACTS = [recipient(1), recipient(2), recipient(3), COINBASE]
+DELEGATING, NOBODY = recipient(5), recipient(7)
+TARGETS = [*CONTRACTS, *CONTRACTS, DELEGATING, NOBODY, SENDER, (4).to_bytes(20)]
+BATCH = 100
+"""Seeds of one test."""
+BATCHES = max(1, amount("EVM_PROGRAMS", 20_000, quick=2_000) // 20 // BATCH)
+SEARCHED = 10_000
+"""Seeds, of which hundreds show each planted mistake. No lucky one is needed, and the first ends the search."""
 
 
-def run(codes, gas=BLOCK_GAS_MAX, data=b"", trial=FIRST_TRIAL, **scene_fields):
-    scene = Scene(base_fee=0, **scene_fields)
-    scene.state.put(SENDER, 10**30)
-    for contract, code in zip((FIRST, SECOND), codes, strict=False):
-        scene.contract(contract, code, balance=100)
-    transaction = scene.transaction(FIRST, gas_limit=gas, data=data)
-    return execute(
-        scene.working, transaction, KEY, scene.block._replace(gas_limit=gas), None, trial
+def statement(dice):
+    """An access to few slots and accounts, so that they meet again. Its result and the gas go into a hash."""
+    slot, target = dice.randrange(3), f"0x{dice.choice(TARGETS).hex()}"
+    word = dice.choice(("0", "1", "CALLDATASIZE", f"{dice.randrange(3)} SLOAD 1 XOR"))
+    gas = dice.choice((99, 2_200, 5_000, 30_000, 80_000))
+    results = [
+        *[f"{slot} SLOAD", f"{word} {slot} SSTORE 0"] * 3,
+        f"{word} 1 64 0 LOG2 0",
+        f"{word} {slot} TSTORE {slot} TLOAD",
+        f"{target} {dice.choice(('EXTCODESIZE', 'EXTCODESIZE', 'EXTCODEHASH', 'BALANCE'))}",
+        *[f"32 32 {slot} 0 {dice.choice((0, 0, 0, 1))} {target} {gas} CALL"] * 3,
+        f"32 32 {slot} 0 {target} {gas} {dice.choice(('DELEGATECALL', 'STATICCALL'))}",
+    ]
+    if dice.random() < 0.03:  # init code that calls a contract
+        code = assemble(f"0 0 0 0 0 {target} GAS CALL").ljust(32, b"\0")
+        results = [f"0x{code.hex()} 96 MSTORE 32 96 0 CREATE"]
+    return f"{dice.choice(results)} GAS XOR 64 MSTORE 96 0 SHA3 0 MSTORE"
+
+
+def program(dice):
+    endings = [*["32 0 RETURN"] * 9, "32 0 REVERT", "32 0 REVERT", "POP"]
+    ending = dice.choice([*endings, f"0x{dice.choice(TARGETS).hex()} SELFDESTRUCT"])
+    return assemble(" ".join([*[statement(dice) for _ in range(dice.randint(1, 6))], ending]))
+
+
+class Block(NamedTuple):
+    """The first of CONTRACTS, and what happens to them."""
+
+    contracts: list[dict]
+    """Arguments of `Scene.contract`."""
+    steps: list
+    """A transaction's fields and `key`, or a function that changes the journal between two transactions."""
+    delegate: bytes = NOBODY
+    any_key: bool = True
+
+    def results(self):
+        scene = Scene(any_key=self.any_key)
+        for contract, fields in zip(CONTRACTS, self.contracts, strict=False):
+            scene.contract(contract, **fields)
+        scene.contract(DELEGATING, b"\xef\x01\x00" + self.delegate)
+        journal, context, found = scene.journal, scene.block, []
+        for step in self.steps:
+            if callable(step):
+                step(journal)
+                continue
+            fields = dict(step)
+            key = fields.pop("key", KEY)
+            outcome = execute(scene.working, scene.transaction(**fields), key, context)
+            found.append((outcome, set(journal.accessed), dict(journal.originals)))
+        return found, scene.working.changes()
+
+
+def random_steps(dice):
+    """A transaction, and what else may happen to a journal before the next one."""
+    listed = ((dice.choice(CONTRACTS), (bytes(32),)),) if dice.random() < 0.1 else ()
+    to, key = dice.choice(CONTRACTS), dice.choice((KEY, OTHER_KEY))
+    yield {"to": to, "key": key, "data": bytes(dice.randrange(3)), "access_list": listed}
+    chance, contract = dice.random(), dice.choice(CONTRACTS)
+    if chance < 0.1:
+        yield methodcaller("rollback", 0)
+    elif chance < 0.2:
+        yield methodcaller("set_storage", contract, bytes(32), 9)
+    elif chance < 0.25:
+        yield methodcaller("set_code", contract, program(dice))
+
+
+def compare(seed):
+    dice = random.Random(seed)
+    keys = dice.choices((KEY, KEY, OTHER_KEY), k=len(CONTRACTS))
+    block = Block(
+        [
+            {"code": program(dice), "balance": dice.choice((0, 3)), "shard_key": key}
+            for key in keys
+        ],
+        [step for _ in range(12) for step in random_steps(dice)],
+        dice.choice(CONTRACTS),
+        dice.random() < 0.9,
     )
-
-
-def alike(*codes, **rest):
-    with plain():
-        expected = run(codes, **rest)
-    with native():
-        assert run(codes, **rest) == expected
-    return expected
-
-
-def test_calls_nest_to_the_limit_with_the_longest_code():
-    counting = assemble(f"32 0 0 0 0 ADDRESS GAS CALL POP 0 MLOAD 1 ADD {returning(1)}")
-    done = alike(counting.ljust(INIT_CODE_BYTES_MAX, b"\x5b"), gas=2**50)
-    assert int.from_bytes(done.output) == CALL_DEPTH_MAX + 1
-
-
-def test_the_arena_holds_whatever_a_block_can_pay_for():
-    frames = CALL_DEPTH_MAX + 1
-    words_each = (512 * BLOCK_GAS_MAX / frames) ** 0.5  # equal shares buy the most
-    most = frames * (layout.FRAME_BYTES + 32 * words_each)
-    assert layout.FRAMES + most < host._BASE_MAX
-
-
-def test_the_memory_of_deep_calls_goes_back_to_the_system():
-    code = assemble("1 200000 MSTORE 0 0 0 0 0 ADDRESS GAS CALL")
-    before = psutil.Process().memory_info().rss
-    with native():
-        assert run([code], gas=2**40).status == 1  # 200 MB
-    assert psutil.Process().memory_info().rss - before < 50 * 2**20
+    require_agreement(block.results, f"seed {seed}")
 
 
 @pytest.mark.slow
-def test_frames_beyond_the_arena_run_in_the_plain_interpreter():
-    counting = f"1 400000 MSTORE 32 0 2000 0 0 ADDRESS GAS CALL POP 0 MLOAD 1 ADD {returning(1)}"
-    assert int.from_bytes(alike(assemble(counting), gas=2**60).output) == CALL_DEPTH_MAX + 1
+@pytest.mark.parametrize("batch", range(BATCHES))
+def test_random_blocks_have_the_same_results_in_both_interpreters(batch):
+    for seed in range(batch * BATCH, (batch + 1) * BATCH):
+        compare(seed)
 
 
-def test_a_frame_with_more_memory_than_an_arena_holds_runs_in_the_plain_interpreter():
-    with native():
-        done = run(
-            [assemble(f"1 {layout.MEMORY_BYTES_MAX} MSTORE MSIZE {returning(1)}")], gas=2**60
-        )
-        assert int.from_bytes(done.output) == layout.MEMORY_BYTES_MAX + 32
-        assert run([assemble(f"7 {returning(1)}")]).output == (7).to_bytes(32)
+@pytest.mark.slow
+def test_the_host_gives_the_same_results_as_plain_python():
+    with in_a_plain_host():
+        for seed in range(20):
+            compare(seed)
 
 
-def test_the_largest_memory_is_passed_on_and_returned():
-    size = 3_000_000
-    caller = (
-        f"CALLDATASIZE 0 {size - 100_000} CALLDATACOPY 0 0 {size} 0 {TO_SECOND} GAS STATICCALL"
+def keeps_rows_after_a_failed_frame(monkeypatch):
+    def catch_up(self, world):
+        self._host.forget(False)
+        self.version = world.journal.version
+
+    monkeypatch.setattr(Flusher, "catch_up", catch_up)
+
+
+def ignores_the_version(monkeypatch):
+    monkeypatch.setattr(
+        Journal, "version", property(lambda it: it, lambda *_: None), raising=False
     )
-    caller += f" RETURNDATASIZE 0 1 RETURNDATACOPY MSIZE 0 SHA3 {returning(1)}"
-    echo = "CALLDATASIZE 0 0 CALLDATACOPY CALLDATASIZE 0 RETURN"
-    assert alike(assemble(caller), assemble(echo), data=bytes(range(250)) * 400).status == 1
 
 
-@pytest.mark.parametrize("size", [INIT_CODE_BYTES_MAX, INIT_CODE_BYTES_MAX + 1])
-@pytest.mark.parametrize("last", [b"\x5b", b"\x5b\x7f", b"\x60\x5b"], ids=bytes.hex)
-def test_a_jump_to_the_end_of_the_longest_code(size, last):
-    code = (push(size - len(last) + last.index(0x5B)) + b"\x56").ljust(
-        size - len(last), b"\0"
-    ) + last
-    calling = assemble(f"0 0 0 0 {TO_SECOND} 50000 DELEGATECALL {returning(1)}")
-    assert alike(code).status == alike(calling, code).output[-1] == (last[0] == 0x5B)
+def ignores_access_lists(monkeypatch):
+    real = _HostRunner.run_first
+
+    def run_first(self, frame):
+        frame.state.has_access_list = False
+        real(self, frame)
+
+    monkeypatch.setattr(_HostRunner, "run_first", run_first)
 
 
-@pytest.mark.parametrize("size", [CODE_SIZE_LIMIT_MAX, INIT_CODE_BYTES_MAX, 2**22])
-def test_a_code_of_any_size_runs_in_machine_code(size, monkeypatch):
-    ending = assemble(f"JUMPDEST CODESIZE {returning(1)}")
-    code = (push(size - len(ending)) + b"\x56").ljust(size - len(ending), b"\0") + ending
-    calling = assemble(f"32 0 0 0 {TO_SECOND} GAS STATICCALL 32 0 RETURN")
-    with native(), monkeypatch.context() as patch:
-        patch.delattr(interpreter, "run")
-        assert run([code]).output == run([calling, code]).output == size.to_bytes(32)
+def tells_the_journal_no_warmth(monkeypatch):
+    monkeypatch.setattr(Journal, "make_all_warm", lambda *_: None)
 
 
-@pytest.mark.parametrize("size", range(1, 33))
-def test_a_push_that_the_code_cuts_short_stops_the_frame(size):
-    for data in range(size + 1):
-        assert alike(bytes((0x5F + size,)) + b"\xfe" * data).status == 1
+CALL = {"to": CONTRACTS[0]}
+FLUSH = "0 0 0 CREATE POP 0 SLOAD POP"
+"""Makes the journal hear of a store, and the table learn the new word from there."""
+READ = f"0 SLOAD {returning(1)}"
+SHOWN_BY = {
+    keeps_rows_after_a_failed_frame: (
+        [
+            f"0 0 0 0 0x{CONTRACTS[1].hex()} GAS DELEGATECALL {READ}",
+            f"1 0 SSTORE {FLUSH} 0 0 REVERT",
+        ],
+        [CALL, CALL],
+    ),
+    ignores_the_version: (
+        [READ],
+        [CALL, methodcaller("set_storage", CONTRACTS[0], bytes(32), 9), CALL],
+    ),
+    ignores_access_lists: (
+        [READ],
+        [CALL, CALL | {"access_list": ((CONTRACTS[0], (bytes(32),)),)}],
+    ),
+    tells_the_journal_no_warmth: ([READ], [CALL, CALL]),
+}
+"""For each planted mistake, the programs and steps of a block."""
 
 
-def test_jumps_lead_where_they_do_in_the_plain_interpreter():
-    dice, start = random.Random(0), assemble("0 CALLDATALOAD JUMP")
-    pieces = [b"\x5b\0", b"\x5b\0", b"\0", *[bytes((0x60 + n,)) for n in (0, 0, 1, 7, 8, 31)]]
-    found = set()
-    for count in range(60, 76):
-        code = start + b"".join(dice.choices(pieces, k=count))
-        for place in [place for place, byte in enumerate(code) if byte == 0x5B]:
-            with native():
-                status = run([code], data=place.to_bytes(32)).status
-            assert status == (place in Destinations(code))
-            found.add(status)
-    assert found == {0, 1}
+@pytest.mark.slow
+@pytest.mark.parametrize("plant", SHOWN_BY)
+def test_a_mistake_in_the_table_is_found_by_its_script_and_by_random_blocks(plant, monkeypatch):
+    programs, steps = SHOWN_BY[plant]
+    block = Block([{"code": assemble(each)} for each in programs], steps)
+    require_agreement(block.results, programs)
+    plant(monkeypatch)
+    expect(DIFFERENT, lambda _: require_agreement(block.results, programs), [0])
+    expect(DIFFERENT, compare, range(SEARCHED))
 
 
-@pytest.mark.parametrize("gas", [0, 17, 18, 149, 150, 10_000])
-@pytest.mark.parametrize("value", [0, 1])
-@pytest.mark.parametrize(("number", "word"), [(4, 7), (6, 0), (6, 7)])
-def test_a_precompiled_contract_gets_its_gas_and_returns_the_rest(gas, value, number, word):
-    call = f"{word} 0 MSTORE 40 128 32 0 {value} {number} {gas} CALL 32 MSTORE"
-    alike(assemble(f"{call} RETURNDATASIZE 64 MSTORE GAS 96 MSTORE 192 0 RETURN"))
+def twice(*programs, gas=10**7):
+    """The outcomes of two calls of the first contract. The second finds its slots and callees in the table."""
+    scene = Scene()
+    for contract, each in zip(CONTRACTS, programs, strict=False):
+        scene.contract(contract, assemble(each))
+    block = scene.block._replace(gas_limit=max(gas, scene.block.gas_limit))
+    outcomes = [
+        execute(scene.working, scene.transaction(CONTRACTS[0], gas_limit=gas), KEY, block)
+        for _ in range(2)
+    ]
+    return outcomes, scene.working.changes()
 
 
-@pytest.mark.parametrize("gas", [CALL_GAS_MIN - 1, CALL_GAS_MIN, 420, 5_000])
-@pytest.mark.parametrize("code", [b"\xefLua", b"\xefLuacontract {}", b"\xefnone"])
-def test_a_call_of_another_machine_with_little_gas(gas, code):
-    calling = f"0 0 0 0 0 {TO_SECOND} {gas} CALL RETURNDATASIZE GAS {returning(3)}"
-    alike(assemble(calling), code)
+CALL_SECOND = f"0 0 0 0 0 0x{CONTRACTS[1].hex()} GAS CALL POP"
+MANY = 2 * events.EVENTS_MAX + 1
 
 
+@pytest.mark.parametrize("ending", ["STOP", "0 0 REVERT"])
 @pytest.mark.parametrize(
-    "name",
+    "work",
     [
-        "SLOAD",
-        "SSTORE",
-        "BALANCE",
-        "EXTCODESIZE",
-        "EXTCODEHASH",
-        "EXTCODECOPY",
-        "CALL",
-        "DELEGATECALL",
+        " ".join(f"{n} 0 SSTORE" for n in range(MANY)),
+        " ".join(f"{n} 0 MSTORE {n} 32 0 LOG1" for n in range(MANY)),
+        " ".join(f"{n} 39000 MSTORE 40000 0 LOG0" for n in range(4)),
     ],
+    ids=["stores", "logs", "data of logs"],
 )
-@pytest.mark.parametrize("left", [0, 99, 100])
-def test_a_callee_without_the_gas_for_an_access_has_still_tried_it(name, left):
-    callee = assemble("PUSH0 " * 5 + f"{153 if 'CALL' in name else 'PUSH0'} 153 {name}")
-    gas = left + 15 + ("CALL" in name)
-
-    def seen():
-        scene = Scene(base_fee=0)
-        scene.state.put(SENDER, 10**30)
-        calling = f"0 0 0 0 0 {TO_SECOND} {gas} CALL 0 MSTORE GAS 32 MSTORE 64 0 RETURN"
-        scene.contract(FIRST, assemble(calling))
-        scene.contract(SECOND, callee)
-        transaction = scene.transaction(FIRST, gas_limit=100_000)
-        done = execute(scene.working, transaction, KEY, scene.block, None, FIRST_TRIAL)
-        return done, scene.journal.accessed, scene.journal.warm
-
+def test_more_than_the_events_hold_is_kept_or_undone_with_its_frame(work, ending):
+    programs = f"1 0 SSTORE 1 0 LOG0 {CALL_SECOND} 0 SLOAD 0 0 LOG1", f"{work} {ending}"
     with plain():
-        expected = seen()
+        expected = twice(*programs)
     with native():
-        assert seen() == expected
+        assert twice(*programs) == expected
+    assert [each.status for each in expected[0]] == [1, 1]
 
 
-def test_without_room_for_a_second_arena_nothing_happens_and_the_first_one_goes_on(monkeypatch):
-    def refuse():
-        raise OSError("no addresses")
-
-    def frame_with(out_of_time):
-        scene = Scene()
-        world = World(scene.journal, scene.block, RULES["osaka"], SENDER, 0, out_of_time)
-        return Frame(world, Message(SENDER, FIRST, 0, b"", 0, False), code, 10**6)
-
-    def start_another():
-        with pytest.raises(OSError, match="no addresses"):
-            own.run(second)
-        refusals.append(second.gas)
-        return False
-
-    code = assemble("100000 0 SHA3 POP " * 4 + f"7 {returning(1)}")
-    with native():
-        own = host.NativeInterpreter(RULES["osaka"].run.__self__._machine)
-    first, second, refusals = frame_with(start_another), frame_with(None), []
-    monkeypatch.setattr(host, "Arena", refuse)
-    own.run(first)
-    own.run(second)
-    assert set(refusals) == {10**6}
-    assert (first.output, first.gas) == (second.output, second.gas)
-    assert first.output == (7).to_bytes(32)
-
-
-@pytest.mark.parametrize("words", [1024, 1025])
-def test_a_stack_can_be_full(words):
-    assert alike(b"\x5f\x19" + b"\x80" * (words - 1)).status == (words == 1024)
-
-
-def test_the_own_balance_follows_payments_and_creations():
-    pay = f"0 0 0 0 3 {TO_SECOND} GAS CALL POP"
-    code = f"SELFBALANCE POP {pay} SELFBALANCE 0 MSTORE 0 0 4 CREATE SELFBALANCE 32 MSTORE 64 0 RETURN"
-    assert alike(assemble(code), b"\0").output == (97).to_bytes(32) + (93).to_bytes(32)
-
-
-def test_an_abandoned_run_is_charged_for_all_its_frames(monkeypatch):
-    monkeypatch.setattr(missing, "MISSING_MAX", 0)
-    caller = assemble(f"1 1 SSTORE 0 0 0 0 0 {TO_SECOND} 90000 CALL")
-    outcome = alike(caller, assemble("1 1 SSTORE 101 BALANCE"), shard_count=2)
-    assert isinstance(outcome, NeedKeys)
-    assert 60_000 < outcome.gas_used < 80_000
-
-
-@pytest.mark.parametrize(
-    "code", [b"\x5b\x5f\x56", assemble("100000 0 SHA3 POP " * 100)], ids=["a loop", "no jumps"]
-)
-def test_a_run_stops_when_its_time_is_up(code):
-    answers = iter([False] * 3)
-    with native(), pytest.raises(OutOfTime):
-        run([code], trial=Trial(0, lambda: next(answers, True)))
-
-
-def test_threads_do_not_share_an_arena():
-    code = assemble("0 CALLDATALOAD 0 MSTORE " + "1 SLOAD POP " * 2000 + "32 0 RETURN")
-    inputs = [number.to_bytes(32) for number in range(40)]
-    with native(), ThreadPoolExecutor(4) as threads:
-        assert [*threads.map(lambda data: run([code], data=data).output, inputs)] == inputs
-
-
-def test_the_whole_arena_can_be_written():
-    arena = Arena()
-    for place in (0, layout.ARENA_BYTES - 1):
-        ctypes.memset(arena.address + place, 7, 1)
-        assert arena.bytes[place] == 7
-
-
-@pytest.mark.parametrize("place", [-1, -GUARD_BYTES, layout.ARENA_BYTES])
-def test_an_access_beside_the_arena_ends_the_process(place):
-    program = (
-        "import ctypes, resource; from quarkparsec.runners.evm.native.arena import Arena;"
-        "resource.setrlimit(resource.RLIMIT_CORE, (0, 0));"
-        f"arena = Arena(); ctypes.string_at(arena.address + {place}, 1)"
+@pytest.mark.slow
+def test_more_slots_than_the_table_has_rows_keep_their_words_and_their_warmth():
+    count = table.ROWS_MAX + 1_000
+    add = "0 SLOAD 1 ADD 0 SSTORE"
+    read_all_twice = (
+        f"0 JUMPDEST DUP1 {count} SWAP1 MOD SLOAD POP 1 ADD "
+        f"DUP1 {2 * count} GT {len(assemble(add + ' 0'))} JUMPI"
     )
-    ended = subprocess.run([sys.executable, "-c", program], check=False)
-    assert ended.returncode in (-signal.SIGSEGV, -signal.SIGBUS)
+    code = f"{add} {read_all_twice} {add}"
+    with plain():
+        expected = twice(code, gas=45 * 10**6)
+    with native():
+        assert twice(code, gas=45 * 10**6) == expected
+    assert [each.gas_used > 2_200 * count for each in expected[0] if each.status] == [True] * 2
+
+
+def requests_of(monkeypatch, *programs):
+    """The outcomes of `twice`, and for each of the two calls what the host has asked of Python."""
+    asked, serve = [], _HostRunner._serve
+
+    def noting(request, answer):
+        return lambda world: (asked[-1].append(request), answer(world))
+
+    def counting(self, *arguments):
+        asked.append([])
+        answers = self._requests.answers
+        with monkeypatch.context() as patch:
+            for request, answer in answers.items():
+                patch.setitem(answers, request, noting(request, answer))
+            serve(self, *arguments)
+
+    with native():
+        monkeypatch.setattr(_HostRunner, "_serve", counting)
+        return twice(*programs)[0], asked
+
+
+def test_a_repeated_call_returns_to_python_only_at_its_end(monkeypatch):
+    callee = "0 SLOAD 1 ADD 0 SSTORE 1 0 TSTORE 0 TLOAD 0 0 LOG1"
+    caller = f"0x{CONTRACTS[1].hex()} EXTCODESIZE {CALL_SECOND}"
+    outcomes, asked = requests_of(monkeypatch, caller, callee)
+    assert asked == [[host.READ_CODE, host.READ_WORD], []]
+    assert [len(done.logs) for done in outcomes] == [1, 1]
+
+
+@pytest.mark.parametrize("ending", ["0 0 REVERT", "POP POP", "JUMP"])
+def test_the_host_undoes_a_callee_by_itself_and_keeps_its_table(ending, monkeypatch):
+    caller = f"0 0 0 0 0x{CONTRACTS[1].hex()} 30000 DELEGATECALL {READ}"
+    outcomes, asked = requests_of(monkeypatch, caller, f"7 0 SSTORE 0 0 LOG0 1 {ending}")
+    assert asked == [[host.READ_CODE, host.READ_WORD], []]
+    assert [(done.output, done.logs) for done in outcomes] == [(bytes(32), ())] * 2
+
+
+def test_the_table_outlasts_payments_and_precompiled_contracts(monkeypatch):
+    pay = f"0 0 0 0 1 0x{NOBODY.hex()} GAS CALL POP"
+    _, (_, again) = requests_of(monkeypatch, f"0 0 32 0 2 GAS STATICCALL {pay} {READ}")
+    assert again == [host.COMPUTE, host.READ_CODE, host.CHECK_IF_DEAD, host.CHECK_FUNDS]
+
+
+def test_a_contract_that_has_destroyed_itself_is_not_called_from_the_table():
+    doomed = deploying(assemble("CALLER SELFDESTRUCT")).ljust(32, b"\0")
+    create = f"0x{doomed.hex()} 0 MSTORE 32 0 0 CREATE"
+    code = f"0 SLOAD EXTCODESIZE 0 0 LOG1 {create} DUP1 0 SSTORE 0 0 0 0 0 DUP6 GAS CALL"
+    with native():
+        outcomes, _ = twice(code)
+    assert [each.logs[0].topics for each in outcomes] == [(bytes(32),)] * 2

@@ -6,10 +6,18 @@ import pytest
 
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.runners.evm.instructions import opcodes as op
-from quarkparsec.runners.evm.native import host
+from quarkparsec.runners.evm.native.events import Events
+from quarkparsec.runners.evm.native.requests import Requests
 from tests.plants import expect
 from tests.runners.assembler import assemble, returning
-from tests.runners.evm.engines import DIFFERENT, native, require_agreement, running_in
+from tests.runners.evm.engines import (
+    DIFFERENT,
+    in_a_plain_host,
+    interpreter_with,
+    native,
+    require_agreement,
+    running_in,
+)
 from tests.runners.evm.native.fuzzing import CONTRACTS, Case, compare, edge
 from tests.runners.scene import Scene, recipient
 from tests.settings import IS_QUICK, amount
@@ -95,26 +103,17 @@ def test_a_mistake_in_the_machine_is_found(mistake, monkeypatch):
 
     plant, programs = IN_THE_MACHINE[mistake]
     monkeypatch.setattr(compiler, "MEANINGS", compiler.MEANINGS | plant)
-    with running_in(host.NativeInterpreter(compiler.load(compiler.compile_machine())).run):
+    with running_in(interpreter_with(compiler.load(compiler.compile_machine())).run):
         expect_a_difference(*programs)
-
-
-RETURN_TO_CALLER = host._Host._return_to_caller
-
-
-def return_without_undoing(self, frame, gas, *, has_failed):
-    RETURN_TO_CALLER(self, frame, gas, has_failed=False)
-    if has_failed:
-        self._registers[host._RESUME] = host.at.CALL_FAILED
 
 
 IN_THE_HOST = {
     "a failed callee isn't undone": (
-        ("_return_to_caller", return_without_undoing),
+        (Events, "undo", lambda *_: None),
         [f"0 0 0 0 0 {SECOND} GAS CALL", "1 0 SSTORE 0 0 REVERT"],
     ),
     "old return data stays": (
-        ("_set_return_data", lambda *_: None),
+        (Requests, "_set_return_data", lambda *_: None),
         [f"0 0 32 0 4 GAS STATICCALL RETURNDATASIZE {returning(1)}"],
     ),
 }
@@ -123,8 +122,9 @@ IN_THE_HOST = {
 @pytest.mark.parametrize("mistake", IN_THE_HOST)
 def test_a_mistake_in_the_host_is_found(mistake, monkeypatch):
     plant, programs = IN_THE_HOST[mistake]
-    monkeypatch.setattr(host._Host, *plant)
-    expect_a_difference(*programs)
+    with in_a_plain_host():
+        monkeypatch.setattr(*plant)
+        expect_a_difference(*programs)
 
 
 @pytest.mark.parametrize("mistake", IN_THE_MACHINE | IN_THE_HOST)

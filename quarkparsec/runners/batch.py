@@ -1,0 +1,231 @@
+"""Executes *ordinary* transactions in batches: payments, and calls that use only words, codes and logs.
+
+The results are those of `dispatch.execute`, one after the other. But such a call neither reads nor moves money. So
+all transactions of a batch are checked first, then all calls run in one visit to the native interpreter, and then
+all pay. Nothing is journaled in between, and a batch can't be undone.
+
+Whatever is in doubt isn't ordinary. It ends the batch, and `dispatch.execute` has the rules for it.
+"""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Iterable
+from typing import Final
+
+from quarkparsec.chain.fees import effective_gas_price, gas_after_refund, intrinsic_and_floor_gas
+from quarkparsec.chain.fork import PRECOMPILES
+from quarkparsec.chain.permissions.roles import ROLE_CONTRACTS
+from quarkparsec.chain.transaction import Transaction
+from quarkparsec.crypto.keccak import EMPTY_HASH
+from quarkparsec.runners import dispatch
+from quarkparsec.runners.block_context import BlockContext
+from quarkparsec.runners.outcome import FAILURE, SUCCESS, BatchCall, BatchResult, Done
+from quarkparsec.state.account import RESERVED_BYTE, Spread
+from quarkparsec.state.entry import Entry
+from quarkparsec.state.history_contract import HISTORY_ADDRESS
+from quarkparsec.state.spreading import SPREAD_ADDRESS
+from quarkparsec.state.working_state import WorkingState
+from quarkparsec.types import (
+    RECIPIENT_BYTES,
+    SELECTOR_BYTES,
+    Gas,
+    Recipient,
+    ShardKey,
+    Slot,
+    Wei,
+)
+
+BATCH_GAS_MAX: Final = 2**21
+"""The gas limits of a batch. Nobody looks at the time within one, and the slowest takes about a tenth of a second."""
+
+BATCH_MIN: Final = 4
+"""Fewer transactions aren't worth a batch."""
+
+Executed = tuple[Done, Iterable[bytes]]
+"""A transaction's outcome, and recipient ‖ slot for each word that it has changed."""
+
+_Checked = tuple[Transaction, int, int, int, bool]
+"""A transaction, its gas price, intrinsic gas and floor, and whether it is a call."""
+
+
+class GivenUp:
+    """Remembers the functions whose calls a batch often has to give up, because each of those runs twice."""
+
+    def __init__(self) -> None:
+        self._counts: Final = Counter[bytes]()
+        self._executed = 0
+
+    def note(self, executed: int, given_up: Transaction | None) -> None:
+        """A batch has executed so many calls, and perhaps given up the next one."""
+        self._executed += executed
+        if given_up is not None:
+            self._counts[_function_of(given_up)] += 1
+
+    def excludes(self, call: Transaction) -> bool:
+        """Whether a call's function was given up twice, and once more for each 16 executed calls."""
+        return bool(self._counts) and self._counts[_function_of(call)] >= 2 + self._executed // 16
+
+
+class Batches:
+    """The batches of lane 1 in one block. `add` forms one, and `run` executes it."""
+
+    def __init__(self, state: WorkingState, block: BlockContext) -> None:
+        permissions = block.permissions
+        self.are_possible: Final = (
+            block.any_key and block.checks_places and not permissions.role_lists
+        )
+        """Whether this block has batches at all."""
+        self._state: Final = state
+        self._block: Final = block
+        self._special: Final = special_targets(block)
+        self._checks_senders: Final = bool(permissions.senders or permissions.denied_senders)
+        self._codes: Final[dict[Recipient, bytes]] = {}
+        """The codes of the ordinary contracts. One that outlasts a transaction never changes."""
+        self._given_up: Final = GivenUp()
+        self._checked: Final[list[_Checked]] = []
+        self._calls: Final[list[BatchCall]] = []
+        self._senders: Final[dict[Recipient, tuple[int, int]]] = {}
+        """For the senders in the batch: the next nonce, and the money that is left in the worst case."""
+        self._gas_left = 0
+
+    def begin(self, gas_left: int) -> None:
+        """Begin to form a batch for a block with so much gas left."""
+        self._state.journal.begin_transaction(self._state.journal.frame_key)
+        self._checked.clear()
+        self._calls.clear()
+        self._senders.clear()
+        self._gas_left = min(gas_left, BATCH_GAS_MAX)
+
+    def add(self, transaction: Transaction, frame_key: ShardKey, *, is_call: bool | None) -> bool:
+        """Add a transaction if it is ordinary, surely valid, and fits; and a call just if `is_call`, unless that is
+        None. A call's `frame_key` must be its contract's. Returns whether it was added."""
+        block, to, limit = self._block, transaction.to, transaction.gas_limit
+        if (
+            limit > self._gas_left
+            or to in self._special
+            or transaction.access_list
+            or transaction.authorizations
+            or transaction.from_key is not None
+            or transaction.to_key is not None
+            or transaction.max_fee_per_gas < block.base_fee
+            or (self._checks_senders and not block.permissions.may_send(transaction.sender))
+        ):
+            return False
+        known = self._senders.get(transaction.sender) or self._means_of(transaction.sender)
+        money = known[1] - limit * transaction.max_fee_per_gas - transaction.value
+        intrinsic, floor = intrinsic_and_floor_gas(transaction, block.fork)
+        if transaction.nonce != known[0] or money < 0 or limit < intrinsic or limit < floor:
+            return False
+        if to is None or (target := self._resident(to)) is None:
+            return False
+        runs_code, price = (
+            target.code_hash != EMPTY_HASH,
+            effective_gas_price(transaction, block.base_fee),
+        )
+        if is_call not in (None, runs_code):
+            return False
+        if runs_code:
+            code = self._codes.get(to) or self._ordinary_code(target)
+            if not code or transaction.value or target.shard_key != frame_key:
+                return False
+            if self._given_up.excludes(transaction):
+                return False
+            self._calls.append((transaction, limit - intrinsic, price, code))
+        self._checked.append((transaction, price, intrinsic, floor, runs_code))
+        self._senders[transaction.sender] = known[0] + 1, money
+        self._gas_left -= limit
+        return True
+
+    def run(self) -> list[Executed]:
+        """Execute the batch, up to a call that the interpreter gives up."""
+        journal, block, calls = self._state.journal, self._block, self._calls
+        results, version = list[BatchResult](), journal.version
+        if calls:
+            results, version = dispatch.the_batch_runner()(
+                journal, block, calls, self._word, False
+            )
+            self._given_up.note(
+                len(results), calls[len(results)][0] if calls[len(results) :] else None
+            )
+        executed, words, next_result = list[Executed](), dict[bytes, bytes](), iter(results)
+        for transaction, price, intrinsic, floor, is_call in self._checked:
+            sender = transaction.sender
+            if not is_call:
+                gas = Gas(max(intrinsic, floor))
+                done = Done(SUCCESS, gas, Wei(gas * (price - block.base_fee)), (), b"", None, None)
+                journal.pay(
+                    sender,
+                    gas * price + transaction.value,
+                    transaction.to or sender,
+                    transaction.value,
+                )
+                executed.append((done, ()))
+                continue
+            if (result := next(next_result, None)) is None:
+                break
+            done = done_of(result, transaction, floor, price - block.base_fee)
+            journal.pay(sender, done.gas_used * price, sender, 0)
+            words.update(result.changed)
+            executed.append((done, result.changed))
+        self._adopt(words)
+        journal.version = version
+        return executed
+
+    def _adopt(self, words: dict[bytes, bytes]) -> None:
+        journal, by_holder = self._state.journal, defaultdict[bytes, dict[Slot, int]](dict)
+        for key, word in words.items():
+            by_holder[key[:RECIPIENT_BYTES]][Slot(key[RECIPIENT_BYTES:])] = int.from_bytes(word)
+        for holder, own in by_holder.items():
+            journal.adopt_words(journal.entries[Recipient(holder)], own)
+
+    def _resident(self, recipient: Recipient) -> Entry | None:
+        shard = self._state.shard
+        if (entry := shard.entries.get(recipient)) is None:
+            shard.row(recipient)
+            return shard.entries.get(recipient)
+        return entry
+
+    def _means_of(self, sender: Recipient) -> tuple[int, int]:
+        """A user's nonce and balance. No transaction has the nonce that any other account gets."""
+        entry = self._resident(sender)
+        is_user = entry is not None and entry.code_hash == EMPTY_HASH
+        return (entry.nonce, entry.balance) if entry and is_user else (-1, 0)
+
+    def _ordinary_code(self, contract: Entry) -> bytes:
+        """The code of a contract of the EVM that has its own storage; else b""."""
+        code = self._state.shard.code(contract)
+        if not code or code[0] == RESERVED_BYTE or contract.spread is Spread.STORAGE:
+            return b""
+        self._codes[contract.recipient] = code
+        return code
+
+    def _word(self, recipient: Recipient, slot: Slot) -> int | None:
+        """A word of a resident's own storage. None makes the interpreter give the call up."""
+        shard = self._state.shard
+        entry = shard.entries.get(recipient)
+        if entry is None or entry.spread is Spread.STORAGE or recipient == HISTORY_ADDRESS:
+            return None
+        return shard.word(entry, slot)
+
+
+def special_targets(block: BlockContext) -> frozenset[Recipient | None]:
+    """The targets for which a transaction may do more than run their code. None stands for a creation."""
+    return frozenset(
+        (None, SPREAD_ADDRESS, HISTORY_ADDRESS, *ROLE_CONTRACTS, *PRECOMPILES[block.fork])
+    )
+
+
+def done_of(result: BatchResult, call: Transaction, floor_gas: int, tip: int) -> Done:
+    """The outcome of a call in a batch. `tip` is for each gas."""
+    gas = gas_after_refund(call.gas_limit - result.gas_left, result.refund, floor_gas)
+    callees = tuple(sorted(result.callees)) if len(result.callees) > 1 else result.callees
+    error = result.error
+    status = SUCCESS if error is None else FAILURE
+    return Done(
+        status, gas, Wei(gas * tip), result.logs, result.output, None, error, Gas(0), (), callees
+    )
+
+
+def _function_of(call: Transaction) -> bytes:
+    return (call.to or b"") + call.data[:SELECTOR_BYTES]

@@ -1,0 +1,314 @@
+"""Runs the frames that Python has made in a host (`host`), and gives each running transaction a host of its own."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from ctypes import string_at
+from struct import Struct
+from typing import Any, Final, NamedTuple
+
+from msgspec import msgpack
+
+from quarkparsec.chain.fork import FEATURES, PRECOMPILES
+from quarkparsec.runners.block_context import BlockContext
+from quarkparsec.runners.evm import interpreter as plain
+from quarkparsec.runners.evm.faults import (
+    Halt,
+    InvalidJumpDestination,
+    OutOfBoundsRead,
+    OutOfGas,
+    Revert,
+    VMError,
+    WriteProtection,
+)
+from quarkparsec.runners.evm.frame import Frame
+from quarkparsec.runners.evm.native import layout as at
+from quarkparsec.runners.evm.native.analyses import Analyses
+from quarkparsec.runners.evm.native.arena import guarded_host, shrink
+from quarkparsec.runners.evm.native.flushing import Flusher
+from quarkparsec.runners.evm.native.host import END, LASTS, PAY, READ_WORD
+from quarkparsec.runners.evm.native.layout import BOX, WORD, Mailbox, Registers
+from quarkparsec.runners.evm.native.requests import Requests
+from quarkparsec.runners.evm.world import World
+from quarkparsec.runners.outcome import BatchCall, BatchResult, ReadWord
+from quarkparsec.state.missing import KeysNeeded
+
+GAS_MAX: Final = 2**62
+"""A frame with more gas than a register holds is left to the plain interpreter. Only test vectors have such."""
+
+_LARGE_GAS: Final = at.KEPT_BYTES // 2
+"""The gas below which a transaction can't touch much more of the arena than is kept, unless it nests calls deeply."""
+
+_write_frame: Final = Struct("<q2Q7q12x20s12x20s32s").pack_into
+"""Writes `Registers` from `gas` to `value`."""
+_write_transaction: Final = Struct("<12x20s32s12x20s").pack_into
+"""Writes the mailbox from `origin` to `target`."""
+_pack_call: Final = Struct("<q2Q2q12x20s12x20s32s").pack
+"""Makes a `batches.Call`."""
+_read_slot: Final = Struct(f"<{BOX.key}x20s32s").unpack_from
+_decode_results: Final = msgpack.Decoder(list[BatchResult]).decode
+_RESULT: Final = slice(BOX.result, BOX.result + WORD)
+_read_gas: Final = Struct("<q").unpack_from
+_FRAME, _RESUME, _RETURNED_BYTES, _ANSWER = (
+    offset // 8 for offset in (BOX.frame, BOX.resume, BOX.returned_bytes, BOX.answer)
+)
+_FAULTS: Final[dict[int, type[Exception]]] = {
+    at.REVERTED: Revert,
+    at.NO_ROOM: MemoryError,
+    at.OUT_OF_GAS: OutOfGas,
+    at.BAD_JUMP: InvalidJumpDestination,
+    at.OUT_OF_BOUNDS: OutOfBoundsRead,
+    at.WRITE_PROTECTION: WriteProtection,
+}
+
+
+class MachineCode(NamedTuple):
+    """The compiled machine."""
+
+    step_address: int
+    analyse: Callable[[int, int, int], object]
+    library: object
+    """What holds the machine code in memory. The functions are valid as long as this lives."""
+
+
+class NativeInterpreter:
+    """Runs frames for any number of threads."""
+
+    def __init__(self, machine: MachineCode, secret: bytes) -> None:
+        """Make the first host. `secret` seeds the tables (`table`). Raises OSError if there is no room for a host."""
+        self.machine: Final = machine
+        self._secret: Final = secret
+        self._idle: Final = [_HostRunner(machine, secret)]
+
+    def run(self, frame: Frame) -> None:
+        """Execute the frame's code until it halts. Raises VMError; and OSError, before anything has happened, if all
+        hosts are in use and there is no room for another."""
+        runner, world, gas = self._take(), frame.state, frame.gas
+        world.run = runner.run_on_top
+        try:
+            runner.run_first(frame)
+        finally:
+            world.run = self.run
+            runner.release(gas - frame.gas)
+            self._idle.append(runner)
+
+    def run_batch(
+        self, world: World, calls: Sequence[BatchCall], read_word: ReadWord, tells_accesses: bool
+    ) -> tuple[list[BatchResult], object]:
+        """Run calls in a row, up to one that the host gives up (`batches`). The journal doesn't change.
+
+        Returns their results, and the version that the journal may take once it has their words.
+        """
+        runner = self._take()
+        try:
+            return runner.run_batch(world, calls, read_word, tells_accesses)
+        finally:
+            runner.release(0)
+            self._idle.append(runner)
+
+    def _take(self) -> _HostRunner:
+        try:
+            return self._idle.pop()
+        except IndexError:
+            return _HostRunner(self.machine, self._secret)
+
+
+class _HostRunner:
+    """The Python side of one host."""
+
+    def __init__(self, machine: MachineCode, secret: bytes) -> None:
+        self._host: Final = guarded_host()
+        self._host.step.link(machine.step_address)
+        self._host.seed(secret)
+        self._arena: Final[Any] = self._host.arena
+        self._box: Final = Mailbox(self._arena)
+        self._numbers: Final = self._box.as_numbers
+        self._analyses: Final = Analyses(machine.analyse)
+        self._flusher: Final = Flusher(self._host)
+        self._requests: Final = Requests(self._host, self._flusher, self._analyses)
+        self._block: BlockContext | None = None
+        """The block that the mailbox describes."""
+        self._is_watched = False
+        self._may_have_spread_words = False
+        """Whether the table may have lasting words of spread contracts, which a batch must be seen to use."""
+
+    def run_first(self, frame: Frame) -> None:
+        """Execute the first frame that the host gets of a transaction. Raises VMError."""
+        world, message = frame.state, frame.msg
+        journal, is_watched = world.journal, world.rules.run_watched_call is not None
+        # What an access list has made warm is never noted as accessed, so the journal must see it being read.
+        is_outdated = bool(journal.originals) or world.has_access_list
+        self._prepare(world, is_watched=is_watched, is_outdated=is_outdated)
+        self._may_have_spread_words = not journal.notes_all_spread_slots
+        price = world.gas_price.to_bytes(WORD)
+        _write_transaction(self._arena, BOX.origin, world.origin, price, message.storage_address)
+        # A watcher sees each access, because the host asks what is warm.
+        has_more = journal.accessed or journal.transient or world.has_access_list or message.depth
+        self._numbers[_ANSWER] = not (has_more or is_watched)
+        self._run(frame, at.FRAMES, self._host.begin)
+
+    def run_batch(
+        self, world: World, calls: Sequence[BatchCall], read_word: ReadWord, tells_accesses: bool
+    ) -> tuple[list[BatchResult], object]:
+        """See `NativeInterpreter.run_batch`."""
+        host, arena, numbers, parts = self._host, self._arena, self._numbers, list[bytes]()
+        self._prepare(world, is_watched=False, is_outdated=self._may_have_spread_words)
+        self._may_have_spread_words, self._flusher.version = False, None
+        for call, gas, price, code in calls:
+            address, marks, _, _ = self._analyses.of_contract(code)
+            sizes, data = (len(code), len(call.data)), call.data
+            parts += (
+                _pack_call(
+                    gas, address, marks, *sizes, call.sender, call.to, price.to_bytes(WORD)
+                ),
+                data,
+            )
+        request, resume = host.begin_batch(b"".join(parts), tells_accesses), host.resume_batch
+        try:
+            while request != END:
+                if request != READ_WORD:
+                    self._requests.answers[request](world)
+                elif (word := read_word(*_read_slot(arena))) is not None:
+                    arena[_RESULT], numbers[_ANSWER] = word.to_bytes(WORD), LASTS
+                else:
+                    break
+                request = resume()
+        except KeysNeeded:
+            pass
+        if request != END:
+            host.give_up()
+        self._flusher.version = version = object()
+        return _decode_results(host.results.packed_list()), version
+
+    def run_on_top(self, frame: Frame) -> None:
+        """Execute a frame that an instruction of the plain interpreter or another machine has made."""
+        below = self._requests.running_frame()
+        self._flusher.catch_up(frame.state)
+        self._run(frame, below.memory_start + below.memory_bytes, self._host.resume)
+
+    def release(self, gas_used: int) -> None:
+        """Free what a transaction with much gas or deep calls has needed."""
+        host = self._host
+        if self._analyses.are_too_many:
+            self._flusher.version = None
+            self._analyses.release()
+        if gas_used >= _LARGE_GAS or host.has_grown:
+            host.has_grown = False
+            shrink(host)
+
+    def _prepare(self, world: World, *, is_watched: bool, is_outdated: bool) -> None:
+        """Empty the table unless it agrees with the journal and the block."""
+        if world.block is not self._block or is_watched or self._is_watched:
+            self._describe(world.block, is_watched=is_watched)
+        if is_outdated or world.journal.version is not self._flusher.version:
+            self._host.forget(True)
+            self._analyses.release()
+
+    def _describe(self, block: BlockContext, *, is_watched: bool) -> None:
+        """Tell the machine about a block, and have the table emptied."""
+        box, self._block, self._flusher.version = self._box, None, None
+        box.has_clz = FEATURES[block.fork].has_clz
+        box.precompiles[:] = bytes(len(box.precompiles))
+        for recipient in PRECOMPILES[block.fork]:
+            box.precompiles[int.from_bytes(recipient)] = 1
+        box.coinbase[at.PADDING :], box.prevrandao[:] = (
+            block.coinbase,
+            block.prevrandao.rjust(WORD, b"\0"),
+        )
+        box.timestamp[:], box.number[:] = (
+            block.timestamp.to_bytes(WORD),
+            block.number.to_bytes(WORD),
+        )
+        box.gas_limit[:] = block.header_gas_limit.to_bytes(WORD)
+        box.chain_id[:], box.base_fee[:] = (
+            block.chain_id.to_bytes(WORD),
+            block.base_fee.to_bytes(WORD),
+        )
+        box.blob_base_fee[:] = block.blob_base_fee.to_bytes(WORD)
+        self._host.leaves_calls = is_watched or block.precompiles is not None
+        self._block, self._is_watched = block, is_watched
+
+    def _run(self, frame: Frame, start: int, begin: Callable[[], int]) -> None:
+        """Execute a frame whose input goes to `start`, above the frames that are running. Raises VMError."""
+        numbers, arena, message, size = self._numbers, self._arena, frame.msg, len(frame.msg.data)
+        base = start + -size % WORD + size
+        if frame.gas > GAS_MAX or base > at.BASE_MAX:
+            self._run_plainly(frame, is_first=start == at.FRAMES)
+            return
+        if base > at.FRAMES + at.KEPT_BYTES:
+            self._host.has_grown = True
+        analyses = self._analyses
+        analysis = (analyses.fresh if frame.is_creation else analyses.of_contract)(frame.code)
+        arena[start : start + size] = message.data[:]
+        _write_frame(
+            arena,
+            base,
+            *(frame.gas, analysis.code_address, analysis.marks_address, len(frame.code), False),
+            *(0, start, size, message.depth, message.is_static),
+            *(message.storage_address, message.sender, message.value.to_bytes(WORD)),
+        )
+        below, numbers[_FRAME], numbers[_RESUME] = numbers[_FRAME], base, at.BEGIN
+        try:
+            self._serve(frame, base, begin())
+        except KeysNeeded:
+            self._abandon(frame)
+            raise
+        finally:
+            numbers[_FRAME] = below
+
+    def _run_plainly(self, frame: Frame, *, is_first: bool) -> None:
+        """Run a frame for which the machine has no room. Below a first frame there is none to build on."""
+        if is_first:
+            frame.state.run = plain.run
+        plain.run(frame)
+
+    def _serve(self, frame: Frame, base: int, request: int) -> None:
+        """Answer requests until the frame at `base` has ended. Raises its fault."""
+        host, world = self._host, frame.state
+        answers, resume, flusher = self._requests.answers, host.resume, self._flusher
+        while request != END:
+            flusher.version = None  # after an error, the table may be ahead of the journal
+            if request < PAY:
+                answers[request](world)
+                request = resume()
+                continue
+            flusher.apply(world)
+            try:
+                answers[request](world)
+            except (Halt, VMError) as ending:
+                if self._numbers[_FRAME] == base:
+                    (frame.gas,) = _read_gas(self._arena, base)
+                    if isinstance(ending, Halt):
+                        return
+                    raise
+                request = host.end_frame(at.HALTED if isinstance(ending, Halt) else at.UNDEFINED)
+            else:
+                request = resume()
+        flusher.apply(world)
+        (frame.gas,), status = _read_gas(self._arena, base), host.status
+        if status <= at.REVERTED:
+            frame.output = bytes(
+                self._arena[at.RETURNED : at.RETURNED + self._numbers[_RETURNED_BYTES]]
+            )
+        if status != at.HALTED:
+            self._raise_fault(frame, status)
+
+    def _raise_fault(self, frame: Frame, status: int) -> None:
+        """Raise what the plain interpreter would have, with the same message."""
+        if status in (at.BAD_STACK, at.UNDEFINED):
+            registers = self._requests.running_frame()
+            (opcode,) = string_at(registers.code + registers.pc - 1, 1)
+            execute, _, least, most = frame.state.rules.instructions[opcode]
+            plain.check_stack(registers.height // WORD, least, most)
+            execute(frame)
+        raise _FAULTS[status]
+
+    def _abandon(self, frame: Frame) -> None:
+        """A run that lacks something is charged what all its frames have used, and locks what they have."""
+        self._host.flush()
+        self._flusher.apply(frame.state)
+        registers = self._requests.running_frame()
+        frame.gas = registers.gas
+        while registers.parent:
+            registers = Registers(self._arena[registers.parent :])
+            frame.gas += registers.gas

@@ -1,0 +1,229 @@
+"""Batches give what the plain interpreter gives one transaction at a time: in lane 1, and on a table of words."""
+
+import random
+from collections import Counter
+
+import pytest
+
+from quarkparsec.chain.permissions import USUAL_PERMISSIONS
+from quarkparsec.runners import batch
+from quarkparsec.runners.batch import Batches
+from quarkparsec.runners.dispatch import execute
+from quarkparsec.runners.evm.native.events import Events
+from quarkparsec.runners.evm.native.interpreter import _HostRunner
+from quarkparsec.runners.outcome import Done
+from quarkparsec.runners.patterns.word_runner import WordRunner
+from quarkparsec.state.account import Spread
+from quarkparsec.state.missing import StaleCopies
+from quarkparsec.state.word_table import WordTable
+from tests.plants import Symptom, expect
+from tests.runners.assembler import assemble
+from tests.runners.evm.engines import in_a_plain_host, native, plain
+from tests.runners.scene import COINBASE, ETHER, KEY, Scene, recipient
+from tests.serializability.violation import blame
+
+DIFFERENT = Symptom("a batch differs")
+CONTRACTS = [recipient(number) for number in range(1, 5)]
+DELEGATING, EMPTY, NOBODY, FAR = recipient(5), recipient(6), recipient(7), recipient(8, home=1)
+USERS = [recipient(number) for number in range(10, 15)]
+PRECOMPILE = (4).to_bytes(20)
+ODD_TARGETS = [DELEGATING, EMPTY, NOBODY, FAR, COINBASE, PRECOMPILE, USERS[0]]
+
+
+def statement(dice):
+    slot, gas = dice.choice(("0", "1", "CALLER")), dice.choice((99, 2_200, 9_000, 40_000))
+    word = dice.choice(("0", "1", "CALLDATASIZE", f"{dice.randrange(2)} SLOAD 1 XOR"))
+    target = f"0x{dice.choice(ODD_TARGETS if dice.random() < 0.2 else CONTRACTS).hex()}"
+    usual = [
+        *[f"{slot} SLOAD", f"{word} {slot} SSTORE 0"] * 3,
+        f"{word} GASPRICE 64 0 LOG2 ORIGIN",
+        f"{slot} TLOAD {word} {slot} TSTORE",
+        f"{target} EXTCODESIZE",
+        f"32 32 2 0 0 {target} {gas} CALL",
+        f"32 32 1 0 {target} {gas} {dice.choice(('DELEGATECALL', 'STATICCALL'))}",
+    ]
+    rare = [
+        "ORIGIN BALANCE",
+        f"0 0 0 0 1 {target} 0 CALL",
+        f"{target} EXTCODEHASH",
+        "0 0 0 CREATE",
+    ]
+    chosen = dice.choice(rare if dice.random() < 0.03 else usual)
+    return f"{chosen} GAS XOR 64 MSTORE 96 0 SHA3 0 MSTORE"
+
+
+def program(dice):
+    ending = dice.choice([*["32 0 RETURN"] * 9, "32 0 REVERT", "POP"])
+    return assemble(" ".join([*[statement(dice) for _ in range(dice.randint(1, 5))], ending]))
+
+
+def random_scene(dice):
+    denied = USUAL_PERMISSIONS._replace(denied_senders=frozenset(USERS[-1:]))
+    scene = Scene(
+        shard_count=dice.choice((1, 2)),
+        base_fee=dice.choice((0, 7)),
+        permissions=dice.choice((USUAL_PERMISSIONS, denied)),
+    )
+    for contract in CONTRACTS:
+        scene.contract(contract, program(dice), balance=3)
+    if dice.random() < 0.2:
+        spread = scene.state.accounts[CONTRACTS[-1]]._replace(spread=Spread.STORAGE)
+        scene.state.accounts[CONTRACTS[-1]] = spread
+    scene.contract(DELEGATING, b"\xef\x01\x00" + CONTRACTS[1])
+    scene.state.put(EMPTY, 0)
+    for user in USERS:
+        scene.state.put(user, dice.choice((ETHER, ETHER, 30_000_000)))
+    if dice.random() < 0.3:
+        scene.journal.note_only_next_uses()
+    return scene
+
+
+def random_transactions(dice, scene):
+    nonces = Counter()
+    for _ in range(40):
+        sender, is_odd = dice.choice(USERS), dice.random() < 0.15
+        fields = {
+            "to": dice.choice(CONTRACTS),
+            "data": bytes(dice.randrange(3)),
+            "gas_limit": 120_000,
+        }
+        if dice.random() < 0.3:
+            payee, value = dice.choice([*USERS, EMPTY, NOBODY]), dice.choice((0, 5, 10**7))
+            fields = {"to": payee, "value": value, "gas_limit": 21_000}
+        odd = [
+            *[{"to": dice.choice(ODD_TARGETS)}, {"value": 1}, {"data": b"\1" * 900}] * 2,
+            *[{"gas_limit": 23_000}, {"gas_limit": 30_000}, {"max_fee_per_gas": 7}],
+            *[
+                {"access_list": ((CONTRACTS[0], (bytes(32),)),)},
+                {"max_fee_per_gas": 6},
+                {"nonce": 99},
+            ],
+        ]
+        fields = {"nonce": nonces[sender]} | fields | (dice.choice(odd) if is_odd else {})
+        transaction = scene.transaction(sender=sender, **fields)
+        nonces[sender] += isinstance((yield transaction), Done)
+
+
+def block_of(seed):
+    """A seed's scene and transactions, and what the plain interpreter makes of them."""
+    scene, transactions, outcomes = random_scene(random.Random(seed)), [], []
+    source, block = random_transactions(random.Random(~seed), scene), scene.block
+    with plain():
+        for _ in range(40):
+            transactions.append(source.send(outcomes[-1] if outcomes else None))
+            outcomes.append(execute(scene.working, transactions[-1], KEY, block))
+    return random_scene(random.Random(seed)), transactions, (outcomes, scene.working.changes())
+
+
+def compare_in_lane_1(seed):
+    """Returns how many calls have run in batches."""
+    scene, transactions, expected = block_of(seed)
+    block, outcomes, batched = scene.block, [], 0
+    batches = Batches(scene.working, block)
+    while rest := transactions[len(outcomes) :]:
+        batches.begin(block.gas_limit)
+        all(batches.add(transaction, KEY, is_call=None) for transaction in rest)
+        executed = [done for done, _ in batches.run()]
+        batched += sum(call.to in CONTRACTS for call in rest[: len(executed)])
+        outcomes += executed or [execute(scene.working, rest[0], KEY, block)]
+    if (outcomes, scene.working.changes()) != expected:
+        blame(f"a batch differs for seed {seed}")
+    return batched
+
+
+def runs_on_words(seed):
+    scene, transactions, _ = block_of(seed)
+    table = WordTable(scene.working.shard, StaleCopies(), {})
+    runner = WordRunner(table, scene.block)
+    for contract in CONTRACTS:
+        table.look_up(contract)
+    return [runner.run(call) for call in transactions], table.words, table.guessed
+
+
+def compare_on_words(seed):
+    found = runs_on_words(seed)
+    with plain():
+        expected = runs_on_words(seed)
+    if found != expected:
+        blame(f"a batch differs on words for seed {seed}")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("first", range(0, 600, 150))
+def test_random_blocks_have_the_same_results_in_batches(first):
+    with native():
+        assert sum(map(compare_in_lane_1, range(first, first + 150))) > 1_000
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("first", range(0, 400, 100))
+def test_random_calls_see_and_add_the_same_words_in_batches(first):
+    with native():
+        for seed in range(first, first + 100):
+            compare_on_words(seed)
+
+
+def test_without_the_native_interpreter_only_payments_run_in_batches():
+    with plain():
+        assert sum(map(compare_in_lane_1, range(5))) == 0
+
+
+def takes_any_word(self, recipient, slot):
+    return self._state.shard.word(self._state.shard.row(recipient), slot)
+
+
+PLANTS = {
+    "a refund is lost": (
+        compare_in_lane_1,
+        batch,
+        "gas_after_refund",
+        lambda gas, _, floor: max(gas, floor),
+    ),
+    "a spread contract has its own words": (compare_in_lane_1, Batches, "_word", takes_any_word),
+    "an empty account is paid unseen": (
+        compare_in_lane_1,
+        Events,
+        "can_summarize",
+        lambda *_: True,
+    ),
+    "a zero is written unseen": (compare_on_words, Events, "can_summarize", lambda *_: True),
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("mistake", PLANTS)
+def test_random_blocks_find_a_mistake_in_batches(mistake, monkeypatch):
+    compare, *plant = PLANTS[mistake]
+    monkeypatch.setattr(*plant)
+    with in_a_plain_host() if plant[0] is Events else native():
+        expect(DIFFERENT, compare, range(1_000))
+
+
+def scene_of_calls(program, count):
+    scene = Scene()
+    scene.contract(CONTRACTS[0], assemble(program))
+    calls = [scene.transaction(CONTRACTS[0], nonce=n, gas_limit=50_000) for n in range(count)]
+    return scene, Batches(scene.working, scene.block), calls
+
+
+def test_a_function_that_batches_give_up_is_soon_left_out_of_them():
+    _, batches, (call,) = scene_of_calls("SELFBALANCE", 1)
+    added = []
+    for _ in range(4):
+        batches.begin(10**6)
+        added.append(batches.add(call, KEY, is_call=True))
+        assert batches.run() == []
+    assert added == [True, True, False, False]
+
+
+def test_after_a_fault_of_this_node_a_batch_has_changed_nothing(monkeypatch):
+    def fail(*_):
+        raise MemoryError
+
+    scene, batches, calls = scene_of_calls("1 0 SSTORE", 5)
+    monkeypatch.setattr(_HostRunner, "run_batch", fail)
+    batches.begin(10**6)
+    assert all(batches.add(call, KEY, is_call=True) for call in calls)
+    with native():
+        assert (batches.run(), scene.working.changes()) == ([], {})
+    assert [type(fault.error) for fault in scene.journal.faults] == [MemoryError]
