@@ -11,7 +11,7 @@ from functools import partial
 from typing import Final, Protocol, TypeVar
 
 from cluster.bus.identity import Identity
-from cluster.following.keys import KEY_FILE, KeyFile
+from cluster.following.keys import KEY_FILE, KeyFile, read_keys
 from cluster.following.remote_signer import NotSignedYet
 from cluster.runtime.driver import Driver, now_ms
 from cluster.runtime.throttle import Throttle
@@ -27,6 +27,7 @@ from quarkparsec.following.tenure_exchange import pack_succession, read_successi
 from quarkparsec.following.urls import check_url
 from quarkparsec.interfaces.store import Store
 from quarkparsec.limits import SUCCESSIONS_AT_ONCE
+from quarkparsec.root.following.role import NetworkSettings
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.types import Epoch, Hash32, Recipient
 from quarkparsec.wire import network as wire
@@ -222,6 +223,12 @@ class Signing:
         async with self._throttle.turn():
             chain = SignedChain(self._genesis, self._store.snapshot(), self._machine.role)
             return await asyncio.get_running_loop().run_in_executor(self._thread, read, chain)
+
+
+def network_settings(identity: Identity) -> NetworkSettings:
+    """The sources that a cluster follows, the keys with which it signs, and the block that it trusts."""
+    config, keys = identity.config, read_keys(identity.folder / KEY_FILE)
+    return NetworkSettings(config.follow or (), keys, config.anchor_hash)
 
 
 def _quorum_in(encoded: bytes) -> Quorum:

@@ -22,9 +22,8 @@ from typing import Any, Final
 from cluster.bus.connection import Connection, Credentials
 from cluster.bus.identity import Identity
 from cluster.disk.monitor import disk_monitor
-from cluster.following.keys import KEY_FILE, read_keys
 from cluster.following.polling import SourcePoller
-from cluster.following.signing import Signing
+from cluster.following.signing import Signing, network_settings
 from cluster.limits import DISK_LOOK_MS, REPORT_MS
 from cluster.master.addresses import SlaveAddresses
 from cluster.master.autopilot import MasterAutopilot
@@ -42,6 +41,7 @@ from cluster.master.upkeep import master_upkeep
 from cluster.metrics.catalogue import Metric
 from cluster.metrics.master_meter import MasterMeter
 from cluster.runtime.driver import Driver, now_ms
+from quarkparsec.chain.signed import rules_after
 from quarkparsec.errors import Corrupt, InvalidInput, Rejected, Unavailable
 from quarkparsec.following.urls import may_have_secret
 from quarkparsec.gateway.resubmission import Clearings
@@ -49,7 +49,6 @@ from quarkparsec.interfaces.store import Store
 from quarkparsec.root.directory import Directory
 from quarkparsec.root.failover.eligibility import Eligibility
 from quarkparsec.root.failover.leader_transfer import Reach, reach_of
-from quarkparsec.root.following.role import NetworkSettings
 from quarkparsec.root.load.advice import report_load
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.members.attester import MaySign
@@ -147,6 +146,7 @@ class Master:
         surely leads. `health`: who is there, unless it is the only master."""
         name, config = credentials.me.name, identity.config
         self._folder: Final = identity.folder / name
+        self._genesis: Final = identity.genesis
         self._store: Final = store
         self._meter: Final = meter
         self._left_ms: Final = left_ms
@@ -167,7 +167,9 @@ class Master:
         self._trouble = ""
         """Why no new work is accepted; "" if it is."""
         self._thread: Final = ThreadPoolExecutor(1, "root")
-        machine = RootMachine(identity.genesis, store, config.retention, _network_of(identity))
+        machine = RootMachine(
+            identity.genesis, store, config.retention, network_settings(identity)
+        )
         driver = self._driver_of(machine)
         self.machine: Final = machine
         self.driver: Final = driver
@@ -300,7 +302,8 @@ class Master:
             case ReadLoad():
                 minute, away = self.machine.minute, self.machine.shards.away
                 spreads = not self.machine.spreader.why_forbidden(self.machine.head)
-                return report_load(minute, now_ms(), self._topology, away, spreads=spreads)
+                rules = rules_after(self._genesis, self.machine.head)
+                return report_load(minute, now_ms(), self._topology, rules, away, spreads=spreads)
             case Follow():
                 self._health.hear(connection, message, self.machine.head.number)
                 self._follow(connection)
@@ -589,11 +592,6 @@ class Master:
         if not self._has_term.is_set() and not isinstance(self.machine.state, Starting):
             self._has_term.set()
             log.info("%s leads in term %d", self._folder.name, self.machine.term)
-
-
-def _network_of(identity: Identity) -> NetworkSettings:
-    config, keys = identity.config, read_keys(identity.folder / KEY_FILE)
-    return NetworkSettings(config.follow or (), keys, config.anchor_hash)
 
 
 def _topology_message(topology: Topology) -> TopologyChanged:

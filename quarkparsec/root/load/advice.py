@@ -13,6 +13,8 @@ from collections.abc import Iterable, Mapping
 from statistics import median
 from typing import Final
 
+from quarkparsec.chain.fork import FEATURES
+from quarkparsec.chain.rules import ChainRules
 from quarkparsec.root.load.divisibility import LENDER_SLAVES, contract_name, find_bottleneck
 from quarkparsec.root.load.minute import SLOTS_MAX, LastMinute, Period
 from quarkparsec.root.topology import Topology
@@ -58,6 +60,7 @@ def report_load(
     minute: LastMinute,
     now_ms: int,
     topology: Topology,
+    rules: ChainRules,
     away: Iterable[ShardId] = (),
     *,
     spreads: bool = False,
@@ -74,6 +77,8 @@ def report_load(
     if not whole.calls and not whole.payments:
         return LoadReport(Limit.NOTHING, f"{_WONT}: no transaction ran in the last minute.")
     limit, advice = _Analysis(busy, topology, spreads=spreads).verdict()
+    if limit is Limit.GAS:
+        advice += _how_to_get_gas(rules)
     unused = [each.name for each in topology.slaves if each.name not in topology.holders]
     if unused and limit in (Limit.SLAVES, Limit.LENDER):
         limit, advice = Limit.PLACEMENT, f"{_WONT} yet: {unused[0]} leads no shard"
@@ -83,6 +88,14 @@ def report_load(
 def unknown(reason: str) -> str:
     """The advice of a node that has no measurements."""
     return f"This node can't say whether more slaves would help: {reason}."
+
+
+def _how_to_get_gas(rules: ChainRules) -> str:
+    """The end of a sentence about full blocks: the command that doubles the gas limit, as far as the fork allows."""
+    raised = min(2 * rules.gas_limit, FEATURES[rules.fork].block_gas_max)
+    if raised > rules.gas_limit:
+        return f"; raise the gas limit with `quarkparsec change-rules --gas-limit {raised}`"
+    return f"; but {rules.fork} allows no higher gas limit, so only more shards bring more gas"
 
 
 class _Analysis:

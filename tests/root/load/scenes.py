@@ -6,6 +6,7 @@ from quarkparsec.root.load.advice import report_load
 from quarkparsec.root.load.minute import LastMinute
 from quarkparsec.root.topology import SlavePlace, first_topology
 from quarkparsec.wire.routing import CoreUse, Tally
+from tests.root.two_shards import GENESIS
 
 EPOCH_MS = 250
 COIN, POOL, TREASURY = (bytes([number]) * 20 for number in (0xC0, 0xB0, 0x7E))
@@ -28,6 +29,7 @@ class Scene:
         self.topology = first_topology(places, shards or slaves)
         self.minute = LastMinute(min_epoch_ms)
         self.now_ms, self.away, self.spreads = 1_000_000, (), False
+        self.rules = GENESIS.rules
         self.use_cores(0, idle)
 
     def use_cores(self, own, idle):
@@ -46,5 +48,5 @@ class Scene:
 
     def report(self):
         return report_load(
-            self.minute, self.now_ms, self.topology, self.away, spreads=self.spreads
+            self.minute, self.now_ms, self.topology, self.rules, self.away, spreads=self.spreads
         )

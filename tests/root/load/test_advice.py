@@ -81,6 +81,21 @@ def test_blocks_that_are_full_of_payments_need_more_gas():
     says(scene, Limit.GAS, "More slaves wouldn't help, but more gas would", "the blocks are full")
 
 
+@pytest.mark.parametrize(
+    ("fork", "gas_limit", "words"),
+    [
+        ("osaka", 30_000_000, "`quarkparsec change-rules --gas-limit 60000000`"),
+        ("osaka", 60_000_000, "`quarkparsec change-rules --gas-limit 67108864`"),
+        ("prague", 60_000_000, "`quarkparsec change-rules --gas-limit 100000000`"),
+        ("osaka", 2**26, "osaka allows no higher gas limit, so only more shards bring more gas"),
+    ],
+)
+def test_full_blocks_get_the_command_that_raises_the_gas_limit(fork, gas_limit, words):
+    scene = Scene(slaves=2).run(10, {}, payments=50, fill=0.95)
+    scene.rules = scene.rules._replace(fork=fork, gas_limit=gas_limit)
+    says(scene, Limit.GAS, WONT, words)
+
+
 def test_one_shard_needs_more_shards_too():
     scene = Scene(slaves=1).run(10, {0: [calls(0.55)]})
     says(scene, Limit.SLAVES, "More slaves, with more shards, would help", "one slave runs all")
