@@ -8,13 +8,24 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable
-from functools import partial
-from typing import Final
+from contextlib import suppress
+from functools import cache, partial
+from typing import Final, NamedTuple
 
 from quarkparsec.interfaces.libraries import OptionalLibrary
 
 Signer = Callable[[bytes], bytes]
 """Signs a 32-byte hash (RFC 6979, low s)."""
+
+
+class RecoveryFunctions(NamedTuple):
+    """Where libsecp256k1's context and its three functions for recovering a key are, for machine code."""
+
+    context: int
+    parse: int
+    recover: int
+    serialize: int
+
 
 _UNCOMPRESSED: Final = 2
 """The flag SECP256K1_EC_UNCOMPRESSED."""
@@ -92,6 +103,18 @@ with OptionalLibrary("coincurve" if _HAS_COINCURVE else "btclib_secp256k1") as _
     # coincurve's binding is private, so a name may be gone.
     public_key_of(b"\x01" * 32)
     recover_public_key(bytes(32), signer_of(b"\x01" * 32)(bytes(32)))
+
+
+@cache
+def recovery_functions() -> RecoveryFunctions | None:
+    """The addresses in the library; None if it isn't loaded, or its binding doesn't tell."""
+    names = "ecdsa_recoverable_signature_parse_compact", "ecdsa_recover", "ec_pubkey_serialize"
+    if _library.failure is None:
+        with suppress(AttributeError, TypeError, ffi.error):
+            pointers = _context, *[ffi.addressof(lib, f"secp256k1_{name}") for name in names]
+            return RecoveryFunctions(*[int(ffi.cast("intptr_t", at)) for at in pointers])
+    return None
+
 
 if _library.failure:
     from eth_keys.backends.native import ecdsa
