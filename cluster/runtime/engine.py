@@ -124,7 +124,7 @@ def load_kernels(kernels: Sequence[type[Record]]) -> None:
     modules = modules_of(kernels)
     target = repr((llvm.target(), [kernel.__name__ for kernel in kernels], constants_of(modules)))
     name = _name_for(target, [Path(str(module.__file__)) for module in modules])
-    compiled = cached(cache_folder(), name, partial(llvm.compile_module, write))
+    compiled = cached(cache_folder(), name, partial(llvm.compile_module, write, is_compact=True))
     use_machine_code(kernels, llvm.Library(compiled))
 
 

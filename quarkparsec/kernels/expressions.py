@@ -10,10 +10,10 @@ import ast
 import builtins
 import operator
 from collections.abc import Callable
-from types import FunctionType, ModuleType
+from types import FunctionType
 from typing import Any, Final, NamedTuple, NoReturn, get_args, get_origin
 
-from quarkparsec.kernels.running import fault_number
+from quarkparsec.kernels.running import fault_number, is_own_module
 from quarkparsec.kernels.subset import Array, Bytes, Field, Foreign, is_record, item_size
 from quarkparsec.kernels.writer import Function, Value, Variable
 
@@ -137,7 +137,7 @@ class Expressions(Function):
                 return value
             case ast.Name(name) if name not in self.source.__code__.co_varnames:
                 return self.source.__globals__.get(name, vars(builtins).get(name, _UNKNOWN))
-            case ast.Attribute(owner, name) if isinstance(module := self.known(owner), ModuleType):
+            case ast.Attribute(owner, name) if is_own_module(module := self.known(owner)):
                 return getattr(module, name, _UNKNOWN)
         return _UNKNOWN
 

@@ -144,12 +144,15 @@ def modules_of(kernels: Iterable[type[Record]]) -> list[ModuleType]:
     return [sys.modules[name] for name in sorted(found)]
 
 
+def is_own_module(named: object) -> bool:
+    """Whether `named` is a module whose constants a kernel may name. Those of others can differ between processes."""
+    return isinstance(named, ModuleType) and named.__name__.startswith(_PACKAGE)
+
+
 def constants_of(modules: Iterable[ModuleType]) -> str:
     """The numbers and byte strings that kernels in `modules` can name. Their machine code has these values in it."""
     scopes = [*map(vars, modules)]
-    scopes += [
-        vars(one) for scope in scopes for one in scope.values() if isinstance(one, ModuleType)
-    ]
+    scopes += [vars(one) for scope in scopes for one in scope.values() if is_own_module(one)]
     items = [item for scope in scopes for item in scope.items() if not item[0].startswith("__")]
     return repr([item for item in items if isinstance(item[1], int | bytes)])
 

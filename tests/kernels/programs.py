@@ -239,7 +239,9 @@ def compiled(text):
         first = function.__code__.co_firstlineno
         return "\n".join(lines[first - 1 : spans[first]])
 
-    code = llvm.compile_module(lambda module: translate(module, [kernel], source_of))
+    code = llvm.compile_module(
+        lambda module: translate(module, [kernel], source_of), is_compact=True
+    )
     use_machine_code([kernel], llvm.Library(code))
     return kernel
 

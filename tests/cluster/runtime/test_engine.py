@@ -118,6 +118,20 @@ def test_without_llvmlite_the_plain_interpreter_runs():
     assert "llvmlite" in said
 
 
+@pytest.mark.slow
+def test_a_later_start_compiles_nothing(compiler):
+    program = (
+        "import sys; from cluster.runtime.engine import start_engine; "
+        "print(start_engine().name, 'quarkparsec.kernels.compiler' in sys.modules)"
+    )
+    unset = {**os.environ, engine.VARIABLE: ""}
+    _, later = (
+        subprocess.check_output([sys.executable, "-c", program], env=unset, text=True)
+        for _ in range(2)
+    )
+    assert later == "native False\n"
+
+
 @pytest.fixture
 def compiler():
     return pytest.importorskip("quarkparsec.runners.evm.native.compiler")
