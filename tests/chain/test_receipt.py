@@ -137,3 +137,4 @@ def test_the_kernel_encodes_random_logs_and_their_blooms_as_python_does(mode) ->
         assert [receipt.bloom for receipt in receipts] == list(map(bloom, logs))
         assert receipts.bloom == union(map(bloom, logs))
         assert list(map(Receipt.decode_stored, receipts.encode_stored())) == list(receipts)
+        assert receipts.encode() == [receipt.encode() for receipt in receipts]
