@@ -10,6 +10,8 @@ from rich.console import RenderableType
 from rich.padding import Padding
 from rich.text import Text
 
+from quarkparsec.wire.load import Limit
+
 ROWS_MAX: Final = 3
 """The rows that fit beside the rest of the status. `--json` has all."""
 
@@ -17,9 +19,13 @@ _SHARDS_WIDTH: Final = 18
 
 
 def busiest(load: Mapping[str, Any] | None) -> list[RenderableType]:
-    """The busiest contracts and the advice; nothing if there were no calls, or the gateway hasn't said."""
-    if not load or not load["contracts"]:
+    """The busiest contracts and the advice. Without calls, only advice on a limit that payments have reached."""
+    if not load or not (load["contracts"] or load["limit"] not in (Limit.NOTHING, Limit.UNKNOWN)):
         return []
+    # A command gets a line of its own, so that it can be copied.
+    advice = Padding(Text(load["advice"].replace(" `quarkparsec ", "\n`quarkparsec ")), (1, 0))
+    if not load["contracts"]:
+        return [advice]
     # Not a table, because a slot's name needs the whole width.
     heading = _line("busiest contracts of the last minute", "time", "calls", "ran in shards")
     lines: list[RenderableType] = [Text(heading, "dim")]
@@ -31,7 +37,7 @@ def busiest(load: Mapping[str, Any] | None) -> list[RenderableType]:
         if slot := row["slot"]:
             words = f"{_percent(slot)} in calls that wait for {slot['name']}"
             lines.append(Padding(Text(words), (0, 0, 0, 2)))
-    return [*lines, Padding(Text(load["advice"]), (1, 0))]
+    return [*lines, advice]
 
 
 def _line(name: str, time: str, calls: str, shards: str) -> str:

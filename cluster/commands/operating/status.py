@@ -75,6 +75,7 @@ def main(data_dir: Path, url: str | None, watch: bool, is_json: bool) -> None:
     progress of the history index while it is being built. All gateways are asked, so one that is cut off is named.
 
     If there were calls in the last minute, it shows the busiest contracts, and says whether more slaves would help.
+    If full blocks hold the chain back, it gives the command that raises the gas limit.
 
     Exits with status 1 if something is wrong. Warnings of what will be, such as an old backup, don't count.
     """
@@ -90,7 +91,8 @@ def main(data_dir: Path, url: str | None, watch: bool, is_json: bool) -> None:
         click.echo(orjson.dumps(view | found, option=orjson.OPT_INDENT_2))
     else:
         Console(highlight=False).print(overview(view, problems, time.time()))
-        if not url and data_dir != DATA_DIR and any("quarkparsec " in it for it in problems):
+        advice = [*problems, view["load"]["advice"] if view["load"] else ""]
+        if not url and data_dir != DATA_DIR and any("quarkparsec " in it for it in advice):
             # Typed as shown, their commands would go to another cluster.
             click.echo(f"Commands for this cluster need --data-dir {shlex.quote(str(data_dir))}")
     if problems:

@@ -1,6 +1,7 @@
 """If `status` gets no answer, its advice fits the reason. It doesn't depend on an answer about the load."""
 
 import json
+import re
 
 import pytest
 from click.testing import CliRunner
@@ -51,6 +52,22 @@ def test_the_load_is_shown_if_it_is_told_and_is_no_problem(error, monkeypatch):
     assert (shown.exit_code, as_json.exit_code) == (0, 0)
     assert ("More slaves wouldn't help" in shown.output) == (error is None)
     assert json.loads(as_json.output)["load"] == (None if error else load)
+
+
+@pytest.mark.parametrize("fill", [0.1, 0.95])
+def test_blocks_that_are_full_of_payments_get_a_command_that_can_be_copied(fill, monkeypatch):
+    view = Door(MemoryCluster()).request("qp_getCluster")
+    load = load_view(Scene().run(10, {}, payments=50, fill=fill).report())
+
+    async def answer(_, method):
+        return {"qp_getCluster": view, "qp_getLoad": load}.get(method)
+
+    monkeypatch.setattr(RpcClient, "call", answer)
+    monkeypatch.setattr(status, "_gateways", lambda _: ["http://127.0.0.1:1"])
+    monkeypatch.setattr(status, "diagnose", lambda *_: [])
+    shown = CliRunner().invoke(status.main, ["--data-dir", "mine"], env={"COLUMNS": "80"}).output
+    command = re.search(r"^`quarkparsec change-rules --gas-limit \d+`", shown, re.MULTILINE)
+    assert [bool(command), "More slaves" in shown, "--data-dir mine" in shown] == [fill > 0.5] * 3
 
 
 @pytest.mark.parametrize(
