@@ -70,8 +70,7 @@ def audit(databases: Databases, epochs: str | None, everything: bool, track: Tra
     """Verify the epochs asked for, and show the progress."""
     auditor = Auditor(databases, track)
     first, last = _range(epochs, everything, auditor.head())
-    if everything or first < auditor.head():  # blocks may be executed again
-        start_engine()
+    start_engine()
     auditor.check(first, last, replay=everything)
     return auditor
 
