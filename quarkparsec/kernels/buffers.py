@@ -112,7 +112,7 @@ class Unpacker(Record):
 
 
 class Buffer(Record):
-    """Memory that is filled from its start. Adding more than fits raises MemoryError."""
+    """Memory that is filled from its start. Adding more than fits raises BufferError."""
 
     size: int
     count: int
@@ -123,7 +123,7 @@ class Buffer(Record):
         """The next `size` bytes, for the caller to fill."""
         start = self.size
         if size > len(self.data) - start:
-            raise MemoryError
+            raise BufferError
         self.size = start + size
         return self.data[start : start + size]
 

@@ -35,7 +35,7 @@ FAULTS: Final = (
     ZeroDivisionError,
     ValueError,
     RecursionError,
-    MemoryError,
+    BufferError,
 )
 """The exceptions that machine code can raise. A kernel's own `raise` names one of them, without arguments."""
 

@@ -24,7 +24,7 @@ from quarkparsec.kernels.buffers import (
 from quarkparsec.kernels.subset import Array, Bytes, Record, array, entry, hash_into, sized
 
 CHANGES_MAX: Final = 2**15
-"""The changes of one batch. More, or more nodes than the buffers hold, raise MemoryError."""
+"""The changes of one batch. More, or more nodes than the buffers hold, raise BufferError."""
 
 NAME_BYTES: Final = 8
 """The beginning of a hash that names an old node."""
@@ -160,7 +160,7 @@ class Forest(Record):
     def _add_change(self, root: int, key: Bytes, value: Bytes, is_word: bool) -> None:
         heap, index = self._heap, self._waiting_count
         if index == CHANGES_MAX:
-            raise MemoryError
+            raise BufferError
         self._waiting[index], self._waiting_count = index, index + 1
         change = self._changes[index]
         change.reached, change.key, change.value = root, heap.size, heap.size + _KEY_BYTES
@@ -392,7 +392,7 @@ class Forest(Record):
 
     def _new_node(self, depth: int, prefix: int, key: int) -> int:
         if self._node_count == _NODES_MAX:
-            raise MemoryError
+            raise BufferError
         node = self._nodes[self._node_count]
         node.kind, node.depth, node.prefix, node.key = _NOTHING, depth, prefix, key
         node.old_reference, node.old_encoding = 0, 0

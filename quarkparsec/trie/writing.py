@@ -72,7 +72,7 @@ class TrieWriter:
         try:
             if count <= CHANGES_MAX:
                 return self._run(tries, are_words=are_words, is_piece=is_piece)
-        except MemoryError:
+        except BufferError:
             if count == 1:
                 raise
         if middle := len(tries) // 2:

@@ -133,7 +133,7 @@ class Writer:
         lines = [self.statement(depth, in_loop) for _ in range(dice.randint(1, 3))]
         if dice.random() < 0.3:
             exits = [f"return {self.number(1)}", *["break", "continue"] * 2 * in_loop]
-            exits += ["raise MemoryError"] * (dice.random() < 0.2)
+            exits += ["raise BufferError"] * (dice.random() < 0.2)
             lines.insert(dice.randrange(len(lines)), f"if {self.test(1)}: {dice.choice(exits)}")
         return textwrap.indent("\n".join(lines), "    ")
 

@@ -131,7 +131,7 @@ def test_more_than_one_batch_holds_is_done_in_pieces(limit, monkeypatch):
 
     def run(self, tries, **rest):
         if sum(len(trie.values) for trie in tries) > 7:
-            raise MemoryError
+            raise BufferError
         return real(self, tries, **rest)
 
     if limit == "changes":

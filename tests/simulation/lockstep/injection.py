@@ -77,6 +77,10 @@ def plays():
     written = {
         "payments": lambda it: [it.pay(user(0), user(2).recipient), it.pay(user(0), payee)],
         "lane 1": lambda it: [it.call(user(0), ledger_of(0), words(user(2).recipient, 1))],
+        "ordinary ones": lambda it: [
+            *(it.call(user(0), ledger_of(0), words(user(2).recipient, each)) for each in range(3)),
+            *(it.pay(user(0), user(2).recipient) for _ in range(2)),
+        ],
         "a batch": lambda it: [it.call(user(0, each), relay_of(1), far) for each in (0, 1)],
         "a turn": lambda it: [it.in_turn(user(1), relay_of(1), far)],
         "a creation": lambda it: [it.call(user(1), factory_of(1), words(FREE_SALT, 1))],
