@@ -61,6 +61,10 @@ who skips to the highest number leaves higher ones to later signers."""
 LIVE_SPREADING: Final = 6
 """The revision from which the rules can let the producer spread an existing contract (`live_spreading`)."""
 
+SAVED_DELTAS: Final = 6
+"""The revision from which a shard's saved tries have deltas (`state.saved_tries`). Earlier releases can't prove old
+states from those, and until then they may still open the database."""
+
 LATEST_REVISION: Final = GROWING_LIMITS
 """The revision to which this release takes a chain."""
 

@@ -50,13 +50,16 @@ class OldNodes(NamedTuple):
 class TrieWriter:
     """Collects the rows of some updates. No trie may be updated twice."""
 
-    def __init__(self, read: Callable[[bytes], bytes | None], cache: NodeCache) -> None:
+    def __init__(
+        self, read: Callable[[bytes], bytes | None], cache: NodeCache, *, makes_deltas: bool = True
+    ) -> None:
         """`read` gives the row of a key."""
         self.rows: Final[dict[bytes, bytes | None]] = {}
         """The nodes to write; None for those to delete."""
         self.old: Final = OldNodes([], [], [], [])
         self._read: Final = read
         self._cache: Final = cache
+        self._makes_deltas: Final = makes_deltas
 
     def update(self, tries: Sequence[TrieChanges], *, are_words: bool = False) -> list[Hash32]:
         """Return the new roots. Values that `are_words` are stored as their RLP. Raises Corrupt."""
@@ -97,7 +100,7 @@ class TrieWriter:
         )
         with borrowed(Forest) as forest:
             # A delta must lead back from a node that is really stored, and a later piece may replace this one's.
-            wanted = forest.begin(packed, are_words, not is_piece)
+            wanted = forest.begin(packed, are_words, self._makes_deltas and not is_piece)
             while wanted:
                 wanted = self._bring(forest)
             keys, encodings = unpacked(forest.keys), unpacked(forest.encodings)

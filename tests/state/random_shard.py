@@ -22,7 +22,7 @@ class Shard:
         self.store = fresh_store(
             {each: ModelEntry(OTHER_KEY, 1, 0, CODES[0], storage) for each in TWINS}
         )
-        self.proofs = {}
+        self.proofs, self.makes_deltas = {}, True
         self.restart()
 
     def restart(self):
@@ -39,7 +39,9 @@ class Shard:
             word = dice.choice((0, 7, 2**200 + 1))
             working.journal.set_storage(dice.choice(TWINS), slot(dice.randrange(1, 40)), word)
         working.journal.end_transaction()
-        return self.state.seal(working, self.state.head + dice.choice((1, 1, 5)))
+        return self.state.seal(
+            working, self.state.head + dice.choice((1, 1, 5)), makes_deltas=self.makes_deltas
+        )
 
     def commit(self, changes=None):
         sealed = self.sealed(changes or self.dice.choice((1, 1, 3, 8, 40)))

@@ -42,6 +42,17 @@ def test_deltas_lead_back_through_many_periods_restarts_and_rewinds(seed):
     assert {then: shard.proofs_at(then) for then in shard.proofs} == shard.proofs
 
 
+@pytest.mark.usefixtures("short_periods")
+def test_deltas_can_begin_after_whole_copies():
+    shard = Shard(0, words=600)
+    for shard.makes_deltas in (False, True):
+        for _ in range(6):
+            shard.commit(8)
+        forms = [form for _, form in rows(shard.store, OLD_NODE)]
+        assert any(form[0] == DELTA for form in forms) == shard.makes_deltas
+    assert {then: shard.proofs_at(then) for then in shard.proofs} == shard.proofs
+
+
 def test_a_shard_that_has_changed_little_saves_nothing():
     shard = Shard(0)
     for _ in range(20):

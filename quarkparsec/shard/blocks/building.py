@@ -17,6 +17,7 @@ from quarkparsec.chain.commitments import list_parts, whole_lists
 from quarkparsec.chain.header import Header
 from quarkparsec.chain.legs import Legs, WriteSet
 from quarkparsec.chain.receipt import BlockReceipts, Receipt
+from quarkparsec.chain.revisions import SAVED_DELTAS
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.shard.candidate import Candidate, Invalid
 from quarkparsec.shard.lanes.draft import BlockDraft, Positions
@@ -77,7 +78,13 @@ def build_block(
     credit_fees(draft.state, context.coinbase, fees)
     progress = draft.spreading and draft.spreading.finish()
     has_members = opening.rules is not None and bool(opening.rules.members)
-    sealed = state.seal(draft.state, Epoch(context.number), draft.swept, has_members=has_members)
+    sealed = state.seal(
+        draft.state,
+        Epoch(context.number),
+        draft.swept,
+        has_members=has_members,
+        makes_deltas=context.revision >= SAVED_DELTAS,
+    )
     legs = draft.legs
     if expected is not None and legs == expected:
         legs = expected
