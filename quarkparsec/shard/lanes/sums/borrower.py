@@ -44,12 +44,13 @@ class Borrower:
         amounts = defaultdict[ShardId, dict[bytes, bytes]](dict)
         withdrawn, new_owners = defaultdict[ShardId, list[bytes]](list), set()
         before, whole = promised.items(), dict[bytes, ShardId]()
-        for key in promised.keys() - sums.keys():
+        # The order of a set differs between processes, and a seed must give the simulator the same messages.
+        for key in sorted(promised.keys() - sums.keys()):
             has_changed |= promised.pop(key) != 0
             withdrawn[self._owners.pop(key)].append(key)
             if key not in table.barred:
                 table.guessed.add(key)
-        for key, amount in [item for item in sums.items() if item not in before]:
+        for key, amount in sorted([item for item in sums.items() if item not in before]):
             owner = self._owners.get(key) if key in promised else whole.get(key[:RECIPIENT_BYTES])
             owner, has_changed = self._find(key, whole) if owner is None else owner, True
             if owner in owners:

@@ -62,7 +62,7 @@ class Owner:
         for promised, told, answer in zip(self._promised, self._told, answers, strict=True):
             # Whether a payment of nothing deletes such an account depends on its slots.
             answer.refused.extend(sorted(promised.keys() & self._holders))
-            for key in promised.keys() & sums.keys():
+            for key in filter(sums.__contains__, promised):
                 word = sums[key]
                 if told.get(key) != word:
                     told[key], answer.words[key] = word, scalar_bytes(word) if word else b""
