@@ -13,6 +13,7 @@ from typing import Any, Final
 from msgspec.structs import replace
 
 from quarkparsec.chain.genesis import Genesis
+from quarkparsec.errors import ExecutionFault
 from quarkparsec.interfaces.effects import Effects, Job, JobDone
 from quarkparsec.shard.blocks.building import BuiltBlock
 from quarkparsec.shard.checks.importing import (
@@ -23,6 +24,7 @@ from quarkparsec.shard.checks.importing import (
     finish_import,
     import_round,
 )
+from quarkparsec.shard.events import RoundFailed
 from quarkparsec.shard.lanes.open_round import OpenRound
 from quarkparsec.state.shard_state import ShardState
 from quarkparsec.wire.epoch import (
@@ -98,7 +100,7 @@ class ImportJobs:
         if isinstance(event, Preview):
             self._preview = event
             self._turn_to(self._take(event.given))
-            self._divided = divided = divide_preview(event) if event.participants else None
+            self._divided = divided = self._divide(event) if event.participants else None
             if divided is not None:
                 self._effects.send(ExcerptsMade(event.shard_id, event.round, divided.excerpts))
         elif isinstance(event, ExcerptsRelayed):
@@ -110,6 +112,14 @@ class ImportJobs:
             self._job_id = self._effects.run(
                 lambda _: ahead.recover_next(READ_AHEAD_BATCH, chain_id)
             )
+
+    def _divide(self, preview: Preview) -> Divided | None:
+        """Make a preview's excerpts. After a fault of this node, the block's own epoch makes them."""
+        try:
+            return divide_preview(preview)
+        except ExecutionFault as fault:
+            self._effects.announce(RoundFailed(fault, frozenset()))
+            return None
 
     def _take(self, given: GivenBlock) -> GivenEntries:
         """Stop reading ahead, and return a block's entries with what has been read of them."""

@@ -93,6 +93,13 @@ def test_every_call_from_lua_may_fail(role):
         role("rows", Injector(number))
 
 
+def test_a_fault_in_a_preview_is_logged_and_costs_no_block():
+    names = [code.co_qualname for code in calls_in(follow, "a turn")]
+    number = names.index("_divide", names.index("divide_preview")) + 1
+    follow("a turn", injector := Injector(number))
+    assert injector.calls[-1].co_qualname == "_divide"
+
+
 # --- planted bugs
 
 
@@ -138,7 +145,7 @@ PLANTS = {
     _forget_the_stand_ins: (
         produce,
         "a creation",
-        "gas_after_refund|World.rollback|store",
+        "gas_after_refund|World.rollback|_deploy",
         FALSE_BLOCK,
     ),
     _blame_the_block: (follow, "payments", "BlockDraft.include", "own fault becomes evidence"),
