@@ -2,8 +2,8 @@
 
 The limits that no slave lifts are looked for first, so that nobody is sent to buy machines in vain.
 
-Tallies have only the runs of calls. A slave spends as much again on each call, and three times as much if the call
-borrows. So a slave that does nothing else is full when runs take 50 to 60 % of its time, or 20 % with borrowing.
+Tallies have only the runs of calls. A slave spends up to three times as much again on each call, and more if the call
+borrows. So a slave that does nothing else can be full when runs take a quarter of its time, or less with borrowing.
 """
 
 from __future__ import annotations
@@ -25,10 +25,10 @@ ROWS_MAX: Final = 8
 """The contracts that a report names. The rest count for the other contracts."""
 
 BUSY_SHARE: Final = 0.35
-"""With this share of its time for runs, a slave is about two thirds full."""
+"""With this share of its time for runs, a slave is busy, whatever its process's use of a core says."""
 
 BORROWING_SHARE: Final = 0.1
-"""From this share on, calls may fill a slave by borrowing. Its process's use of a core says whether they do."""
+"""From this share on, calls may fill a slave by sealing and borrowing. Its process's use of a core says whether they do."""
 
 PRESSED_CORES: Final = 0.6
 """A slave's process that uses this much of a core is busy."""
