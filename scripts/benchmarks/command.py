@@ -23,6 +23,7 @@ COMMANDS: Final = {
     "growth": "scale.growth:growth",
     "handover": "distant.handover:handover",
     "index": "index:index",
+    "large-state": "large_state:large_state",
     "live-spreading": "live_spreading:live_spreading",
     "indexer": "indexer:indexer",
     "network": "network:network",

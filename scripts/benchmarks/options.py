@@ -37,6 +37,12 @@ pace_option: Final = click.option(
     help="Minimum time between two blocks of a dapp's chain.",
     show_default="that of new-genesis",
 )
+gas_limit_option: Final = click.option(
+    "--gas-limit",
+    type=click.IntRange(1),
+    help="Gas limit of each shard's block on a dapp's chain.",
+    show_default="that of new-genesis",
+)
 commit_option: Final = click.option(
     "--commit", help="Measure the node of this commit instead of the present one."
 )

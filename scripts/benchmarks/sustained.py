@@ -9,7 +9,13 @@ import click
 
 from benchmarks.anvil.program import find_anvil, install_anvil
 from benchmarks.cpu_time import US_PER_S, cpu_meter
-from benchmarks.options import count_option, pace_option, shards_option, slaves_option
+from benchmarks.options import (
+    count_option,
+    gas_limit_option,
+    pace_option,
+    shards_option,
+    slaves_option,
+)
 from benchmarks.ordinary.deployed import traffic_of
 from benchmarks.ordinary.flood import SeenBlock, median_wait_ms, rate_of
 from benchmarks.ordinary.keys import addresses
@@ -52,6 +58,7 @@ class Sustained(NamedTuple):
 @shards_option()
 @slaves_option
 @pace_option
+@gas_limit_option
 @click.option("--alone", is_flag=True, help="Leave the one shard and anvil out.")
 def sustained(
     results: Results,
@@ -62,6 +69,7 @@ def sustained(
     shards: int,
     slaves: int,
     min_epoch_ms: int | None,
+    gas_limit: int | None,
     alone: bool,
 ) -> None:
     """Keep a new cluster busy with each load, and count what it commits. Then one shard and anvil get the same.
@@ -72,14 +80,14 @@ def sustained(
     """
     program = None if alone else find_anvil() or install_anvil()
     for name in names:
-        signed = _sign(name, seconds, users, transactions, shards, min_epoch_ms)
+        signed = _sign(name, seconds, users, transactions, shards, min_epoch_ms, gas_limit)
         nodes = {OURS: signed.on_cluster(shards, slaves)}
         if program:
             nodes |= {ONE_SHARD: signed.on_cluster(1, 1), ANVIL: signed.on_anvil(program)}
         more = "--transactions" if LOADS[name].dapp else "--users"
         for node, starting in nodes.items():
             with starting as run:
-                found = _measure(run, seconds)
+                found = measure(run, seconds)
             if found is None:
                 raise Rejected(f"{name} was used up at once; raise {more}")
             results.saved.setdefault(node, {})[name] = found
@@ -90,19 +98,25 @@ def sustained(
 
 
 def _sign(
-    name: str, seconds: int, users: int, transactions: int, shards: int, min_epoch_ms: int | None
+    name: str,
+    seconds: int,
+    users: int,
+    transactions: int,
+    shards: int,
+    min_epoch_ms: int | None,
+    gas_limit: int | None,
 ) -> SignedLoad:
     load = LOADS[name]
     backlog = load.backlog_for(shards)
     per_s = PER_S_MAX.get(name, OTHER_DAPPS_PER_S_MAX if load.dapp else PER_S_MAX["token"])
     enough = backlog + seconds * per_s
     users = users or (backlog if load.dapp else enough)
-    traffic = traffic_of(load, shards, addresses(users), min_epoch_ms)
+    traffic = traffic_of(load, shards, addresses(users), min_epoch_ms, gas_limit)
     return SignedLoad(traffic, transactions or max(enough, users), backlog)
 
 
-def _measure(run: RealRun, seconds: int) -> Sustained | None:
-    """None if there were too few blocks for a rate."""
+def measure(run: RealRun, seconds: int) -> Sustained | None:
+    """Send a load for so many seconds. None if there were too few blocks for a rate."""
     blocks, meter = run.flood.blocks, cpu_meter(run.node.processes)
     spent_s = []
 

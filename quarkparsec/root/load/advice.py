@@ -28,7 +28,7 @@ BUSY_SHARE: Final = 0.35
 """With this share of its time for runs, a slave is busy, whatever its process's use of a core says."""
 
 BORROWING_SHARE: Final = 0.1
-"""From this share on, calls may fill a slave by sealing and borrowing. Its process's use of a core says whether they do."""
+"""From this share on, the rest of the calls' work may fill a slave. Its use of a core says whether it does."""
 
 PRESSED_CORES: Final = 0.6
 """A slave's process that uses this much of a core is busy."""

@@ -28,15 +28,20 @@ _COMMON: Final = CommonFields(CHAIN["chain_id"], Fees(TIP, FEE_CAP))
 
 
 class DeployedTraffic:
-    """A dapp among certain users, who take turns. `min_epoch_ms` replaces the default of `new-genesis`."""
+    """A dapp among certain users, who take turns. `min_epoch_ms` and `gas_limit` replace the defaults."""
 
     def __init__(
-        self, load: Load, dapp: type[Dapp], users: Sequence[Recipient], min_epoch_ms: int | None
+        self,
+        load: Load,
+        dapp: type[Dapp],
+        users: Sequence[Recipient],
+        min_epoch_ms: int | None,
+        gas_limit: int | None = None,
     ) -> None:
         self.load: Final = load
         self.users: Final = users
         self._dapp: Final = dapp(users, is_spread=load.whole is not None)
-        self._min_epoch_ms: Final = min_epoch_ms
+        self._options: Final = {"--min-epoch-ms": min_epoch_ms, "--gas-limit": gas_limit}
         self._made = 0
 
     @property
@@ -48,7 +53,7 @@ class DeployedTraffic:
         """The genesis file. The command itself writes it, so it follows every change of the defaults."""
         words = [f"--chain-id={CHAIN['chain_id']}", f"--producer={CHAIN['producer']}"]
         words += [f"--shards={shards}", f"--fund={data(DEPLOYER.recipient)}=1000000"]
-        words += [] if self._min_epoch_ms is None else [f"--min-epoch-ms={self._min_epoch_ms}"]
+        words += [f"{name}={value}" for name, value in self._options.items() if value is not None]
         said = io.StringIO()
         with scratch_folder() as folder, redirect_stdout(said), redirect_stderr(said):
             path = folder / "genesis.json"
@@ -84,9 +89,13 @@ class DeployedTraffic:
 
 
 def traffic_of(
-    load: Load, shards: int, users: Sequence[Recipient], min_epoch_ms: int | None = None
+    load: Load,
+    shards: int,
+    users: Sequence[Recipient],
+    min_epoch_ms: int | None = None,
+    gas_limit: int | None = None,
 ) -> Traffic | DeployedTraffic:
     """Any load among these users. A best case has more contracts for more `shards`."""
     if load.dapp is None:
         return Traffic(load, shards, users)
-    return DeployedTraffic(load, load.dapp, users[: load.dapp.users_max], min_epoch_ms)
+    return DeployedTraffic(load, load.dapp, users[: load.dapp.users_max], min_epoch_ms, gas_limit)

@@ -36,8 +36,13 @@ def _further_model(name: str, loads: str, options: str) -> dict[str, Source]:
     return {name: Source(words, {name: _MODELLED}, benchmark="scale")}
 
 
+_MORE_GAS: Final = "--min-epoch-ms 250 --gas-limit 67108864"
+"""Over twice the default gas a second, which one shard on two cores can't use up."""
+
 SOURCES: Final = {
     "sustained": Source("", {"sustained": PagePart()}),
+    "more-gas": Source(_MORE_GAS, {"more-gas": PagePart()}, benchmark="sustained"),
+    "large-state": Source(_MORE_GAS, {"large-state": PagePart()}),
     "scale": Source(
         "--load coin --load shops --load relayers --load safes --load swaps --slaves 1 --slaves 2 --slaves 4 "
         "--slaves 16 --warm 8 --epochs 4 --chart scale.svg",
@@ -123,7 +128,15 @@ SOURCES: Final = {
 }
 """In the order in which they run."""
 
-SLOW: Final = ("scale-64", "scale-follower", "growth", "live-spreading", "index", "aged")
+SLOW: Final = (
+    "large-state",
+    "scale-64",
+    "scale-follower",
+    "growth",
+    "live-spreading",
+    "index",
+    "aged",
+)
 """What the report runs only if it is asked to."""
 
 PART_NAMES: Final = frozenset(name for each in SOURCES.values() for name in each.parts)

@@ -50,7 +50,7 @@ def test_each_rate_stands_beside_those_of_one_shard_and_of_anvil(tmp_path, monke
     monkeypatch.setattr(sustained, "_sign", lambda *_: signed)
     # anvil has used up the transactions early, which is no miss.
     monkeypatch.setattr(
-        sustained, "_measure", lambda rate, _: Sustained(min(rate, 60), rate, 1, 2, 3)
+        sustained, "measure", lambda rate, _: Sustained(min(rate, 60), rate, 1, 2, 3)
     )
     (table,) = results_of("sustained --load coin --load pay", tmp_path)["tables"]
     assert table["headings"][2:5] == ["committed/s", "one shard/s", "anvil/s"]

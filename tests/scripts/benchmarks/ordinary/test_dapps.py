@@ -18,6 +18,7 @@ from benchmarks.scale.running import run_all
 from click.testing import CliRunner
 
 from cluster.commands import new_genesis
+from quarkparsec.chain.genesis import parse_genesis
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected
 from quarkparsec.state.spreading import SPREAD_ADDRESS
@@ -41,9 +42,10 @@ def test_the_chain_is_that_of_new_genesis_and_its_users_have_only_ether(tmp_path
     assert added == {data(each): ["balance"] for each in (DEPLOYER.recipient, *USERS[:3])}
 
 
-def test_a_chain_can_have_another_pace():
-    traffic = traffic_of(LOADS["ether"], 1, USERS[:3], min_epoch_ms=0)
-    assert orjson.loads(traffic.genesis(1))["min_epoch_ms"] == 0
+def test_a_chain_can_have_another_pace_and_gas_limit():
+    traffic = traffic_of(LOADS["ether"], 1, USERS[:3], min_epoch_ms=0, gas_limit=2**26)
+    genesis = parse_genesis(traffic.genesis(1))
+    assert (genesis.min_epoch_ms, genesis.rules.gas_limit) == (0, 2**26)
 
 
 @pytest.mark.parametrize("users", [2_000, 5_000])
