@@ -77,7 +77,7 @@ class Batches:
         )
         """Whether this block has batches at all."""
         self._state: Final = state
-        self._block: Final = block
+        self.block: Final = block
         self._special: Final = special_targets(block)
         self._checks_senders: Final = bool(permissions.senders or permissions.denied_senders)
         self._codes: Final[dict[Recipient, bytes]] = {}
@@ -100,7 +100,7 @@ class Batches:
     def add(self, transaction: Transaction, frame_key: ShardKey, *, is_call: bool | None) -> bool:
         """Add a transaction if it is ordinary, surely valid, and fits; and a call just if `is_call`, unless that is
         None. A call's `frame_key` must be its contract's. Returns whether it was added."""
-        block, to, limit = self._block, transaction.to, transaction.gas_limit
+        block, to, limit = self.block, transaction.to, transaction.gas_limit
         if (
             limit > self._gas_left
             or to in self._special
@@ -139,7 +139,7 @@ class Batches:
 
     def run(self) -> list[Executed]:
         """Execute the batch, up to a call that the interpreter gives up."""
-        journal, block, calls = self._state.journal, self._block, self._calls
+        journal, block, calls = self._state.journal, self.block, self._calls
         results, version = list[BatchResult](), journal.version
         if calls:
             results, version = dispatch.the_batch_runner()(

@@ -1,12 +1,13 @@
 """Puts a virtual world in the place of the real one, for the rest of this process's life.
 
-Only six public names of the node are replaced: a fault of the model could hide behind each.
+Only a few public names of the node are replaced: a fault of the model could hide behind each.
 """
 
 from __future__ import annotations
 
 import asyncio
 import concurrent.futures
+import ctypes
 import functools
 import os
 import sys
@@ -24,6 +25,9 @@ from benchmarks.scale.virtual.world import World
 
 SIGNATURE_MARK: Final = b"\x2a\x5c\xa1\xe0"
 """How s begins in a stand-in signature. Its r ends with the user's number, which is also the public key."""
+
+_callbacks: Final[list[Any]] = []
+"""Keeps the functions alive that machine code calls."""
 
 
 def replace_library(world: World) -> None:
@@ -89,6 +93,9 @@ def replace_in_node(world: World, *, has_etcd: bool = False) -> Counter[int]:
     patch.object(signatures, "recover_public_key", recover).start()
     patch.object(dispatch, "check", check).start()
     patch.object(Calls, "start", lambda _: None).start()  # sandboxes are real processes
+    with suppress(ModuleNotFoundError):  # a baseline may be too old to have kernels
+        _recover_in_kernel(recover)
+        _count_batches(runs)
     with suppress(ModuleNotFoundError):  # a baseline may be too old to measure its cores
         from cluster.runtime.core_meter import CoreMeter
         from quarkparsec.wire.routing import CoreUse
@@ -96,6 +103,44 @@ def replace_in_node(world: World, *, has_etcd: bool = False) -> Counter[int]:
         measure = _core_meter(world)
         patch.object(CoreMeter, "read", lambda _: CoreUse(*measure())).start()
     return runs
+
+
+def _recover_in_kernel(recover: Callable[[bytes, bytes], bytes | None]) -> None:
+    """Make the kernel that decodes transactions call `recover` instead of libsecp256k1's three functions."""
+    from quarkparsec.chain import batch_decoding
+    from quarkparsec.crypto.secp256k1 import RecoveryFunctions
+
+    def parse(_: int, parsed: int, signature: int, parity: int) -> bool:
+        ctypes.memmove(parsed, ctypes.string_at(signature, 64) + bytes([parity]), 65)
+        return True
+
+    def find(_: int, point: int, parsed: int, digest: int) -> bool:
+        key = recover(ctypes.string_at(digest, 32), ctypes.string_at(parsed, 65))
+        return key is not None and bool(ctypes.memmove(point, key, 64))
+
+    def serialize(_: int, key: int, _size: int, point: int, _flags: int) -> bool:
+        ctypes.memmove(key + 1, point, 64)
+        return True
+
+    for function, count in ((parse, 4), (find, 4), (serialize, 5)):
+        _callbacks.append(ctypes.CFUNCTYPE(ctypes.c_int, *[ctypes.c_int64] * count)(function))
+    addresses = [ctypes.cast(callback, ctypes.c_void_p).value or 0 for callback in _callbacks]
+    functions = RecoveryFunctions(0, *addresses)
+    patch.object(batch_decoding, "recovery_functions", lambda: functions).start()
+
+
+def _count_batches(runs: Counter[int]) -> None:
+    """Count the runs of transactions in batches, which begin without the usual check."""
+    from quarkparsec.runners.batch import Batches, Executed
+
+    real_run = Batches.run
+
+    def run(batches: Batches) -> list[Executed]:
+        executed = real_run(batches)
+        runs[batches.block.number] += len(executed)
+        return executed
+
+    patch.object(Batches, "run", run).start()
 
 
 def _core_meter(world: World) -> Callable[[], tuple[float, float]]:
