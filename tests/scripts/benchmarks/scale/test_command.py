@@ -79,9 +79,9 @@ def test_the_table_compares_with_one_shard_and_with_linear_growth(asked, tmp_pat
     saved = results_of(
         "scale --load pairs --slaves 4 --slaves 1 --backlog 50 --no-check", tmp_path
     )
-    assert [row[1:9] for row in saved["tables"][0]["rows"]] == [
-        ["1", "1,000", "1.00", "0.20", "100%", "1.00", "40%", "60%"],
-        ["4", "1,300", "1.30", "0.26", "32%", "1.00", "40%", "60%"],
+    assert [row[1:10] for row in saved["tables"][0]["rows"]] == [
+        ["1", "1,000", "1.00", "0.20", "100%", "0", "1.00", "40%", "60%"],
+        ["4", "1,300", "1.30", "0.26", "32%", "0", "1.00", "40%", "60%"],
     ]
     assert [each.backlog for each in asked] == [50, 200]
 
@@ -143,7 +143,7 @@ def test_the_chart_divides_each_load_by_its_own_rate_on_one_shard(tmp_path, monk
 def test_a_small_cluster_has_two_blocks_of_a_dapp_waiting_for_each_shard(asked, tmp_path):
     results_of("scale --load coin --load token --no-check", tmp_path)
     assert [each.backlog for each in asked] == [
-        *(3_300, 5_500, 8_800, 22_000),
+        *(3_300, 5_500, 8_800, 30_800),
         *(2_700, 1_800, 3_600, 14_400),
     ]
 
