@@ -25,7 +25,7 @@ from benchmarks.results import Results, benchmark, console
 from quarkparsec.errors import Rejected
 
 DEFAULT_LOADS: Final = ("ether", "coin", "swaps")
-PER_S_MAX: Final = {"ether": 10_000, "pay": 6_000, "token": 2_500, "pairs": 2_000, "swaps": 2_500}
+PER_S_MAX: Final = {"ether": 10_000, "pay": 8_000, "token": 5_000, "pairs": 3_500, "swaps": 3_500}
 """More transactions than two cores can serve."""
 OTHER_DAPPS_PER_S_MAX: Final = 5_000
 STRETCHES: Final = 6
