@@ -18,7 +18,7 @@ from cluster.commands.loadtest.workload import chunks
 from quarkparsec.errors import Rejected
 from quarkparsec.types import RECIPIENT_BYTES, Recipient
 
-PER_S_MAX: Final = 4_000
+PER_S_MAX: Final = 6_000
 """More transfers than one shard commits."""
 HOLDERS_PER_STAGE: Final = 50 * HOLDERS_PER_CALL
 """The deployer's waiting transactions for so many holders fit a txpool."""
