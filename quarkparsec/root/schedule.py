@@ -49,6 +49,7 @@ from quarkparsec.chain.fees import is_outdated
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.revisions import allows_sums
 from quarkparsec.chain.rules import RUNS_ANYWHERE, revision_of
+from quarkparsec.chain.signed import rules_after
 from quarkparsec.interfaces.effects import Effects
 from quarkparsec.limits import POLLED_EPOCH_MS
 from quarkparsec.root.blocks import coinbase_home
@@ -445,6 +446,7 @@ class Schedule:
         has_room = block.demand == Demand.MET and 2 * block.gas_as_fullest < block.header.gas_limit
         self.pace.committed(now_ms, count, has_room=has_room)
         self.minute.committed(count, block.header.gas_used / block.header.gas_limit)
+        self.minute.use_gas_limit(rules_after(self._genesis, block).gas_limit)
         # Older gateways never ask to hurry. And what a block had no room for mustn't wait.
         if count > 1 and has_room and block.revision >= RUNS_ANYWHERE:
             self.pace.linger(now_ms)

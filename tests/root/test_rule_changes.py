@@ -83,6 +83,16 @@ def test_a_change_opens_an_epoch_and_holds_from_the_next_one():
     assert (changed.header.gas_limit, changed.upcoming) == (4 * GENESIS.gas_limit, ())
 
 
+def test_a_doubled_gas_limit_halves_how_full_the_last_minute_counts():
+    driven = joined()
+    block(driven)
+    minute = driven.machine.minute
+    minute.committed(0, 100)
+    change(driven, MORE_GAS)
+    block(driven)
+    assert minute.whole(driven.now_ms).fill == pytest.approx(50, abs=1)
+
+
 def test_a_change_waits_for_its_block_through_restarts():
     driven = joined()
     change(driven, RuleChange(4, coinbase=PAYEE))

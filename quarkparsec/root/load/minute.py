@@ -181,6 +181,7 @@ class LastMinute:
         self.cores: Final = Cores()
         self._pause_ms: Final = max(BUCKET_MS, min_epoch_ms)
         self._heard_ms: int | None = None
+        self._gas_limit = 0
         self._buckets: Final = deque[tuple[int, Period]](maxlen=WINDOW_MS // BUCKET_MS)
         """Each with the time of its first epoch."""
 
@@ -217,6 +218,15 @@ class LastMinute:
         if self._buckets:
             self._buckets[-1][1].transactions += transactions
             self._buckets[-1][1].fill += fill
+
+    def use_gas_limit(self, gas_limit: int) -> None:
+        """Judge past blocks by the next one's gas limit, so that they stop counting as full once that is raised."""
+        if self._gas_limit not in (0, gas_limit):
+            for _, bucket in self._buckets:
+                bucket.fill *= self._gas_limit / gas_limit
+                for shard_id in bucket.fills:
+                    bucket.fills[shard_id] *= self._gas_limit / gas_limit
+        self._gas_limit = gas_limit
 
     def whole(self, now_ms: int) -> Period:
         """The sums of the minute."""

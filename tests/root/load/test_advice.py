@@ -96,6 +96,16 @@ def test_full_blocks_get_the_command_that_raises_the_gas_limit(fork, gas_limit, 
     says(scene, Limit.GAS, WONT, words)
 
 
+@pytest.mark.parametrize("tallies", [{}, {0: [replace(calls(0.05), fill=0.95)]}])
+def test_blocks_stop_counting_as_full_once_the_gas_limit_is_raised(tallies):
+    scene = Scene(slaves=2).run(10, tallies, payments=50, fill=0.95)
+    limits = []
+    for gas_limit in (500_000, 500_000, 1_000_000):
+        scene.minute.use_gas_limit(gas_limit)
+        limits.append(scene.report().limit)
+    assert limits == [Limit.GAS, Limit.GAS, Limit.NOTHING]
+
+
 def test_one_shard_needs_more_shards_too():
     scene = Scene(slaves=1).run(10, {0: [calls(0.55)]})
     says(scene, Limit.SLAVES, "More slaves, with more shards, would help", "one slave runs all")
