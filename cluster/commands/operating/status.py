@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import re
 import shlex
 import sys
 import time
@@ -57,6 +58,9 @@ _IF_HANGING: Final = "If it runs, check whether the disk of its data directory h
 _IF_REFUSED: Final = "If the cluster runs with --http.api, qp must be among its namespaces"
 _IF_UNAUTHORIZED: Final = "Name the cluster by --data-dir, or put a token with qp:* into --url"
 
+_COMMAND: Final = re.compile(r"`quarkparsec [^`]+")
+"""A quoted command, without its closing quote."""
+
 
 @click.command(cls=Command, examples=["status", "status --data-dir my-chain --watch"])
 @data_dir_option
@@ -91,8 +95,7 @@ def main(data_dir: Path, url: str | None, watch: bool, is_json: bool) -> None:
         click.echo(orjson.dumps(view | found, option=orjson.OPT_INDENT_2))
     else:
         Console(highlight=False).print(overview(view, problems, time.time()))
-        advice = [*problems, view["load"]["advice"] if view["load"] else ""]
-        if not url and data_dir != DATA_DIR and any("quarkparsec " in it for it in advice):
+        if not url and data_dir != DATA_DIR and any("quarkparsec " in it for it in problems):
             # Typed as shown, their commands would go to another cluster.
             click.echo(f"Commands for this cluster need --data-dir {shlex.quote(str(data_dir))}")
     if problems:
@@ -141,11 +144,16 @@ async def _read_index(gateway: RpcClient, view: Mapping[str, Any]) -> Any:
     return None
 
 
-async def _read_load(gateway: RpcClient) -> Any:
+async def _read_load(gateway: RpcClient, data_dir: Path | None) -> Any:
     """The load of the last minute; None if the gateway is of an earlier release, refuses this user, or is late."""
     with contextlib.suppress(QuarkparsecError, TimeoutError):
         async with asyncio.timeout(LOAD_PATIENCE_S):
-            return await gateway.call("qp_getLoad")
+            load = await gateway.call("qp_getLoad")
+        if load and data_dir not in (None, DATA_DIR):
+            # Without the flag, a pasted command would change the rules of another chain.
+            flag = f"--data-dir {shlex.quote(str(data_dir))}"
+            load["advice"] = _COMMAND.sub(lambda command: f"{command[0]} {flag}", load["advice"])
+        return load
     return None
 
 
@@ -191,5 +199,5 @@ async def _read(
         )
     url, view = weigh({url: views[url] for url in urls if url in views})
     gateway = RpcClient(session, url)
-    index, load = await asyncio.gather(_read_index(gateway, view), _read_load(gateway))
+    index, load = await asyncio.gather(_read_index(gateway, view), _read_load(gateway, data_dir))
     return view | {"index": index, "load": load}

@@ -65,9 +65,13 @@ def test_blocks_that_are_full_of_payments_get_a_command_that_can_be_copied(fill,
     monkeypatch.setattr(RpcClient, "call", answer)
     monkeypatch.setattr(status, "_gateways", lambda _: ["http://127.0.0.1:1"])
     monkeypatch.setattr(status, "diagnose", lambda *_: [])
-    shown = CliRunner().invoke(status.main, ["--data-dir", "mine"], env={"COLUMNS": "80"}).output
-    command = re.search(r"^`quarkparsec change-rules --gas-limit \d+`", shown, re.MULTILINE)
-    assert [bool(command), "More slaves" in shown, "--data-dir mine" in shown] == [fill > 0.5] * 3
+    shown = (
+        CliRunner().invoke(status.main, ["--data-dir", "my chain"], env={"COLUMNS": "80"}).output
+    )
+    command = re.search(
+        r"^`quarkparsec change-rules --gas-limit \d+ --data-dir 'my chain'`", shown, re.MULTILINE
+    )
+    assert [bool(command), "More slaves" in shown] == [fill > 0.5] * 2
 
 
 @pytest.mark.parametrize(
