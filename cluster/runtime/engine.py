@@ -94,9 +94,8 @@ def start_engine() -> Engine:
         sources = [*Path(compiler.__file__).parent.parent.rglob("*.py")]
         name = _name_for(compiler.target(), sources)
         machine = compiler.load(cached(cache_folder(), name, compiler.compile_machine))
-        if wanted_engine() != "debug":
-            load_kernels((BatchHost, Forest, ListHasher, LogEncoder, Postings))
-            load_decoder()
+        load_kernels((BatchHost, Forest, ListHasher, LogEncoder, Postings))
+        load_decoder()
         interpreter = NativeInterpreter(machine, os.urandom(table.SEED_BYTES))
         use_interpreter(interpreter.run, interpreter.run_batch)
     return Engine("plain", first_line(library.failure)) if library.failure else Engine("native")
@@ -107,13 +106,14 @@ def load_decoder() -> None:
     """Load the kernel that decodes transactions, if it can run here. A gateway needs no other."""
     from quarkparsec.chain.usual_transactions import UsualTransactions
 
-    if wanted_engine() == "native":
-        with OptionalLibrary("llvmlite"):
-            load_kernels((UsualTransactions,))
+    with OptionalLibrary("llvmlite"):
+        load_kernels((UsualTransactions,))
 
 
 def load_kernels(kernels: Sequence[type[Record]]) -> None:
-    """Run `kernels` in machine code from now on. Raises any error of LLVM."""
+    """Run `kernels` in machine code from now on, unless the environment asks for Python. Raises any error of LLVM."""
+    if wanted_engine() != "native":
+        return
     from quarkparsec.kernels import llvm
 
     def write(module: object) -> None:

@@ -9,7 +9,7 @@
 The numbers and byte strings of a module are constants. The compiler refuses everything else.
 
 **Machine code gives the result that Python would, or raises an exception.** Every index is checked against a length.
-The one difference is that a number beyond 64 bits raises OverflowError, and deep recursion RecursionError.
+The one difference is that a number beyond 64 signed bits raises OverflowError, and deep recursion RecursionError.
 
 A record holds no references, only numbers and bytes. What a kernel wants to find again, it notes as an index. So
 nothing can dangle, and a wrong index reaches only the kernel's own memory.

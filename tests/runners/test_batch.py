@@ -1,5 +1,6 @@
 """Batches give what the plain interpreter gives one transaction at a time: in lane 1, and on a table of words."""
 
+import bdb
 import random
 from collections import Counter
 
@@ -227,3 +228,20 @@ def test_after_a_fault_of_this_node_a_batch_has_changed_nothing(monkeypatch):
     with native():
         assert (batches.run(), scene.working.changes()) == ([], {})
     assert [type(fault.error) for fault in scene.journal.faults] == [MemoryError]
+
+
+def test_quitting_a_debugger_in_a_kernel_is_no_fault_to_get_by_without(monkeypatch):
+    class Quitting(bdb.Bdb):
+        def user_line(self, _):
+            self.set_quit()
+
+    def stop_at_a_breakpoint(*_):
+        Quitting().set_trace()
+        return [], None
+
+    _, batches, (call,) = scene_of_calls("1 0 SSTORE", 1)
+    monkeypatch.setattr(_HostRunner, "run_batch", stop_at_a_breakpoint)
+    batches.begin(10**6)
+    assert batches.add(call, KEY, is_call=True)
+    with native(), pytest.raises(bdb.BdbQuit):
+        batches.run()

@@ -71,7 +71,7 @@ def run_in_evm(
         except (QuarkparsecError, InvariantBroken, OutOfTime):
             raise
         except Exception as error:
-            if _has_interrupted_journal(error):
+            if _must_end_run(error):
                 raise
             journal.faults.append(Fault(transaction.hash, error))
             # Another run would take the stand-ins for the true values.
@@ -106,17 +106,18 @@ def run_batch(
         except (QuarkparsecError, InvariantBroken):
             raise
         except Exception as error:
-            if _has_interrupted_journal(error):
+            if _must_end_run(error):
                 raise
             journal.faults.append(Fault(calls[0][0].hash, error))
     return [], journal.version
 
 
-def _has_interrupted_journal(error: Exception) -> bool:
-    """Whether an error has come out of one of the journal's operations, which may be half done."""
+def _must_end_run(error: Exception) -> bool:
+    """Whether an error has come out of one of the journal's operations, which may be half done, or from a debugger
+    that is told to quit."""
     package = Journal.__module__.rpartition(".")[0]  # it has the readers, too
     modules = (frame.f_globals.get("__name__", "") for frame, _ in walk_tb(error.__traceback__))
-    return any(module.startswith(f"{package}.") for module in modules)
+    return any(module.startswith(f"{package}.") or module == "bdb" for module in modules)
 
 
 def run_again(

@@ -12,6 +12,8 @@ from cluster.runtime import engine
 from cluster.runtime.engine import CACHED_MAX, cache_folder, cached, wanted_engine
 from quarkparsec import limits
 from quarkparsec.errors import InvalidInput
+from quarkparsec.kernels.running import has_machine_code
+from quarkparsec.kernels.subset import Record, entry
 from tests.crypto.binding import BINDING
 
 
@@ -186,6 +188,18 @@ def test_a_node_with_all_libraries_says_nothing(caplog, monkeypatch):
     monkeypatch.setattr(engine, "start_engine", lambda: engine.Engine("plain"))
     engine.warn_of_fallbacks()
     assert "QUARKPARSEC_ENGINE says so" in caplog.text
+
+
+@pytest.mark.parametrize("wanted", ["debug", "plain"])
+def test_no_kernel_is_compiled_if_the_environment_asks_for_python(wanted, monkeypatch):
+    class Untranslatable(Record):
+        @entry
+        def stop(self) -> None:
+            sorted("no kernel may call this")
+
+    monkeypatch.setenv(engine.VARIABLE, wanted)
+    engine.load_kernels([Untranslatable])
+    assert not has_machine_code(Untranslatable)
 
 
 OPTIONAL = ("llvmlite", "blake2b", "mclbn256", BINDING, "sha3")

@@ -116,7 +116,7 @@ def _swallow_errors(monkeypatch):
 
 
 def _trust_the_journal(monkeypatch):
-    monkeypatch.setattr(runner, "_has_interrupted_journal", lambda _: False)
+    monkeypatch.setattr(runner, "_must_end_run", lambda _: False)
 
 
 def _forget_the_stand_ins(monkeypatch):
