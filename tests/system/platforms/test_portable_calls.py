@@ -5,13 +5,16 @@ from __future__ import annotations
 import mmap
 import os
 import re
+import socket
 from types import SimpleNamespace
 from typing import Final
 
 import psutil
 
 from cluster import ROOT
+from cluster.disk import bounded, faults
 from cluster.gateway.port import shared_port
+from cluster.local.directory import hosts
 from cluster.runtime import core_meter
 from cluster.runtime.cores import usable_cores
 
@@ -33,10 +36,21 @@ def test_only_modules_with_another_way_have_a_call_of_linux() -> None:
         ("core_meter.py", "sched_getaffinity"),
         ("cores.py", "sched_getaffinity"),
         ("cores.py", '"/proc/'),
+        ("faults.py", '"/proc/'),
+        ("hosts.py", '"/proc/'),
         ("huge_pages.py", '"/proc/'),
         ("huge_pages.py", '"/sys/'),
         ("shared_port.py", "memfd_create"),
     }
+
+
+def test_a_disk_and_an_address_are_judged_without_proc(monkeypatch, tmp_path) -> None:
+    def read_file(path, _):
+        raise FileNotFoundError(path)
+
+    monkeypatch.setattr(bounded, "read_file", read_file)
+    assert faults.refusal_of(tmp_path) == ""
+    assert not hosts._binds_any_address(socket.AF_INET)
 
 
 def test_cores_are_counted_without_affinity_and_cgroups(monkeypatch, tmp_path) -> None:
