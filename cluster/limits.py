@@ -315,6 +315,9 @@ FOLLOW_INTERVAL_MS: Final = 50
 QUICK_CALL_MS: Final = 10
 """The CPU time of a call is measured once it has taken so long."""
 
+QUICK_READS_MAX: Final = 64
+"""A call that has read no more single rows than this doesn't count as long for the time that they took."""
+
 LONG_CALL_MS: Final = 100
 """Twenty times an ordinary call. A call that takes longer is a long one, and is checked at this interval."""
 

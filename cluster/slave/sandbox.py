@@ -40,6 +40,7 @@ from cluster.limits import (
     LONG_CALL_MS,
     LONG_COMPUTING_MS,
     QUICK_CALL_MS,
+    QUICK_READS_MAX,
     SCANNED_BYTES_MAX,
     START_TIMEOUT_MS,
     STARVING_MS,
@@ -232,12 +233,15 @@ class Sandbox(asyncio.Protocol):
             fork_server().lower(self._number)
 
     async def _work(self, query: SandboxQuery, snapshot: Reader) -> SandboxDone:
-        said = await self._ask(_task(query, snapshot))
+        said, reads = await self._ask(_task(query, snapshot)), 0
         while isinstance(said, SandboxRead):
             self._awaits_slave = True
             reply, worked_ms = await self._reply(snapshot, said)
             rest_ms = self._duty.rest_ms(worked_ms, _now_ms())
+            reads += 1
             if rest_ms:
+                # A few single rows only cause a rest if the slave has lost its core while it read them.
+                self._awaits_slave = reads > QUICK_READS_MAX or not isinstance(said, Get)
                 await asyncio.sleep(rest_ms / 1000)
             self._awaits_slave = False
             said = await self._ask(reply)

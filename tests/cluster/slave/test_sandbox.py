@@ -13,7 +13,7 @@ from collections.abc import Awaitable, Callable
 
 import pytest
 
-from cluster.limits import LONG_CALL_MS
+from cluster.limits import LONG_CALL_MS, QUICK_READS_MAX
 from cluster.slave import sandbox as sandbox_module
 from cluster.slave.sandbox import ForkServerLink, Sandbox, Stopped, fork_server
 from cluster.slave.sandbox_process import ForkServer
@@ -130,6 +130,28 @@ def test_a_call_that_only_waits_for_a_core_keeps_its_place_and_its_priority(
         assert sandbox.is_free, "a sandbox with the lowest priority isn't used again"
 
     play(scene)
+
+
+@pytest.mark.parametrize(("reads_max", "is_stopped"), [(QUICK_READS_MAX, False), (0, True)])
+def test_a_slow_read_costs_a_call_its_place_only_after_many_others(
+    reads_max: int, is_stopped: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A slave that loses its core within a read makes the call rest ten times as long."""
+    rests_ms = iter([AMPLE_MS if is_stopped else 5 * LONG_CALL_MS])
+    monkeypatch.setattr(sandbox_module.DutyCycle, "rest_ms", lambda *_: next(rests_ms, 0))
+    monkeypatch.setattr(sandbox_module, "QUICK_READS_MAX", reads_max)
+    monkeypatch.setattr(sandbox_module, "LONG_COMPUTING_MS", AMPLE_MS)
+
+    async def scene() -> object:
+        sandbox = Sandbox(CHAIN, no_other_shard)
+        try:
+            return await sandbox.handle(creation(SEVEN), fresh_store(), AMPLE_MS, no, no)
+        finally:
+            sandbox.end()
+            await settled()
+
+    assert (asyncio.run(scene()) is Stopped.FOR_OTHERS) == is_stopped
+    assert not list(rests_ms)
 
 
 def test_a_call_with_priority_is_neither_lowered_nor_stopped(
