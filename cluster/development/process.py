@@ -62,4 +62,5 @@ async def stand_by(identity: Identity, name: str, stop: asyncio.Event) -> None:
         elif not joins_again:
             raise Removed(f"{name} was removed from the cluster")
         with suppress(TimeoutError):
-            await asyncio.wait_for(stop.wait(), REPORT_MS / 1000)
+            async with asyncio.timeout(REPORT_MS / 1000):
+                await stop.wait()

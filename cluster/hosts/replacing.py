@@ -110,7 +110,8 @@ async def _check_is_away(
 async def _heard(gateways: Iterable[RpcClient], names: Collection[str]) -> list[str]:
     for gateway in gateways:
         with suppress(QuarkparsecError, TimeoutError):
-            view = await asyncio.wait_for(gateway.call("qp_getCluster"), SILENCE_MS / 1000)
+            async with asyncio.timeout(SILENCE_MS / 1000):
+                view = await gateway.call("qp_getCluster")
             if not view["trouble"]:
                 there = (each["name"] for each in view["processes"] if not each["awaySince"])
                 return [name for name in there if name in names]

@@ -126,9 +126,8 @@ class RuleOrders:
             # Wallets take their price from the latest block, so they can only pay once that has the new fee.
             if is_outdated(self.last.header.base_fee, self.last.next_rules):
                 with contextlib.suppress(TimeoutError):
-                    await asyncio.wait_for(
-                        self._until(Epoch(self.last.number + 1)), NEW_FEE_WAIT_MS / 1000
-                    )
+                    async with asyncio.timeout(NEW_FEE_WAIT_MS / 1000):
+                        await self._until(Epoch(self.last.number + 1))
         return RulesChanged(block, before.encode(), after.encode(), proposal)
 
     async def _until(self, block: Epoch) -> RootBlock:

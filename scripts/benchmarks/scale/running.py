@@ -64,7 +64,8 @@ async def _status_of_run(folder: Path, code: Path, module: str) -> int:
             stderr=output,
         )
     try:
-        return await asyncio.wait_for(process.wait(), TIMEOUT_S)
+        async with asyncio.timeout(TIMEOUT_S):
+            return await process.wait()
     except TimeoutError:
         raise Unavailable(f"a run of the model took more than {TIMEOUT_S} s") from None
     finally:

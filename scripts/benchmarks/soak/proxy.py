@@ -81,7 +81,8 @@ class Proxy:
 
     async def _attempt(self, url: str, calls: Sequence[Call]) -> list[Any]:
         try:
-            outcomes = await asyncio.wait_for(send_batch(url, calls), ATTEMPT_S)
+            async with asyncio.timeout(ATTEMPT_S):
+                outcomes = await send_batch(url, calls)
         except (Unavailable, TimeoutError) as error:
             outcomes = [Unavailable(str(error) or f"no answer in {ATTEMPT_S} s")] * len(calls)
         if any(isinstance(each, Unavailable) for each in outcomes):
