@@ -137,12 +137,19 @@ def gateway(
 @config_option
 @log_options
 @name_option
-def etcd(config: Path, logs: LogOptions, name: str) -> None:
+@click.option(
+    "--rebuild",
+    "rebuilds",
+    is_flag=True,
+    help="Put the member's data aside, and copy it from the others, if they are a majority. "
+    "The launcher does this for a member that keeps crashing.",
+)
+def etcd(config: Path, logs: LogOptions, name: str, rebuilds: bool) -> None:
     """Run a member of the etcd cluster that the launcher or new-cluster has set up."""
     from cluster.etcd.member import run_etcd_member
 
     with _reasons(config, logs, name):
-        run_etcd_member(config, name, logs.level)
+        run_etcd_member(config, name, logs.level, rebuilds=rebuilds)
 
 
 @main.group(cls=Group, examples=["log refill --config data/cluster.json --name master-0"])

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection, Iterator
 from functools import partial
 from pathlib import Path
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 import msgspec
 
@@ -38,13 +39,33 @@ class Identity(NamedTuple):
         """Where a master or an etcd member listens, even after another host has replaced its first one."""
         return at_start if self.addresses is None else PresentPlace(self.addresses, name, at_start)
 
-    def masters(self, without: str = "") -> list[Place]:
-        """Where the masters listen, except the one named `without`."""
-        return [self.place(one.name, one) for one in self.config.masters if one.name != without]
+    def masters(self, without: str = "") -> Collection[Place]:
+        """Where the masters listen, except the one named `without`. That includes those that are added later."""
+        return _PresentMasters(self, without)
 
     def credentials(self, role: Role, name: str) -> Credentials:
         """What a process of this cluster presents to the others."""
         return Credentials(Peer(role, name), self.secrets or self.secret, self.genesis.hash)
+
+
+class _PresentMasters(Collection[Place]):
+    """The masters at the start of a process, and all that cluster.json has got since."""
+
+    def __init__(self, identity: Identity, without: str) -> None:
+        self._identity: Final = identity
+        self._without: Final = without
+
+    def __iter__(self) -> Iterator[Place]:
+        identity = self._identity
+        every = *identity.present_config().masters, *identity.config.masters
+        named = {master.name: master for master in every if master.name != self._without}
+        return (identity.place(name, master) for name, master in named.items())
+
+    def __len__(self) -> int:
+        return sum(1 for _ in self)
+
+    def __contains__(self, place: object) -> bool:
+        return any(place == master for master in self)
 
 
 def load_identity(path: Path, track: Track = untracked) -> Identity:

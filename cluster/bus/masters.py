@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Sequence
+from collections.abc import Collection
 from typing import Final, Protocol
 
 from cluster.bus.address_book import Place
@@ -52,7 +52,7 @@ class LeadingMaster:
         self._term = 0
         self._connection: Connection | None = None
 
-    async def follow(self, masters: Sequence[Place], credentials: Credentials) -> None:
+    async def follow(self, masters: Collection[Place], credentials: Credentials) -> None:
         """Stay connected to the leading master until the task is cancelled. A master's host may change meanwhile."""
         links: dict[tuple[str, int], asyncio.Task[None]] = {}
         unchanged_ms = now_ms()

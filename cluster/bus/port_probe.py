@@ -7,6 +7,7 @@ machine that is off.
 from __future__ import annotations
 
 import asyncio
+from enum import Enum, auto
 from typing import Final
 
 from quarkparsec.jsonrpc.policy import is_loopback
@@ -26,13 +27,28 @@ def far_end(transport: asyncio.BaseTransport) -> FarEnd | None:
     return other[0], other[1]
 
 
-async def is_refused(end: FarEnd) -> bool:
-    """Whether a machine says that nobody listens on a port."""
+class PortState(Enum):
+    """What a machine says to a connection."""
+
+    OPEN = auto()
+    REFUSED = auto()
+    """Nobody listens on the port."""
+    SILENT = auto()
+    """The machine is off, or can't be reached at that port."""
+
+
+async def probe_port(end: FarEnd) -> PortState:
+    """Connect to a port, and hang up."""
     loop = asyncio.get_running_loop()
     try:
         async with asyncio.timeout(PROBE_MS / 1000):
             transport, _ = await loop.create_connection(asyncio.Protocol, *end)
     except OSError as error:  # a timeout is one, too
-        return isinstance(error, ConnectionRefusedError)
+        return PortState.REFUSED if isinstance(error, ConnectionRefusedError) else PortState.SILENT
     transport.abort()
-    return False
+    return PortState.OPEN
+
+
+async def is_refused(end: FarEnd) -> bool:
+    """Whether a machine says that nobody listens on a port."""
+    return await probe_port(end) is PortState.REFUSED

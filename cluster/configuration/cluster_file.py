@@ -36,6 +36,7 @@ from quarkparsec.jsonrpc.policy import LOCALHOST, AccessPolicy, is_loopback
 from quarkparsec.jsonrpc.proxies import parse_proxies
 from quarkparsec.migration.files import current_config
 from quarkparsec.operator_limits import Limits, Written, read_limits
+from quarkparsec.placement.control_plane import Learner
 from quarkparsec.root.retention.window import Retention, parse_retention
 from quarkparsec.root.topology import SlavePlace
 from quarkparsec.types import Hash32, Recipient
@@ -204,6 +205,8 @@ class EtcdConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         return [f"etcd-{index}" for index in range(len(self.endpoints))]
 
 
+ReplicaCount = Literal[1, 3, 5]
+
 Algorithm = Literal["RS256", "RS384", "RS512", "ES256", "ES384", "ES512"]
 
 
@@ -250,7 +253,7 @@ class ClusterConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The gateways. The first is part of a single master's process, unless it has several `processes`."""
     etcd: EtcdConfig | None = None
     """Where several masters keep their log. Only masters and launchers read it."""
-    replicas: Literal[1, 3, 5] = 1
+    replicas: ReplicaCount = 1
     """How many processes have each piece of data: 1, 3 or 5."""
     min_epoch_ms: int | None = None
     """Overrides the genesis file's minimum time between two epochs, unless it is `null`."""
@@ -277,13 +280,15 @@ class ClusterConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The zones of hosts that can fail together, such as `{"10.0.0.1": "rack-a"}`. A slave reads its own when it
     starts."""
     autopilot: bool | msgspec.UnsetType = msgspec.UNSET
-    """Whether the master places and replaces replicas by itself, until `quarkparsec autopilot` changes a setting."""
+    """Whether the master heals and balances the cluster, until `quarkparsec autopilot` changes a setting."""
     max_shards: int | msgspec.UnsetType = msgspec.UNSET
     """Up to how many shards the autopilot may split. Of this and `quarkparsec autopilot`, the later change holds."""
     host_changes: int | msgspec.UnsetType = msgspec.UNSET
     """How many changes of [the hosts](../how-to/three-hosts.md#adding-a-host) this file has. Launchers write it."""
     vacant: tuple[str, ...] | msgspec.UnsetType = msgspec.UNSET
-    """The masters and etcd members whose host has retired. They run nowhere until another one joins."""
+    """The masters and etcd members whose host is gone. They run nowhere until a host is free."""
+    learner: Learner | msgspec.UnsetType = msgspec.UNSET
+    """The `name` and the new `host` of the etcd member that is moving. Launchers write it."""
 
     @property
     def hosts(self) -> set[str]:

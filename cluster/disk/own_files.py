@@ -29,7 +29,7 @@ _DRAFT: Final = r"(\.\d+\.new)?"
 _FILES: Final = (
     r"cluster\.json|last-valid\.json|genesis\.(json|summary)|secret|jwt\.hex|(producer|member|faucet|token)\.key"
     r"|pace-override\.json|txpool\.journal|migration\.txt|rewound-\d+\.txt|unfinished-rewind|withdrawn-tokens\.txt"
-    r"|former-secrets\.txt|last-backup\.txt|txpool\.crashes"
+    r"|former-secrets\.txt|last-backup\.txt|txpool\.crashes|roster\.json"
 )
 _DRAFT_FOLDERS: Final = r"unfinished-restore|(un)?finished-sync"
 _DATABASE_FOLDERS: Final = r"format-2|migration|(audit|repair)-[a-z0-9_]{8}"
@@ -42,7 +42,7 @@ _IN_PROCESS: Final = (
 _IN_FOLDERS: Final = {
     "evidence": r"(block-\d+|member-0x[0-9a-f]{40})\.json",
     "sources": r"[0-9a-f]+\.json",
-    "etcd": r"(cert|key|member-.+)\.pem|password|member|(un)?supervised",
+    "etcd": r"(cert|key|member-.+)\.pem|password|member(\.damaged)?|(un)?supervised",
 }
 
 

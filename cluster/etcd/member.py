@@ -9,20 +9,23 @@ members.
 
 from __future__ import annotations
 
+import logging
 import os
 import re
-import time
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Final, NoReturn
 
-from cluster.configuration.cluster_file import Endpoint, EtcdConfig, load_config
+from msgspec.structs import replace
+
+from cluster.configuration.cluster_file import ClusterConfig, Endpoint, EtcdConfig, load_config
+from cluster.configuration.hosts_etcd import is_of_new_cluster
 from cluster.disk import bounded
-from cluster.disk.durable import write_file
+from cluster.disk.durable import put_aside, write_file
+from cluster.disk.free_space import shortage
 from cluster.etcd.certificates import AUTHORITY, AUTHORITY_KEY, certify
-from cluster.etcd.joining import join, remove
-from cluster.limits import REPORT_MS
+from cluster.etcd.joining import are_a_majority, await_admission, rejoin
 from cluster.local.directory.etcd_member import (
     NEW_MARK,
     check_installed,
@@ -34,16 +37,14 @@ from cluster.local.directory.hosts import (
     address_towards,
     answers,
     etcd_members_here,
-    etcd_of_hosts,
     is_ours,
 )
 from cluster.master.etcd import Access, load_access
+from cluster.runtime.log_writer import log_writer
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
+from quarkparsec.placement.control_plane import Learner
 
 HOST_FOLDER: Final = Path("etcd/member")
-
-_STOPPING_S: Final = 10.0
-"""A launcher stops a member that has moved within seconds. One that an operator runs is removed after this time."""
 
 _WITHHELD: Final = re.compile(r"(?i:(https?|all)_proxy)|ETCD_(?!UNSUPPORTED_ARCH$).*")
 """Variables that etcd doesn't get. It would reach the other members through a follower's proxy, and take the settings
@@ -63,16 +64,18 @@ _SETTINGS: Final = {
 }
 
 
-def is_of_new_cluster(config: EtcdConfig) -> bool:
-    """Whether `quarkparsec new-cluster` has set an etcd up. Otherwise it is the launcher's, or the operator's own."""
-    return config == etcd_of_hosts(config.endpoints)
+log = logging.getLogger("etcd")
 
 
 class EtcdMember:
     """One member, with its files in a data directory."""
 
-    def __init__(self, data_dir: Path, config: EtcdConfig, name: str) -> None:
+    def __init__(
+        self, data_dir: Path, config: EtcdConfig, name: str, *, learner: Learner | None = None
+    ) -> None:
+        """`learner`: the member that the planner is moving. If that is this one, `config` has its new address."""
         self.name: Final = name
+        self._learner: Final = learner
         self._data_dir: Final = data_dir
         self._config: Final = config
         self._is_on_host: Final = is_of_new_cluster(config)
@@ -96,37 +99,42 @@ class EtcdMember:
             return load_access(self._data_dir, self._config)
         return Access(self._config.endpoints, None, None)
 
-    def join(self, former_hosts: Collection[str] = ()) -> dict[str, str]:
-        """Have the others take this member in, which has no data. Returns them. Raises Unavailable.
+    def join(self) -> dict[str, str]:
+        """Have the others take this member in, which has no usable data. Returns them. Raises Unavailable.
 
-        They remove the members at its `former_hosts`. Raises Rejected instead of having one removed that works.
+        Raises Rejected instead of having a member removed that works.
         """
         host, port = self.endpoint.host, self.endpoint.port
         if not is_ours(host):  # this host has been replaced, and is about to stop
             raise Rejected(f"{self.name} runs on {host}, which isn't this machine")
         if answers(host, port):
             raise Rejected(f"{self.name} has no data, and another etcd runs at port {port}")
-        others = [each for each in self._config.endpoints if each != self.endpoint]
-        former = {Endpoint(host, self.endpoint.port) for host in former_hosts} - {*others}
-        _let_stop(former)
-        access = self.access._replace(endpoints=tuple(others))
-        return join(access, self._url(self.endpoint, 1), [self._url(each, 1) for each in former])
+        if self._learner == Learner(self.name, host):
+            return await_admission(self._others, self._url(self.endpoint, 1))
+        if self._learner is not None:  # etcd has room for one learner
+            raise Unavailable(f"{self.name} gets a copy once {self._learner.name} has moved")
+        # The leading master gives a learner its vote. On one machine, no network can keep a new member out.
+        return rejoin(self._others, self._url(self.endpoint, 1), is_learner=self._is_on_host)
 
-    def remove(self, host: str) -> None:
-        """Have the others remove this member at a host that it has left. Raises Rejected, Unavailable."""
-        others = tuple(each for each in self._config.endpoints if each != self.endpoint)
-        _let_stop([former := Endpoint(host, self.endpoint.port)])
-        remove(
-            self.access._replace(endpoints=others),
-            self._url(former, 1),
-        )
+    def arguments(self, *, rebuilds: bool = False) -> list[str]:
+        """The flags of etcd. If the member has lost its data, it joins anew. Raises Unavailable.
 
-    def arguments(self) -> list[str]:
-        """The flags of etcd. If the member has lost its data, it joins anew. Raises Unavailable."""
+        `rebuilds`: it also does so with data, which is put aside, if that can help.
+        """
         if (address := address_of(self.endpoint.host)) is None:
             raise Unavailable(f"the host {self.endpoint.host} is unknown")
-        is_lost = not (has_data(self.folder) or (self.folder / NEW_MARK).exists())
-        options = self._options(self.folder, address, self.join() if is_lost else None)
+        joined = None
+        if not (has_data(self.folder) or (self.folder / NEW_MARK).exists()):
+            joined = self.join()
+        elif rebuilds and has_data(self.folder) and self._can_be_rebuilt():
+            joined = self.join()
+            put_aside(self.folder)
+            log.warning(
+                "%s can't start with its data, so it gets a copy from the others", self.name
+            )
+        options = self._options(self.folder, address, joined)
+        if self._is_on_host:  # or a lost member would have to go before its successor has begun
+            options["strict-reconfig-check"] = "false"
         for option, value in self._tls(self._data_dir, self._sources()).items():
             options |= {option: value, f"peer-{option}": value}
         return [f"--{option}={value}" for option, value in options.items()]
@@ -158,6 +166,18 @@ class EtcdMember:
         return text != before
 
     # --- within
+
+    @property
+    def _others(self) -> Access:
+        return self.access.only(
+            [place for place in self._config.endpoints if place != self.endpoint]
+        )
+
+    def _can_be_rebuilt(self) -> bool:
+        """Without a majority, the others may need this data. And a copy mends no taken port or full disk."""
+        host, port = self.endpoint.host, self.endpoint.port
+        is_hindered = answers(host, port) or answers(host, port + 1) or shortage(self.folder)
+        return not is_hindered and are_a_majority(self._others)
 
     def _sources(self) -> list[str]:
         """Return the addresses, besides the member's own, from which this machine reaches the other members."""
@@ -206,21 +226,36 @@ class EtcdMember:
         return url.replace("http", "https", 1) if self._is_on_host else url
 
 
-def _let_stop(former: Collection[Endpoint]) -> None:
-    """Wait briefly for launchers to stop these members. One that leads then transfers that, without an election."""
-    deadline_s = time.monotonic() + _STOPPING_S
-    while time.monotonic() < deadline_s and any(answers(it.host, it.port) for it in former):
-        time.sleep(REPORT_MS / 1000)
+def members_here(data_dir: Path, config: ClusterConfig) -> list[EtcdMember]:
+    """The members of an etcd on several hosts that belong to this machine, or are moving here."""
+    etcd, learner = config.etcd, config.learner
+    if etcd is None or not is_of_new_cluster(etcd):
+        return []
+    if learner and is_ours(learner.host):
+        places = dict(zip(etcd.names, etcd.endpoints, strict=True))
+        places[learner.name] = Endpoint(learner.host, etcd.endpoints[0].port)
+        moved = replace(etcd, endpoints=tuple(places.values()))
+        return [EtcdMember(data_dir, moved, learner.name, learner=learner)]
+    names = [name for name in etcd_members_here(etcd) if name not in (config.vacant or ())]
+    return [EtcdMember(data_dir, etcd, name, learner=learner or None) for name in names]
 
 
-def run_etcd_member(path: Path, name: str, log_level: str) -> NoReturn:
+def run_etcd_member(path: Path, name: str, log_level: str, *, rebuilds: bool = False) -> NoReturn:
     """Replace this process by an etcd member. Raises InvalidInput, Unavailable."""
-    config = load_config(path)
-    if config.etcd is None or name not in etcd_member_names(config):
-        raise InvalidInput(f"the configuration has no {name}")
+    config, data_dir = load_config(path), path.absolute().parent
+    member = next((own for own in members_here(data_dir, config) if own.name == name), None)
+    if member is None:
+        if (
+            config.etcd is None
+            or name not in etcd_member_names(config)
+            or name in (config.vacant or ())
+        ):
+            raise InvalidInput(f"the configuration has no {name}")
+        member = EtcdMember(data_dir, config.etcd, name)
     check_installed()
-    arguments = EtcdMember(path.absolute().parent, config.etcd, name).arguments()
+    arguments = member.arguments(rebuilds=rebuilds)
     arguments.append(f"--log-level={'warn' if log_level in ('info', 'warning') else log_level}")
+    log_writer.flush()
     os.execvpe("etcd", ["etcd", *arguments], environment())  # noqa: S606 - no shell is needed
 
 

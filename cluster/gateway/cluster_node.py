@@ -105,7 +105,7 @@ class ClusterNode:
     ) -> None:
         self._genesis: Final = identity.genesis
         self.chain_id = self.cluster_id = identity.genesis.chain_id
-        self._replica_count: Final = identity.config.replicas
+        self._present_config: Final = identity.present_config
         self._config: Final = identity.present_config
         self._router: Final = router
         self.limits: Final = router.limits
@@ -226,7 +226,7 @@ class ClusterNode:
             tuple(statuses),
             root.master,
             root.cluster_health,
-            self._replica_count,
+            self._present_config().replicas,
             trouble.chain,
             root.network,
             self.network.follower_count,

@@ -86,7 +86,7 @@ class RootTracker:
 
     def __init__(
         self,
-        masters: Sequence[Place],
+        masters: Collection[Place],
         credentials: Credentials,
         notices: RootNotices,
         *,

@@ -1,9 +1,8 @@
 """This machine becomes a further host of a running cluster.
 
-1. It records its gateway and its slaves in the roster, which all hosts read (roster.py).
-2. With the same write, it takes a master and an etcd member if no host has them, if their host is lost, or if that
-   keeps them apart by zone (control_plane.py).
-3. Its processes start without data, and the leading master adds its slaves to the topology.
+1. It records its gateway, its slaves and its wish to join in the roster, which all hosts read.
+2. Its processes start without data, and the leading master adds its slaves to the topology.
+3. The planner gives it a master and an etcd member, if it should have them.
 
 Each step may be repeated, so the same command goes on after an interruption.
 """
@@ -13,23 +12,20 @@ from __future__ import annotations
 import math
 import re
 import time
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from msgspec import UNSET
 from msgspec.structs import replace
 
 from cluster.configuration.cluster_file import ClusterConfig, Endpoint, SlaveConfig, load_config
 from cluster.disk.durable import delete_file, write_file
-from cluster.hosts import control_plane
 from cluster.hosts.own_address import own_address, processes_here
 from cluster.hosts.presence import (
-    check_other_master,
     check_releases,
     check_runs,
     host_of,
-    lost_hosts,
 )
-from cluster.hosts.roster import Change, Roster, with_change
+from cluster.hosts.roster_follower import RosterFollower
 from cluster.limits import HOST_CHANGE_MS, REPORT_MS
 from cluster.local.directory.admin_port import admin_client, ask_admin
 from cluster.local.directory.hosts import is_ours
@@ -37,6 +33,7 @@ from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.ports import check_can_listen
 from cluster.local.sizing.choice import choose
 from cluster.local.supervisor.adding import add_slave
+from cluster.master.roster import Change
 from cluster.runtime.driver import now_ms
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.jsonrpc.policy import is_loopback
@@ -54,21 +51,21 @@ class NewHost(NamedTuple):
     cores: int
 
 
-def join(directory: DataDirectory, roster: Roster, new: NewHost) -> None:
+def join(directory: DataDirectory, follower: RosterFollower, new: NewHost) -> None:
     """Make this machine a host, unless it is one, or has been. Raises QuarkparsecError, OSError."""
     if any(directory.path.glob("slave-*")):
         return
     deadline_ms = now_ms() + HOST_CHANGE_MS
     while True:
         try:
-            roster.refresh()
+            follower.refresh()
         except Unavailable as error:
             raise Unavailable(f"a majority of the hosts must run to add one: {error}") from error
-        if processes_here(roster.config):
+        if processes_here(follower.config):
             break
-        check_runs(roster.config)
+        check_runs(follower.config)
         try:
-            _record(directory, roster, new)
+            _record(directory, follower, new)
             break
         except Unavailable:  # another host may be joining, too
             if now_ms() > deadline_ms:
@@ -89,20 +86,23 @@ async def add_slaves(directory: DataDirectory) -> bool:
     return True
 
 
-def _record(directory: DataDirectory, roster: Roster, new: NewHost) -> None:
-    config, view = roster.config, ask_admin(directory.path, "admin_status")
+def _record(directory: DataDirectory, follower: RosterFollower, new: NewHost) -> None:
+    config, view = follower.config, ask_admin(directory.path, "admin_status")
     check_releases(view)
     own = own_address(config, new.address)
     if there := [each["name"] for each in view["processes"] if host_of(view, each) == own]:
         raise Rejected(f"{own} has {there[0]} already; run quarkparsec retire-host {own} first")
-    used = [each["name"] for each in view["processes"]] + roster.used_names
+    used = [each["name"] for each in view["processes"]] + follower.used_names
     change = new_processes(config, own, new, len(view["shards"]), used)
     for process in (*change.slaves, *change.gateways):
         check_can_listen(process)
-    taken = taken_over(with_change(config, change), own, view) if config.etcd else []
-    vacant = tuple(name for name in config.vacant or () if name not in taken)
-    roster.record(dict.fromkeys(taken, own), replace(change, vacant=vacant))
-    roster.save()
+    roster = follower.roster.changed(config, {}, change)
+    if (
+        config.etcd is not None
+    ):  # otherwise there is only one master, and it couldn't read the wish
+        roster = replace(roster, wishes=roster.wishes.with_joining(own))
+    follower.write(roster)
+    follower.save()
 
 
 def new_processes(
@@ -122,23 +122,3 @@ def new_processes(
     )
     slaves = [SlaveConfig(f"slave-{first + i}", own, port + i) for i in range(counts.slaves)]
     return Change(slaves=slaves, gateways=[gateway], zones={own: new.zone} if new.zone else {})
-
-
-def taken_over(config: ClusterConfig, own: str, view: Any) -> list[str]:
-    """The master and the etcd member that a new host gets, if any. Raises Rejected, Unavailable."""
-    if former := control_plane.names_on(replace(config, vacant=UNSET), own):
-        return former  # they have been vacant since a host at this address retired
-    for host in lost_hosts(view):
-        if names := control_plane.names_on(config, host):
-            control_plane.check_others_are_a_majority(config, host)
-            return names
-    if vacant := control_plane.first_vacant(config):
-        return vacant
-    if (crowded := control_plane.crowded_host(config, own, view["master"])) is None:
-        return []
-    if silent := control_plane.silent_etcd_members(config, crowded):
-        raise Unavailable(
-            f"this host should get the master of {crowded}, but etcd doesn't answer on {silent[0]}"
-        )
-    check_other_master(view, crowded)
-    return control_plane.names_on(config, crowded)

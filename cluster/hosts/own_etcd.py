@@ -6,20 +6,18 @@ A file records whether `run-host` runs it. Otherwise the operator does, on the s
 from __future__ import annotations
 
 import asyncio
-import time
 from collections.abc import Sequence
 from typing import Final
 
 from rich.console import Console
 
-from cluster.bus.address_book import hosts_of
 from cluster.configuration.cluster_file import ClusterConfig
+from cluster.configuration.hosts_etcd import is_of_new_cluster
 from cluster.disk.durable import delete_file, make_folder, write_file
-from cluster.etcd.member import EtcdMember, is_of_new_cluster
+from cluster.etcd.member import EtcdMember, members_here
 from cluster.etcd.password import set_password
-from cluster.hosts.roster import Roster
 from cluster.local.directory.etcd_member import NEW_MARK, check_installed, has_data
-from cluster.local.directory.hosts import address_of, answers, etcd_members_here
+from cluster.local.directory.hosts import address_of, answers
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.ports import PortReservations
 from cluster.local.directory.rollback import Rollback
@@ -32,38 +30,30 @@ UNSUPERVISED: Final = "etcd/unsupervised"
 
 _REST_S: Final = 0.2
 
-_REMOVAL_S: Final = 30
-"""The time that `retire-host` gets to remove an etcd member from its former host."""
 
-
-def own_members(directory: DataDirectory, config: ClusterConfig) -> list[EtcdMember]:
-    """The etcd members of this machine, unless etcd is the operator's own."""
-    if config.etcd is None or not is_of_new_cluster(config.etcd):
-        return []
-    names = [name for name in etcd_members_here(config.etcd) if name in hosts_of(config)]
-    return [EtcdMember(directory.path, config.etcd, name) for name in names]
-
-
-def enter(directory: DataDirectory, roster: Roster) -> None:
-    """Have etcd take this machine's member in, if that has no data. Raises QuarkparsecError, OSError."""
-    for member in own_members(directory, roster.config):
+def enter(directory: DataDirectory, config: ClusterConfig) -> None:
+    """Write the operator's file for an empty member, once etcd has taken it in. Raises QuarkparsecError, OSError."""
+    for member in members_here(directory.path, config):
         if not (has_data(member.folder) or answers(member.endpoint.host, member.endpoint.port)):
             delete_file(member.folder / NEW_MARK)  # from a start that has reached nobody
-            member.write_configuration(member.join(roster.history.get(member.name, ())))
+            member.write_configuration(member.join())
 
 
-async def prepare(directory: DataDirectory, roster: Roster) -> str:
-    """Write the file for an etcd member that has moved to a running host. Returns what its operator must do."""
-    deadline_s = time.monotonic() + _REMOVAL_S
-    while True:
+async def prepare(console: Console, directory: DataDirectory, config: ClusterConfig) -> None:
+    """Tell the operator what to do for an etcd member that is moving here, if it doesn't run yet."""
+    for member in members_here(directory.path, config):
+        if await asyncio.to_thread(answers, member.endpoint.host, member.endpoint.port):
+            continue
+        advice = f"start etcd with {member.configuration}"
+        if has_data(member.folder):
+            advice += f". If {member.folder} is of an earlier member, delete that, and start run-host again first"
         try:
-            await asyncio.to_thread(enter, directory, roster)
+            await asyncio.to_thread(enter, directory, config)
         except (QuarkparsecError, OSError) as error:
-            if time.monotonic() >= deadline_s:
-                return f"start again with --join for its file, which can't be written yet: {error}"
-            await asyncio.sleep(_REST_S)
-        else:
-            return f"start etcd with this host's file in {directory.path / 'etcd'}"
+            advice = f"start run-host again for its file, which can't be written yet: {error}"
+        console.print(
+            f"Warning: {member.name} belongs here now; {advice}", style="yellow", markup=False
+        )
 
 
 def supervises(
@@ -78,7 +68,7 @@ def supervises(
         return wanted
     if (before := remembered(directory)) is not None:
         return before
-    members = own_members(directory, config)
+    members = members_here(directory.path, config)
     if not members:  # it may get one later
         return True
     return is_usual and not any(has_data(each.folder) for each in members)

@@ -1,9 +1,12 @@
 """This machine takes the place of a host that is lost for good, while the others go on.
 
-1. It records in etcd that the lost host's processes are here now, which all hosts read (roster.py).
-2. etcd removes the lost member, and adds this machine's.
-3. The processes start without data, and copy it as after the loss of a disk. The slave reports its new address, which
-   the master records in the topology (cluster/master/addresses.py).
+1. It records in the roster that the lost host's slaves and gateway are here now, that its master and its etcd member
+   are vacant, and that this machine joins.
+2. The slaves start without data, and copy it as after the loss of a disk. They report their new address, which the
+   master records in the topology (cluster/master/addresses.py).
+3. The planner finds a host for what is vacant. That is this one, unless another is further from the rest.
+
+A machine with the lost host's address changes nothing in the roster: its processes only rebuild their data.
 
 Each step may be repeated, so the same command goes on after an interruption.
 """
@@ -11,12 +14,15 @@ Each step may be repeated, so the same command goes on after an interruption.
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Collection, Iterable
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
 import aiohttp
+from msgspec.structs import replace
+from rich.console import Console
 
 from cluster.access.rpc_client import RpcClient
 from cluster.bus.address_book import hosts_of
@@ -24,22 +30,28 @@ from cluster.configuration.cluster_file import (
     ClusterConfig,
     load_config,
 )
-from cluster.hosts.control_plane import check_others_are_a_majority
+from cluster.disk.free_space import free_bytes
 from cluster.hosts.joining import NewHost
+from cluster.hosts.outlook import cluster_of, warnings
 from cluster.hosts.own_address import own_address, processes_here
-from cluster.hosts.roster import Change, Roster
-from cluster.limits import REPORT_MS, SILENCE_MS
+from cluster.hosts.roster_follower import RosterFollower
+from cluster.limits import HOST_CHANGE_MS, REPORT_MS, SILENCE_MS
+from cluster.local.directory.admin_port import ask_admin
 from cluster.local.directory.hosts import answers, is_ours
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.own_urls import public_url
+from cluster.master.roster import Change, Roster, is_placed_by_planner
 from cluster.runtime.driver import now_ms
 from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected, Unavailable
+from quarkparsec.placement.forecast import of_replacement
 
 NOTICED_MS: Final = 20_000
 """By then, the masters have noticed a host that was lost just now, even if another one had to take over first."""
 
 
-def take_over(directory: DataDirectory, roster: Roster, lost: str, new: NewHost) -> None:
+def take_over(
+    console: Console, directory: DataDirectory, follower: RosterFollower, lost: str, new: NewHost
+) -> None:
     """Make this machine the successor of `lost`. Raises QuarkparsecError, OSError."""
     config = load_config(directory.config)
     if config.etcd is None:
@@ -50,18 +62,56 @@ def take_over(directory: DataDirectory, roster: Roster, lost: str, new: NewHost)
         if lost in hosts_of(config).values() and not is_ours(lost):
             raise _has_processes(config)
         return
-    try:
-        roster.refresh()
-    except Unavailable as error:
-        raise Unavailable(f"a majority of the hosts must run to replace one: {error}") from error
-    config = load_config(directory.config)
-    if not (here := processes_here(config)):
-        _move(directory.path, config, roster, lost, new)
-    elif not any(lost in (host, *roster.history.get(name, ())) for name, host in here.items()):
-        raise _has_processes(config)
+    _record(console, directory, follower, lost, new)
 
 
-def _move(folder: Path, config: ClusterConfig, roster: Roster, lost: str, new: NewHost) -> None:
+def _record(
+    console: Console, directory: DataDirectory, follower: RosterFollower, lost: str, new: NewHost
+) -> None:
+    """Write the wish, unless an interrupted command has done so."""
+    deadline_ms = now_ms() + HOST_CHANGE_MS
+    while True:
+        try:
+            follower.refresh()
+        except Unavailable as error:
+            raise Unavailable(
+                f"a majority of the hosts must run to replace one: {error}"
+            ) from error
+        if here := processes_here(follower.config):
+            history = follower.roster.history
+            if not any(lost in (host, *history.get(name, ())) for name, host in here.items()):
+                raise _has_processes(follower.config)
+            return
+        own = _checked_address(directory.path, follower.config, lost, new)
+        for warning in _warnings(directory.path, follower, lost, new.zone):
+            console.print(warning, style="yellow", markup=False)
+        try:
+            follower.write(replaced(follower.roster, follower.config, lost, own, new.zone))
+        except Unavailable:  # another host may be being replaced, too
+            if now_ms() > deadline_ms:
+                raise
+            time.sleep(REPORT_MS / 1000)
+
+
+def replaced(
+    roster: Roster, config: ClusterConfig, lost: str, own: str, zone: str | None
+) -> Roster:
+    """Return `roster` with the host `own` in place of the `lost` one. Raises InvalidInput."""
+    names = [name for name, host in hosts_of(config).items() if host == lost]
+    planned = [master.name for master in config.masters]
+    planned += config.etcd.names if config.etcd and is_placed_by_planner(config) else []
+    # The planner uses only hosts with slaves. One without keeps what its operator has put there.
+    has_slaves = any(slave.host == lost for slave in config.slaves)
+    vacated = [name for name in names if name in planned and has_slaves]
+    zone = zone or config.zone_of(lost)
+    change = Change(zones={own: zone} if zone else {}, vacant=(*(config.vacant or ()), *vacated))
+    roster = roster.changed(config, {name: own for name in names if name not in vacated}, change)
+    roster = roster.without(lost)
+    return replace(roster, wishes=roster.wishes.with_joining(own))
+
+
+def _checked_address(folder: Path, config: ClusterConfig, lost: str, new: NewHost) -> str:
+    """Return this machine's address, if it may replace `lost`. Raises InvalidInput, Rejected, OSError."""
     hosts = hosts_of(config)
     names = [name for name, host in hosts.items() if host == lost]
     if not names:
@@ -69,11 +119,21 @@ def _move(folder: Path, config: ClusterConfig, roster: Roster, lost: str, new: N
         raise InvalidInput(f"{lost} is no host of this cluster; those are {known}")
     own = own_address(config, new.address)
     _check_is_silent(config, lost)
-    check_others_are_a_majority(config, lost)
     asyncio.run(_check_is_away(folder, config, lost, names))
-    zone = new.zone or (config.zones or {}).get(lost)
-    roster.record(dict.fromkeys(names, own), Change(zones={own: zone}) if zone else None)
-    roster.save()
+    return own
+
+
+def _warnings(folder: Path, follower: RosterFollower, lost: str, zone: str | None) -> list[str]:
+    """Return what this machine's disk and zone would cost. A cluster that can't tell must be mended all the same."""
+    with suppress(QuarkparsecError):
+        view = ask_admin(folder, "admin_status")
+        if not view.get("autopilot"):  # release 0.9.0 doesn't say where its slaves are
+            return []
+        loads = ask_admin(folder, "admin_getLoad")
+        cluster = cluster_of(follower.config, follower.roster, view, loads)
+        forecast = of_replacement(cluster, lost, zone, free_bytes(folder))
+        return [line.replace(lost, "this machine") for line in warnings(forecast)]
+    return []
 
 
 def _has_processes(config: ClusterConfig) -> Rejected:

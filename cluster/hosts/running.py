@@ -5,10 +5,13 @@ from __future__ import annotations
 import asyncio
 import math
 import shutil
+from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import Final, NamedTuple
 
 import aiohttp
+from msgspec.structs import replace
 from rich.console import Console
 
 from cluster.access.former_secrets import former_marks
@@ -17,26 +20,27 @@ from cluster.bus.address_book import hosts_of
 from cluster.configuration.cluster_file import Authentication, ClusterConfig
 from cluster.disk.durable import make_folder, rename
 from cluster.disk.watched import version_of
-from cluster.etcd.member import HOST_FOLDER, EtcdMember
+from cluster.etcd.member import HOST_FOLDER, EtcdMember, members_here
 from cluster.following.keys import KEY_FILE
 from cluster.hosts import own_etcd
 from cluster.hosts.bundle import repack
 from cluster.hosts.joining import add_slaves
-from cluster.hosts.roster import Roster
+from cluster.hosts.progress import Progress
+from cluster.hosts.roster_follower import RosterFollower
+from cluster.hosts.stand_in import stand_in
 from cluster.limits import REPORT_MS
 from cluster.local.console.banner import banner
 from cluster.local.directory.admin_port import admin_client
-from cluster.local.directory.etcd_member import has_data
 from cluster.local.directory.hosts import is_ours, loopback_names, names_here
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.own_urls import public_url
 from cluster.local.launcher import processes, watch
 from cluster.local.supervisor.readiness import Readiness
-from cluster.local.supervisor.watchdog import Child, Watchdog
+from cluster.local.supervisor.watchdog import Child, Watchdog, etcd_child
 from cluster.runtime.logs import LogOptions
 from cluster.runtime.stop_signal import stop_signal
 from cluster.runtime.tasks import until_one_ends
-from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
 
 START_S: Final = 15.0
 """For so long, a process that is missing may just be starting."""
@@ -53,39 +57,55 @@ class Host(NamedTuple):
     names: set[str]
     """The masters, slaves and gateways that run here."""
     runs_etcd: bool
-    roster: Roster
+    follower: RosterFollower
     bundle: Path | None
 
     def etcd_members(self, config: ClusterConfig) -> list[EtcdMember]:
         """The etcd members that are run here."""
-        return own_etcd.own_members(self.directory, config) if self.runs_etcd else []
+        return members_here(self.directory.path, config) if self.runs_etcd else []
 
     def children(self, config: ClusterConfig) -> tuple[list[Child], list[Child]]:
         """The etcd members to run, and the other processes. Slaves and gateways stay as they were at the start."""
-        members = {each.name for each in self.etcd_members(config)}
-        masters = {each.name for each in config.masters}
-        others = (self.names - masters) | (names_here(config) & masters)
-        every = processes(self.config)
-        return [it for it in every if it.name in members], [
-            it for it in every if it.name in others
+        masters = names_here(config) & {master.name for master in config.masters}
+        others = [child for child in processes(self.config) if child.name in self.staying]
+        return [etcd_child(member.name) for member in self.etcd_members(config)], [
+            *(child for child in processes(config) if child.name in masters),
+            *others,
         ]
 
+    @property
+    def staying(self) -> set[str]:
+        """The slaves and gateways that run here."""
+        return self.names - {master.name for master in self.config.masters}
 
-def is_retired(roster: Roster) -> bool:
+    @property
+    def address(self) -> str | None:
+        """Where the others reach this machine; None if it plays several hosts."""
+        hosts = {host for name, host in hosts_of(self.config).items() if name in self.names}
+        return hosts.pop() if len(hosts) == 1 else None
+
+
+def is_retired(follower: RosterFollower) -> bool:
     """Whether this machine has been a host until `retire-host`, and hasn't joined again."""
-    was_retired = any(each.retired and is_ours(each.retired) for each in roster.changes)
-    return was_retired and not names_here(roster.config)
+    retired = (change.retired for change in follower.roster.changes if change.retired)
+    return any(map(is_ours, retired)) and not names_here(follower.config)
 
 
 def put_aside_what_has_moved(host: Host) -> None:
-    """Move the data of a master and etcd member that another host has now: etcd would refuse it. Raises OSError."""
-    config, path = host.roster.config, host.directory.path
-    folders = {each.name: path / each.name for each in config.masters}
-    if config.etcd is not None and not own_etcd.own_members(host.directory, config):
-        folders |= dict.fromkeys(config.etcd.names if host.runs_etcd else (), path / HOST_FOLDER)
+    """Move the data of a master and an etcd member that have left this host: etcd would refuse it. Raises OSError."""
+    config, path = host.follower.config, host.directory.path
+    if not host.follower.is_read:
+        return
+    folders: dict[str, Path] = {}
+    for master in config.masters:
+        *former, present = host.follower.roster.history.get(master.name) or [""]
+        if any(map(is_ours, former)) and not is_ours(present):
+            folders[master.name] = path / master.name
+    has_had_member = any(map(is_ours, host.follower.roster.control_plane(config).former_hosts))
+    if host.runs_etcd and has_had_member and not members_here(path, config):
+        folders[HOST_FOLDER.parent.name] = path / HOST_FOLDER
     for name, folder in folders.items():
-        *former, present = host.roster.history.get(name) or [""]
-        if folder.exists() and any(map(is_ours, former)) and not is_ours(present):
+        if folder.exists():
             make_folder(path / FORMER)
             shutil.rmtree(path / FORMER / name, ignore_errors=True)
             rename(folder, path / FORMER / name)
@@ -112,57 +132,104 @@ async def run(console: Console, host: Host, logs: LogOptions) -> None:
         async with Watchdog(console, host.directory, others, logs) as of_others:
             telling = asyncio.create_task(_tell(console, host, has_run=has_run))
             try:
-                following = _follow_roster(console, host, of_etcd, of_others)
-                await until_one_ends([stop.wait(), following, _follow_secrets(console, host)])
+                has_changed = asyncio.Event()
+                following = _follow_roster(console, host, of_etcd, of_others, has_changed)
+                await until_one_ends(
+                    [stop.wait(), following, _keep_bundle(console, host, has_changed)]
+                )
             finally:
                 telling.cancel()
 
 
 async def _follow_roster(
-    console: Console, host: Host, of_etcd: Watchdog, of_others: Watchdog
+    console: Console,
+    host: Host,
+    of_etcd: Watchdog,
+    of_others: Watchdog,
+    has_changed: asyncio.Event,
 ) -> None:
     """Keep this host's files and processes up to date, until it is retired. Raises Rejected if it is replaced."""
-    is_missing = host.bundle is not None and not host.bundle.exists()
-    if (
-        is_missing
-        or host.roster.history
-        or host.config.host_changes
-        or former_marks(host.directory.path)
-    ):
-        await _repack(console, host)  # these may have changed while this host was off
-    staying = host.names - {each.name for each in host.config.masters}
+    follower, directory = host.follower, host.directory
+    applied, prepared = host.config, None
+    async for config in follower.follow(console, host.config):
+        if config != applied:
+            if is_retired(follower):
+                _save_if_possible(follower)
+                console.print(
+                    "This host was retired, so it stops. The cluster no longer needs its data"
+                )
+                return
+            _check_is_not_replaced(host, config)
+            if not await _apply(host, config, of_etcd, of_others):
+                continue
+            applied = config
+            has_changed.set()
+        await _register(host)
+        is_new = prepared != (prepared := config.learner)
+        if is_new and not host.runs_etcd and config.learner and is_ours(config.learner.host):
+            await own_etcd.prepare(console, directory, config)
+
+
+def _check_is_not_replaced(host: Host, config: ClusterConfig) -> None:
     before = hosts_of(host.config)
-    async for config in host.roster.follow(console, host.config):
-        if is_retired(host.roster):
-            console.print(
-                "This host was retired, so it stops. The cluster no longer needs its data"
-            )
-            return
-        for name, place in hosts_of(config).items():
-            if name in staying and place != before[name] and not is_ours(place):
-                raise Rejected(f"{place} has replaced this host; don't start it again")
-        members, others = host.children(config)
-        await of_others.keep_only(others)
-        await of_etcd.keep_only(members)
+    for name, place in hosts_of(config).items():
+        if name in host.staying and place != before[name] and not is_ours(place):
+            _save_if_possible(host.follower)
+            raise Rejected(f"{place} has replaced this host; don't start it again")
+
+
+def _save_if_possible(follower: RosterFollower) -> None:
+    with suppress(QuarkparsecError, OSError):
+        follower.save()
+
+
+async def _apply(
+    host: Host, config: ClusterConfig, of_etcd: Watchdog, of_others: Watchdog
+) -> bool:
+    """Run what `config` gives this host, and nothing else. Returns False if its files couldn't be changed.
+
+    What has moved away stops first. A failed disk may be why it has moved, and two processes mustn't have one name.
+    """
+    members, others = host.children(config)
+    await of_others.stop_all_but(others)
+    await of_etcd.stop_all_but(members)
+    try:
+        host.follower.save()  # in this thread, which also drops removed slaves from the file
         put_aside_what_has_moved(host)
-        for member in () if host.runs_etcd else own_etcd.own_members(host.directory, config):
-            if before.get(member.name) != member.endpoint.host and not has_data(member.folder):
-                advice = await own_etcd.prepare(host.directory, host.roster)
-                warning = f"Warning: {member.name} belongs here now; {advice}"
-                console.print(warning, style="yellow", markup=False)
-        await _repack(console, host)
+    except (QuarkparsecError, OSError):
+        return False
+    await of_etcd.keep_only(members)
+    await of_others.keep_only(others)
+    return True
 
 
-async def _follow_secrets(console: Console, host: Host) -> None:
-    """Keep the secrets in the bundle up to date, and the withdrawn tokens, which a new host must refuse, too."""
+async def _register(host: Host) -> None:
+    """Tell the planner that this host starts what the roster gives it. A write that fails is repeated."""
+    roster, address = host.follower.roster, host.address
+    if address and host.config.etcd and roster.launchers.get(address) != host.runs_etcd:
+        registered = replace(roster, launchers={**roster.launchers, address: host.runs_etcd})
+        with suppress(QuarkparsecError):
+            await asyncio.to_thread(host.follower.write, registered)
+
+
+async def _keep_bundle(console: Console, host: Host, has_changed: asyncio.Event) -> None:
+    """Keep the bundle up to date: the hosts, the secrets, and the withdrawn tokens, which a new host must refuse.
+
+    `has_changed` is set after a change of the hosts. Packing may take long, so nothing waits for it.
+    """
+    is_missing = host.bundle is not None and not host.bundle.exists()
+    has_history = host.follower.roster.history or host.config.host_changes
+    if is_missing or has_history or former_marks(host.directory.path):
+        has_changed.set()  # these may have changed while this host was off
     users = Authentication()
     files = [host.directory.secret, host.directory.token]
     files += [host.directory.path / name for name in (users.key, users.withdrawn, KEY_FILE)]
     packed = version_of(files)
     while True:
-        await asyncio.sleep(REPORT_MS / 1000)
-        if packed != (packed := version_of(files)):
+        if packed != (packed := version_of(files)) or has_changed.is_set():
+            has_changed.clear()
             await _repack(console, host)
+        await asyncio.sleep(REPORT_MS / 1000)
 
 
 async def _repack(console: Console, host: Host) -> None:
@@ -195,6 +262,15 @@ async def _finish_joining(console: Console, host: Host) -> bool:
             return has_joined
 
 
+async def _show_joining(console: Console, host: Host, admin: RpcClient) -> None:
+    """Show the planner's steps for as long as it works on this host's wish to join."""
+    progress = Progress(partial(console.print, markup=False, highlight=False))
+    while host.address in host.follower.roster.wishes.joining:
+        with suppress(QuarkparsecError):
+            progress.show(await admin.call("admin_status"))
+        await asyncio.sleep(REPORT_MS / 1000)
+
+
 async def _tell(console: Console, host: Host, *, has_run: bool) -> None:
     """Print where everything is once all hosts take part, and what goes wrong.
 
@@ -209,6 +285,9 @@ async def _tell(console: Console, host: Host, *, has_run: bool) -> None:
         aiohttp.ClientSession() as session,
         asyncio.TaskGroup() as tasks,
     ):
+        tasks.create_task(_show_joining(console, host, admin))
+        if host.address and host.config.etcd:
+            tasks.create_task(stand_in(host.follower.identity, admin, host.address))
         readiness = Readiness(
             admin,
             RpcClient(session, public_url(directory.path, host.config, own)),

@@ -64,7 +64,7 @@ from cluster.local.sizing.choice import describe
 from cluster.local.supervisor.adding import add_slave
 from cluster.local.supervisor.log_files import open_console
 from cluster.local.supervisor.readiness import Readiness
-from cluster.local.supervisor.watchdog import Child, Watchdog
+from cluster.local.supervisor.watchdog import Child, Watchdog, etcd_child
 from cluster.migration.directory import migrate, needs_migration
 from cluster.runtime.cores import usable_cores
 from cluster.runtime.engine import wanted_engine
@@ -260,10 +260,9 @@ def processes(config: ClusterConfig, *, dev: bool = False, in_memory: bool = Fal
     flags = {"master": ["--in-memory"]} if in_memory else {}
     gateways = {name: one for one in config.own_gateways for name in one.process_names}
     shared = {name: one for name, one in gateways.items() if one.shares_port}
-    return [
+    return [*map(etcd_child, etcd_member_names(config))] + [
         Child(name, (kind, "--name", name, *flags.get(kind, ())), shared.get(name))
         for kind, names in (
-            ("etcd", etcd_member_names(config)),
             ("master", [master.name for master in config.masters]),
             ("slave", [slave.name for slave in config.slaves if not dev]),
             ("gateway", list(gateways)),

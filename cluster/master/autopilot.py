@@ -5,12 +5,15 @@ from __future__ import annotations
 import asyncio
 import logging
 import time
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable, Sequence
 from typing import Final
 
 from msgspec.structs import replace
 
 from cluster.bus.identity import Identity
+from cluster.limits import REPORT_MS
+from cluster.master.control_plane import MasterControlPlane, PortBlocked
+from cluster.master.health import HealthMonitor
 from cluster.master.moves import MasterMoves
 from cluster.master.splits import MasterSplits
 from cluster.master.spreading import MasterSpreading
@@ -19,10 +22,12 @@ from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.revisions import allows_sums
 from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
 from quarkparsec.placement.autopilot import Autopilot, Situation, Split
+from quarkparsec.placement.control_pilot import Description
+from quarkparsec.placement.control_plane import ControlChange, DismissSlave
 from quarkparsec.placement.planner import Step
 from quarkparsec.root.failover.eligibility import Eligibility
 from quarkparsec.root.machine import RootMachine
-from quarkparsec.wire.autopilot import AutopilotView
+from quarkparsec.wire.autopilot import AutopilotView, CopyView
 from quarkparsec.wire.health import ClusterHealth
 from quarkparsec.wire.operations import (
     AutopilotOrder,
@@ -34,6 +39,9 @@ from quarkparsec.wire.operations import (
 
 POLL_MS: Final = 20
 """How often the master looks whether a move has ended, or new settings are durable."""
+
+CHANGE_REST_MS: Final = 100
+"""The pause after a change of the control plane. The next one is usually due at once."""
 
 log = logging.getLogger("autopilot")
 
@@ -48,10 +56,11 @@ class MasterAutopilot:
         driver: Driver,
         moves: MasterMoves,
         splits: MasterSplits,
-        before: AutopilotView | None,
+        health: HealthMonitor,
+        left_ms: Callable[[], int],
     ) -> None:
-        """`before`: what the last leading master has told."""
-        defaults = identity.config.autopilot_defaults
+        """`health` has what the last leading master has told. `left_ms` says for how long this one surely leads."""
+        defaults, before = identity.config.autopilot_defaults, health.latest.autopilot
         self._autopilot: Final = Autopilot(now_ms(), defaults, machine.minute, before)
         self.hear: Final = self._autopilot.hear
         self.lacking_room: Final = self._autopilot.lacking_room
@@ -63,15 +72,20 @@ class MasterAutopilot:
         told = before.spreading if before else None
         self._spreading: Final = MasterSpreading(machine, driver, told, self._until)
         self._changing: Final = asyncio.Lock()
-        self._task: asyncio.Task[None] | None = None
-        """Carries out the last step."""
+        self._health: Final = health
+        self._control_plane: Final = MasterControlPlane(identity, health, left_ms)
+        self._tending: asyncio.Task[None] | None = None
+        """Looks after the control plane, once there are several hosts."""
+        self._situation: Situation | None = None
+        self._tasks: Final[dict[Step | Split, asyncio.Task[None]]] = {}
+        """They carry out the steps that are under way."""
+        self._resume(before.copies if before else ())
 
     @property
     def view(self) -> AutopilotView:
         """What operators and the standbys are told."""
-        return replace(
-            self._autopilot.view(self._machine.topology), spreading=self._spreading.view
-        )
+        view = self._autopilot.view(self._machine.topology, self._moves.movers.copies)
+        return replace(view, spreading=self._spreading.view)
 
     def committed(self, block: RootBlock) -> None:
         """Count the transactions of a new root block."""
@@ -81,32 +95,36 @@ class MasterAutopilot:
 
     def tick(self, status: ClusterHealth, eligibility: Eligibility) -> None:
         """Begin a step if one is due."""
-        machine, is_moving = self._machine, bool(self._moves.mover.under_way)
-        if is_moving and not self._autopilot.step:
+        machine, movers = self._machine, self._moves.movers
+        if movers.moves and not self._tasks:
             self._autopilot.give_way(now_ms())
-        situation = Situation(
+        self._situation = situation = Situation(
             machine.topology,
             status,
             eligibility.preferred(now_ms(), machine.topology.groups),
-            is_moving or machine.is_rearranging,
+            bool(movers.under_way) or machine.is_rearranging,
             self._why_no_split(),
             allows_sums(machine.head.revision, any_key=self._genesis.contract_calls == "any_key"),
+            () if movers.is_draining else [move.change for move in movers.moves.values()],
         )
         if step := self._autopilot.look(now_ms(), int(time.time()), situation):
-            self._task = asyncio.create_task(self._take(step))
+            log.info("the autopilot will %s, because %s", step.action, step.reason)
+            self._start(step, self._take(step))
+        if self._tending is None and self._has_hosts():
+            self._tending = asyncio.create_task(self._tend_control_plane())
         self._spreading.tick(status.full_slaves, has_backlog=self._autopilot.has_backlog)
 
     async def give_way(self, order: MoveShard | RemoveSlave | Reshard) -> None:
         """Make way for an operator's order. Raises Rejected instead of cancelling a copy for one that must fail."""
         if isinstance(order, Reshard):
             self._splits.check(order.shard_count)
-        elif self._autopilot.step:
+        elif self._tasks:
             self._moves.check(order)
         self._autopilot.give_way(now_ms())
-        await self._end_step("an operator's request goes first")
+        await self._end_steps([*self._tasks], "an operator's request goes first")
 
     async def change(self, order: AutopilotOrder) -> None:
-        """Change the settings, and wait until they are durable. A pause also ends the move that is under way."""
+        """Change the settings, and wait until they are durable. A pause also ends the moves that serve no wish."""
         if not isinstance(order, SetAutopilot):
             await self._spreading.obey(order)
             return
@@ -116,46 +134,116 @@ class MasterAutopilot:
             await self._until(lambda: machine.topology.autopilot == settings)
         log.info("the autopilot is %s", settings.text)
         if not settings.is_on:
-            await self._end_step("the autopilot was paused")
+            topology = self._machine.topology
+            own = [step for step in self._tasks if not self._autopilot.is_wished(step, topology)]
+            await self._end_steps(own, "the autopilot was paused")
 
     def close(self) -> None:
-        """Stop waiting for the step."""
-        if self._task is not None:
-            self._task.cancel()
+        """Stop waiting for the steps, and change nothing more."""
+        for task in (*self._tasks.values(), *filter(None, [self._tending])):
+            task.cancel()
+        self._control_plane.close()
 
-    async def _end_step(self, reason: str) -> None:
-        """Cancel a move, or wait for a step that can't be cancelled any more."""
-        while self._task is not None and not self._task.done():
-            if isinstance(self._autopilot.step, Step):
-                self._moves.cancel(reason)
-            await asyncio.wait([self._task], timeout=POLL_MS / 1000)
+    # --- replicas
 
-    async def _take(self, step: Step | Split) -> None:
-        log.info("the autopilot will %s, because %s", step.action, step.reason)
+    def _resume(self, copies: Sequence[CopyView]) -> None:
+        self._moves.resume(copies)
+        for copy in copies:
+            if copy.reason and copy.shard_id in self._moves.movers.moves:
+                step = self._autopilot.resume(copy)
+                self._start(step, self._until_moved(step))
+
+    def _start(self, step: Step | Split, work: Awaitable[None]) -> None:
+        self._tasks[step] = asyncio.create_task(self._see_through(step, work))
+
+    async def _see_through(self, step: Step | Split, work: Awaitable[None]) -> None:
+        reason = ""
         try:
-            await (
-                self._move(step)
-                if isinstance(step, Step)
-                else self._splits.split(step.shard_count)
-            )
+            await work
         except QuarkparsecError as error:
+            reason = str(error)
             log.warning(
                 "the autopilot could not %s: %s; if this repeats, read the slaves' logs",
                 step.action,
                 error,
             )
-            self._autopilot.ended(now_ms(), str(error))
-        else:
-            self._autopilot.ended(now_ms())
+        del self._tasks[step]
+        self._autopilot.ended(now_ms(), int(time.time()), step, reason)
 
-    async def _move(self, step: Step) -> None:
-        """Raises Rejected if the move fails. A replica that only has to lead does so later."""
-        mover = self._moves.mover
-        self._moves.begin(step.move)
-        if mover.under_way:
-            await self._until(lambda: not mover.under_way)
-            if reason := mover.statuses[-1].reason:
-                raise Rejected(reason)
+    async def _end_steps(self, steps: Sequence[Step | Split], reason: str) -> None:
+        """Cancel moves, and wait for the `steps` that can't be cancelled any more."""
+        while left := [step for step in steps if step in self._tasks]:
+            for step in left:
+                if isinstance(step, Step):
+                    self._moves.cancel(step.move.shard_id, reason)
+            await asyncio.wait([self._tasks[step] for step in left], timeout=POLL_MS / 1000)
+
+    async def _take(self, step: Step | Split) -> None:
+        """Raises QuarkparsecError if the step fails. A replica that only has to lead does so later."""
+        if isinstance(step, Split):
+            await self._splits.split(step.shard_count)
+            return
+        self._moves.begin(step.move, is_alone=False)
+        if step.move.shard_id in self._moves.movers.moves:
+            await self._until_moved(step)
+
+    async def _until_moved(self, step: Step) -> None:
+        """Raises Rejected if the move fails."""
+        movers, shard_id = self._moves.movers, step.move.shard_id
+        await self._until(lambda: shard_id not in movers.moves)
+        reasons = [status.reason for status in movers.statuses if status.move.shard_id == shard_id]
+        if any(reasons[-1:]):
+            raise Rejected(reasons[-1])
+
+    # --- masters and etcd members
+
+    def _has_hosts(self) -> bool:
+        config = self._health.config
+        hosts = {*config.hosts, *(place.host for place in self._machine.topology.slaves)}
+        return len(hosts) > 1 or bool(config.host_changes)
+
+    async def _tend_control_plane(self) -> None:
+        """Make one change after the other. One that fails is decided anew, because it may have been made."""
+        said = ""
+        while True:
+            rest_ms = REPORT_MS
+            try:
+                control = await self._control_plane.read()
+                situation = self._situation and self._situation._replace(
+                    topology=self._machine.topology
+                )
+                if situation and (
+                    due := self._autopilot.look_at_control_plane(now_ms(), situation, control)
+                ):
+                    await self._change_control_plane(*due)
+                    rest_ms, said = CHANGE_REST_MS, ""
+            except (QuarkparsecError, OSError) as error:
+                if said != (said := str(error)):
+                    log.info("the masters and etcd members stay as they are for now: %s", error)
+            await asyncio.sleep(rest_ms / 1000)
+
+    async def _change_control_plane(
+        self, change: ControlChange, words: Description | None
+    ) -> None:
+        """Raises QuarkparsecError, OSError."""
+        error = ""
+        try:
+            if isinstance(change, DismissSlave):
+                self._moves.dismiss(change.name, host_leaves=True)
+                await self._until(lambda: not self._moves.movers.is_draining)
+            else:
+                await self._control_plane.make(change)
+        except PortBlocked as refusal:
+            error = str(refusal)
+        if words is None:
+            log.info("the autopilot has made the change %s", change)
+        elif error:
+            log.warning("the autopilot could not %s: %s", words.action, error)
+        else:
+            log.info("the autopilot will %s, because %s", *words)
+        self._autopilot.changed_control_plane(now_ms(), int(time.time()), change, words, error)
+
+    # --- within
 
     async def _until(self, is_done: Callable[[], bool]) -> None:
         """Raises Unavailable if this master stops first."""

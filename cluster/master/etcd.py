@@ -16,13 +16,15 @@ import re
 import ssl
 import time
 from base64 import b64decode, b64encode
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final, NamedTuple, NoReturn
 
 from cluster.access.trust import client_context, load_client_certificate
 from cluster.bus.address_book import Place
-from cluster.configuration.cluster_file import EtcdConfig
+from cluster.bus.identity import Identity
+from cluster.configuration.cluster_file import Endpoint, EtcdConfig
+from cluster.configuration.hosts_etcd import is_of_new_cluster
 from cluster.disk import bounded
 from cluster.limits import ETCD_ATTEMPT_MS, ETCD_TIMEOUT_MS
 from quarkparsec.codec.json_text import read_json
@@ -72,6 +74,12 @@ class Access(NamedTuple):
     login: dict[str, str] | None
     answer_s: float = 0.0
     """How slow an earlier client has found the members."""
+    further: Callable[[], Sequence[Place]] = tuple
+    """Where else members may be by now. A client looks there after all `endpoints` have failed."""
+
+    def only(self, endpoints: Sequence[Place]) -> Access:
+        """This access to no other members than these."""
+        return self._replace(endpoints=tuple(endpoints), further=tuple)
 
     def beginning_with(self, host: str) -> Access:
         """This access with the members on a host first. No network lies between them and a master there."""
@@ -105,6 +113,26 @@ def load_access(folder: Path, config: EtcdConfig) -> Access:
     return Access(config.endpoints, tls, login)
 
 
+def etcd_access(identity: Identity, *, tries_all_hosts: bool = False) -> Access | None:
+    """How to reach etcd, wherever its members move; None if there is none. Raises InvalidInput.
+
+    `tries_all_hosts` is for a host that may have been off for so long that it knows none of the present members.
+    """
+    if (etcd := identity.config.etcd) is None:
+        return None
+
+    def further() -> list[Place]:
+        config = identity.present_config()
+        present = config.etcd or etcd
+        places = [*map(identity.place, present.names, present.endpoints)]
+        if tries_all_hosts and is_of_new_cluster(present):
+            places += [Endpoint(gateway.host, places[0].port) for gateway in config.gateways]
+        return places
+
+    endpoints = tuple(map(identity.place, etcd.names, etcd.endpoints))
+    return load_access(identity.folder, etcd)._replace(endpoints=endpoints, further=further)
+
+
 def _load_tls(folder: Path, config: EtcdConfig) -> ssl.SSLContext | None:
     if config.ca is None:
         return None
@@ -130,6 +158,8 @@ class Etcd:
         self._access: Final = access
         self._endpoints: Final = list(access.endpoints)
         """The first one is asked first."""
+        self._failures = 0
+        """The attempts that have failed since the last answer."""
         self._connection: http.client.HTTPConnection | None = None
         self._token: str | None = None
         """The token from the last login. Every member knows it, and a login takes much longer than a request."""
@@ -266,12 +296,18 @@ class Etcd:
             self._token = None
         self.close()
         self._endpoints.append(self._endpoints.pop(0))
+        self._failures += 1
+        if self._failures % len(self._endpoints) == 0:
+            for place in self._access.further():
+                if _place(place) not in map(_place, self._endpoints):
+                    self._endpoints.insert(0, place)
 
     def _attempt(self, path: str, body: Mapping[str, Any], timeout_s: float) -> dict[str, Any]:
         """One request to the first endpoint. After other errors than these two, nobody knows its outcome."""
         connection, began_s = self._ready(timeout_s), time.monotonic()
         answer = self._send(connection, path, body)
         self._timeouts, self._answer_s = 0, max(time.monotonic() - began_s, 0.75 * self._answer_s)
+        self._failures = 0
         self._seen = int(answer.get("header", {}).get("revision", self._seen))
         return answer
 

@@ -10,12 +10,12 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Callable, Sequence, Set
+from collections.abc import Callable, Mapping, Sequence, Set
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from typing import Any, Final, TypeVar
 
-from cluster.bus.address_book import Place
+from cluster.configuration.cluster_file import Endpoint
 from cluster.limits import REPORT_MS
 from cluster.master.etcd import SLOWEST_ANSWER_S, Access, Etcd, delete
 from cluster.runtime.driver import now_ms
@@ -40,16 +40,19 @@ Result = TypeVar("Result")
 class _Member:
     """One member, with a client and a thread of its own, because the client blocks."""
 
-    def __init__(self, name: str, place: Place, access: Access) -> None:
-        self.process: Final = ProcessId("etcd", name)
+    def __init__(self, name: str, place: Endpoint, access: Access) -> None:
+        self.process = ProcessId("etcd", name)
+        """A member that is moving here has another name until the old one is gone."""
         self.place: Final = place
-        self.etcd: Final = Etcd(access._replace(endpoints=(place,)))
+        self.etcd: Final = Etcd(access.only([place]))
         self.id = ""
+        self.leads = False
         self.commits = False
         """Whether it has committed the last probe."""
         self.probe_ms = 0
         """How long the last probe took; 0 if it failed."""
         self.unreachable: tuple[str, ...] = ()
+        self.has_told_links = False
         self.next_links_look_ms = now_ms() + 2 * REPORT_MS
         self._thread: Final = ThreadPoolExecutor(1, name)
 
@@ -71,22 +74,46 @@ class _Member:
 class EtcdHealth:
     """Tells the leading master's `HealthTracker` how the members are."""
 
-    def __init__(
-        self, tracker: HealthTracker, names: Sequence[str], access: Access, host: str, prefix: str
-    ) -> None:
+    def __init__(self, tracker: HealthTracker, access: Access, host: str, prefix: str) -> None:
         """`host` is that of this master. `prefix` is the beginning of the keys that it may write."""
         self.avoided: Set[str] = frozenset()
         """The hosts on which etcd's leader shouldn't be."""
         self._tracker: Final = tracker
         self._host: Final = host
         self._probe: Final = [delete(f"{prefix}probe", f"{prefix}probe~")]
-        places = zip(names, access.endpoints, strict=True)
-        self._members: Final = [_Member(name, place, access) for name, place in places]
-        self._tasks: Final = [asyncio.create_task(self._watch(member)) for member in self._members]
+        self._access: Final = access
+        self._members: Final[dict[_Member, asyncio.Task[None]]] = {}
+
+    def follow(self, places: Mapping[str, Endpoint]) -> None:
+        """Ask the members at `places` from now on, and no others."""
+        names = {place: name for name, place in places.items()}
+        changed = [
+            member for member in self._members if names.get(member.place) != member.process.name
+        ]
+        for member in changed:
+            self._tracker.lose(member.process)
+        for member in changed:
+            if member.place not in names:
+                self._members.pop(member).cancel()
+                continue
+            member.process = ProcessId("etcd", names[member.place])
+            if member.commits:
+                self._report(member)
+        for place in names.keys() - {member.place for member in self._members}:
+            member = _Member(names[place], place, self._access)
+            self._members[member] = asyncio.create_task(self._watch(member))
+
+    def works_on(self, host: str) -> bool:
+        """Whether a member on `host` has committed the last probe, and is known to reach all others that have."""
+        return any(
+            member.commits and member.has_told_links and not member.unreachable
+            for member in self._members
+            if member.place.host == host
+        )
 
     def close(self) -> None:
         """Stop asking."""
-        for task in self._tasks:
+        for task in self._members.values():
             task.cancel()
 
     async def _watch(self, member: _Member) -> None:
@@ -103,8 +130,8 @@ class EtcdHealth:
 
     async def _look_at(self, member: _Member) -> None:
         """Raises Rejected or Unavailable if `member` doesn't even tell its status."""
-        member.id, leads = await member.ask(member.etcd.identify)
-        if leads and member.place.host in self.avoided - {self._host}:
+        member.id, member.leads = await member.ask(member.etcd.identify)
+        if member.leads and member.place.host in self.avoided - {self._host}:
             await self._take_lead_from(member)
         try:
             await member.ask(member.probe, self._probe)
@@ -113,7 +140,11 @@ class EtcdHealth:
         else:
             member.commits = True
             await self._look_at_links(member)
-        self._tracker.hear(member.process, leads=leads, behind_at=None if member.commits else 0)
+        self._report(member)
+
+    def _report(self, member: _Member) -> None:
+        behind_at = None if member.commits else 0
+        self._tracker.hear(member.process, leads=member.leads, behind_at=behind_at)
         self._tracker.hear_of_links(member.process.name, member.unreachable, (), "etcd")
 
     async def _look_at_links(self, member: _Member) -> None:
@@ -124,11 +155,13 @@ class EtcdHealth:
             if other.commits and other.place.host != member.place.host
         ]
         if not (member.unreachable or (others and now_ms() >= member.next_links_look_ms)):
+            member.has_told_links |= len(self._members) == 1
             return
         member.next_links_look_ms = now_ms() + LINKS_LOOK_MS
         peers = await member.ask(member.etcd.active_peers)
         missed = [] if peers is None else [other for other in others if other.id not in peers]
         member.unreachable = tuple(other.process.name for other in missed)
+        member.has_told_links = True
 
     async def _take_lead_from(self, leader: _Member) -> None:
         own = [member for member in self._members if member.id and member.place.host == self._host]

@@ -9,13 +9,13 @@ from __future__ import annotations
 import asyncio
 import logging
 import time
-from collections.abc import Callable, Set
+from collections.abc import Callable, Mapping, Set
 from typing import Final
 
 from msgspec.structs import replace
 
 from cluster.bus.connection import Connection
-from cluster.configuration.cluster_file import ClusterConfig
+from cluster.configuration.cluster_file import ClusterConfig, Endpoint
 from cluster.limits import SCRAPE_RELAY_MS
 from cluster.master.etcd import Access
 from cluster.master.etcd_health import EtcdHealth
@@ -60,14 +60,33 @@ class HealthMonitor:
         self._master: Final = ProcessId("master", master)
         self._present_config: Final = present_config
         config = present_config()
-        etcd = [] if config.etcd is None else config.etcd.names
+        self._followed: ClusterConfig | None = None
+        """The configuration with the roster as this master has read it last. cluster.json gets that later."""
+        self._members = _members_of(config)
         self._reporters: Final[dict[Connection, ProcessId]] = {}
         """Who has reported over each connection. A replaced host that returns has the names of its successor."""
         self.hear_of_links: Final = self._tracker.hear_of_links
         self.hear_of_upkeep: Final = self._tracker.hear_of_upkeep
         self._watch: Final = watch or LossWatch()
         host = config.master(master).host
-        self._etcd: Final = access and EtcdHealth(self._tracker, etcd, access, host, etcd_prefix)
+        self._etcd: Final = access and EtcdHealth(self._tracker, access, host, etcd_prefix)
+        if self._etcd:
+            self._etcd.follow(self._members)
+
+    @property
+    def config(self) -> ClusterConfig:
+        """The newest configuration that this master knows."""
+        return self._followed or self._present_config()
+
+    def follow(self, config: ClusterConfig, members: Mapping[str, Endpoint] | None) -> None:
+        """Expect the processes of `config`. `members`: etcd's voters by their names, if they are known."""
+        self._followed, self._members = config, members or _members_of(config)
+        if self._etcd:
+            self._etcd.follow(self._members)
+
+    def etcd_works_on(self, host: str) -> bool:
+        """Whether the etcd member on `host` commits writes, and reaches the others."""
+        return self._etcd is not None and self._etcd.works_on(host)
 
     def close(self) -> None:
         """Ask nobody any more."""
@@ -131,9 +150,12 @@ class HealthMonitor:
         self._tracker.latest = replace(before, autopilot=autopilot)
         self._tracker.hear(self._master, leads=True, release=RELEASE)
         slaves = {ProcessId("slave", it.name): Site(it.host, it.zone) for it in topology.slaves}
-        now = self._tracker.tick(
-            now_ms(), int(time.time()), _sites(self._present_config()) | slaves, topology.groups
-        )
+        if self._followed is None:
+            self._members = _members_of(self.config)
+        if self._etcd:
+            self._etcd.follow(self._members)
+        sites = _sites(self.config, self._members) | slaves
+        now = self._tracker.tick(now_ms(), int(time.time()), sites, topology.groups)
         _log_absences(before, now)
         _log_faults(before, now)
         return now != before
@@ -149,18 +171,21 @@ class HealthMonitor:
         return [each for some in await asyncio.gather(*others) for each in some or ()]
 
 
-def _sites(config: ClusterConfig) -> dict[ProcessId, Site]:
-    """Where the masters, the etcd members and the gateways run."""
-    hosts = {ProcessId("master", each.name): each.host for each in config.masters}
-    if config.etcd is not None:
-        members = zip(config.etcd.names, config.etcd.endpoints, strict=True)
-        hosts |= {ProcessId("etcd", name): each.host for name, each in members}
-    hosts |= {ProcessId("gateway", it): config.gateway(it).host for it in config.gateway_names}
-    return {
-        process: Site(host, config.zone_of(host))
-        for process, host in hosts.items()
-        if process.name not in (config.vacant or ())
+def _members_of(config: ClusterConfig) -> Mapping[str, Endpoint]:
+    """Where the etcd members listen that have a host."""
+    members = zip(config.etcd.names, config.etcd.endpoints, strict=True) if config.etcd else ()
+    return {name: place for name, place in members if name not in (config.vacant or ())}
+
+
+def _sites(config: ClusterConfig, members: Mapping[str, Endpoint]) -> dict[ProcessId, Site]:
+    """Where the masters, the etcd `members` and the gateways run."""
+    masters = [master for master in config.masters if master.name not in (config.vacant or ())]
+    hosts = {ProcessId("master", master.name): master.host for master in masters}
+    hosts |= {ProcessId("etcd", name): place.host for name, place in members.items()}
+    hosts |= {
+        ProcessId("gateway", name): config.gateway(name).host for name in config.gateway_names
     }
+    return {process: Site(host, config.zone_of(host)) for process, host in hosts.items()}
 
 
 def _log_faults(before: ClusterHealth, now: ClusterHealth) -> None:

@@ -183,12 +183,12 @@ class Master:
         self.moves: Final = MasterMoves(machine, driver, asking, self._tell, self._lacking_room)
         self._splits: Final = MasterSplits(machine, driver, self.moves, self._slaves)
         self._autopilot: Final = MasterAutopilot(
-            identity, machine, driver, self.moves, self._splits, self._health.latest.autopilot
+            identity, machine, driver, self.moves, self._splits, self._health, left_ms
         )
         self._addresses: Final = SlaveAddresses(machine, driver, asking)
         self._eligibility: Final = Eligibility(REPORT_MS)
         self._failover: Final = ShardFailover(
-            machine, driver, self.moves, self._slaves, self._eligibility, config.replicas
+            machine, driver, self.moves, self._slaves, self._eligibility, self._health
         )
 
     @property

@@ -51,7 +51,7 @@ class LossWatch:
         own = tuple(each for each in access.endpoints if each.host == host)
         if len(own) != 1:
             await asyncio.Event().wait()
-        etcd, thread = Etcd(access._replace(endpoints=own)), ThreadPoolExecutor(1, "own-etcd")
+        etcd, thread = Etcd(access.only(own)), ThreadPoolExecutor(1, "own-etcd")
         try:
             await self._watch(etcd, thread)
         finally:

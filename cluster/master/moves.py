@@ -1,6 +1,6 @@
 """Moves of shards, and slaves that join and leave, in the master's process.
 
-This carries out the mover's decisions: it sends orders to slaves, changes the topology through the root machine, and
+This carries out the movers' decisions: it sends orders to slaves, changes the topology through the root machine, and
 runs the timers. Before a slave is added, the master connects to it. If nothing answers, or the slave has another
 chain or release, it is refused with the error of the handshake, and nothing changes.
 """
@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Any, Final
 
 from cluster.bus.connection import Credentials, connect
@@ -18,7 +18,7 @@ from cluster.bus.links import PeerLink
 from cluster.runtime.driver import Driver, now_ms
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
 from quarkparsec.interfaces.effects import Tick, WakeAt
-from quarkparsec.moving.mover import Mover
+from quarkparsec.moving.movers import Movers
 from quarkparsec.moving.plan import LackingRoom, check_drain, check_move, next_to_grow
 from quarkparsec.moving.states import (
     Dismiss,
@@ -37,6 +37,7 @@ from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.states import Held, Rearranged
 from quarkparsec.root.topology import Move, SlavePlace
 from quarkparsec.types import ShardId
+from quarkparsec.wire.autopilot import CopyView
 from quarkparsec.wire.moves import MoveOrder, MoveReport
 from quarkparsec.wire.operations import (
     AddSlave,
@@ -58,7 +59,7 @@ log = logging.getLogger("moves")
 
 
 class MasterMoves:
-    """The mover in the master's process."""
+    """The movers in the master's process."""
 
     def __init__(
         self,
@@ -68,7 +69,7 @@ class MasterMoves:
         tell: Callable[[str, MoveOrder], None],
         lacking_room: LackingRoom,
     ) -> None:
-        self.mover: Final = Mover(machine.term, machine.topology, lacking_room)
+        self.movers: Final = Movers(machine.term, machine.topology, lacking_room)
         self._credentials: Final = credentials
         self._machine: Final = machine
         self._driver: Final = driver
@@ -89,14 +90,14 @@ class MasterMoves:
             case RemoveSlave():
                 await self.settle()
                 self.dismiss(operation.name, operation.host_leaves)
-        return self.mover.view()
+        return self.movers.view()
 
     def check(self, order: MoveShard | RemoveSlave) -> None:
         """Raise Rejected if an order would be refused even with no move under way."""
         if isinstance(order, RemoveSlave):
-            check_drain(self.mover.fleet, order.name, order.host_leaves)
+            check_drain(self.movers.fleet, order.name, order.host_leaves)
         elif not self._only_leads(move := Move(order.shard_id, order.slave, order.instead_of)):
-            check_move(self.mover.fleet, move)
+            check_move(self.movers.fleet, move)
 
     async def settle(self) -> None:
         """Wait while a leader transfer is under way, or a shard is about to join again after a change.
@@ -104,29 +105,38 @@ class MasterMoves:
         Both are brief, and the master begins transfers by itself, so neither may make an operator's request fail.
         """
         deadline_ms = now_ms() + SETTLE_MS
-        while not self.mover.under_way and now_ms() < deadline_ms:
+        while not self.movers.under_way and now_ms() < deadline_ms:
             if not any(shard.is_changing(now_ms()) for shard in self._machine.shards):
                 return
             await asyncio.sleep(SETTLE_POLL_MS / 1000)
 
-    def begin(self, move: Move) -> None:
-        """Start to move a shard. If the slave has a replica already, it will only lead. Raises Rejected."""
+    def begin(self, move: Move, *, is_alone: bool = True) -> None:
+        """Start to move a shard. If the slave has a replica already, it will only lead. Raises Rejected.
+
+        Unless `is_alone`, other shards may be moving.
+        """
         if self._machine.splits:
             raise Rejected("the shards are being split; move them afterwards")
         if self._only_leads(move):
             self._driver.run(lambda: self._machine.prefer(now_ms(), move.shard_id, move.slave))
             log.info("%s will lead shard %d", move.slave, move.shard_id)
             return
-        self._carry_out(self.mover.begin(now_ms(), move))
+        self._carry_out(self.movers.begin(now_ms(), move, is_alone=is_alone))
         log.info("moving shard %d to %s", move.shard_id, move.slave)
 
-    def cancel(self, reason: str) -> None:
-        """End the current move, unless it is too late for that."""
-        self._carry_out(self.mover.cancel(now_ms(), reason))
+    def resume(self, copies: Iterable[CopyView]) -> None:
+        """Go on with the copies that the last leading master has begun."""
+        self._carry_out(self.movers.resume(now_ms(), copies))
+        for move in self.movers.moves.values():
+            log.info("shard %d goes on moving to %s", move.shard_id, move.target)
+
+    def cancel(self, shard_id: ShardId, reason: str) -> None:
+        """End the move of a shard, unless it is too late for that."""
+        self._carry_out(self.movers.cancel(now_ms(), shard_id, reason))
 
     def dismiss(self, name: str, host_leaves: bool = False) -> None:
         """Move all shards away from a slave, then remove it. Raises Rejected."""
-        self._carry_out(self.mover.dismiss(now_ms(), name, host_leaves))
+        self._carry_out(self.movers.dismiss(now_ms(), name, host_leaves))
         log.info("%s is being removed", name)
 
     def fill_up(self, replicas: int) -> bool:
@@ -139,16 +149,16 @@ class MasterMoves:
             shard_id = ShardId(excess[0])
             self._driver.run(lambda: self._machine.leave_alone(now_ms(), shard_id))
             return True
-        move = next_to_grow(self.mover.fleet, replicas)
-        if move is None or self.mover.under_way:
+        move = next_to_grow(self.movers.fleet, replicas)
+        if move is None or self.movers.under_way:
             return False
         self.begin(move)
         return True
 
     def check_rest(self) -> None:
         """Raise Rejected while a shard is moving."""
-        if self.mover.under_way:
-            raise Rejected(f"{self.mover.under_way}: the shards can be split afterwards")
+        if self.movers.under_way:
+            raise Rejected(f"{self.movers.under_way}: the shards can be split afterwards")
 
     async def _add(self, place: SlavePlace) -> None:
         """Add a slave to the cluster, once it has proved to be one. Raises Rejected, Unavailable."""
@@ -172,7 +182,7 @@ class MasterMoves:
         """Remove a slave once its waiting transactions are elsewhere, or if it can't say."""
         place = self._machine.topology.slave(name)
         try:
-            if place is not None and name in self.mover.fleet.connected:
+            if place is not None and name in self.movers.fleet.connected:
                 with contextlib.suppress(InvalidInput, Unavailable):
                     slave = await connect(
                         place.host, place.port, self._credentials, PeerLink(name)
@@ -182,7 +192,7 @@ class MasterMoves:
         except Rejected as refusal:
             self._step(RejectedByRoot(str(refusal)))
         else:
-            self._ask(self._machine.remove_slave, name)
+            self._ask(self._machine.remove_slave, name, None)
 
     # --- events
 
@@ -213,7 +223,7 @@ class MasterMoves:
         )
 
     def _step(self, event: Event) -> None:
-        self._carry_out(self.mover.step(now_ms(), event))
+        self._carry_out(self.movers.step(now_ms(), event))
 
     def _carry_out(self, effects: list[Effect]) -> None:
         for effect in effects:
@@ -221,22 +231,24 @@ class MasterMoves:
                 case Tell():
                     self._tell(effect.name, effect.order)
                 case HoldShard():
-                    self._ask(self._machine.hold, effect.shard_id)
+                    self._ask(self._machine.hold, effect.shard_id, effect.shard_id)
                 case ReleaseShard():
-                    self._ask(self._machine.release, effect.shard_id)
+                    self._ask(self._machine.release, effect.shard_id, effect.shard_id)
                 case Rearrange():
-                    self._ask(self._machine.move, effect.move)
+                    self._ask(self._machine.move, effect.move, effect.move.shard_id)
                 case Dismiss():
                     self._removal = asyncio.create_task(self._remove(effect.name))
                 case WakeAt():
                     self._wake_at(effect.at_ms)
 
-    def _ask(self, step: Callable[[int, Any], list[Any]], what: Any) -> None:
-        """Have the root machine take a step. If it refuses, tell the mover."""
+    def _ask(
+        self, step: Callable[[int, Any], list[Any]], what: Any, shard_id: ShardId | None
+    ) -> None:
+        """Have the root machine take a step. If it refuses, tell the mover of `shard_id`, or that of the drain."""
         try:
             self._driver.run(lambda: step(now_ms(), what))
         except (Rejected, Unavailable) as refusal:
-            self._step(RejectedByRoot(str(refusal)))
+            self._step(RejectedByRoot(str(refusal), shard_id))
 
     def _wake_at(self, at_ms: int) -> None:
         if self._timer is not None:

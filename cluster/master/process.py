@@ -19,7 +19,7 @@ from cluster.disk.monitor import disk_monitor
 from cluster.disk.pruning import Pruning
 from cluster.gateway.process import serve
 from cluster.master.copy_stamp import CopyStamp
-from cluster.master.etcd import Access, Etcd, load_access
+from cluster.master.etcd import Access, Etcd, etcd_access
 from cluster.master.etcd_log import Deposed, EtcdLog, LogStore, prefix_of
 from cluster.master.first_roots import first_roots
 from cluster.master.health import HealthMonitor
@@ -117,14 +117,6 @@ def check_succession(identity: Identity, name: str) -> Access | None:
     if config.etcd is None and len(config.masters) > 1:
         raise InvalidInput("several masters need etcd, but the configuration names none")
     return etcd_access(identity)
-
-
-def etcd_access(identity: Identity) -> Access | None:
-    """How to reach etcd, wherever its members move; None if there is none. Raises InvalidInput."""
-    if (etcd := identity.config.etcd) is None:
-        return None
-    endpoints = tuple(map(identity.place, etcd.names, etcd.endpoints))
-    return load_access(identity.folder, etcd)._replace(endpoints=endpoints)
 
 
 def _standstill(fault: DiskFault) -> str:

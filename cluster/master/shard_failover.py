@@ -13,6 +13,7 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from cluster.bus.connection import Connection
+from cluster.master.health import HealthMonitor
 from cluster.master.moves import MasterMoves
 from cluster.runtime.driver import Driver, now_ms
 from quarkparsec.errors import QuarkparsecError, Unavailable
@@ -49,11 +50,11 @@ class ShardFailover:
         moves: MasterMoves,
         slaves: Mapping[str, Connection],
         eligibility: Eligibility,
-        replicas: int,
+        health: HealthMonitor,
     ) -> None:
-        """`slaves` are the connected ones. `replicas`: how many each shard should have."""
+        """`slaves` are the connected ones."""
         self._moves: Final = moves
-        self._replicas: Final = replicas
+        self._health: Final = health
         self._machine: Final = machine
         self._driver: Final = driver
         self._slaves: Final = slaves
@@ -70,8 +71,8 @@ class ShardFailover:
 
     def _look_around(self) -> None:
         groups = self._machine.topology.groups
-        if self._replicas > 1 or any(len(group.replicas) > 1 for group in groups):
-            self._step(LookAround(is_moving=bool(self._moves.mover.under_way)))
+        if self._health.config.replicas > 1 or any(len(group.replicas) > 1 for group in groups):
+            self._step(LookAround(is_moving=bool(self._moves.movers.under_way)))
 
     def _step(self, event: Event) -> None:
         """Take a step within the root machine's driver, so that a bug stops the master, which then starts again."""
@@ -111,7 +112,7 @@ class ShardFailover:
     def _fill_up(self) -> None:
         """Give each shard as many replicas as the configuration says, one change after the other."""
         try:
-            if self._moves.fill_up(self._replicas):
+            if self._moves.fill_up(self._health.config.replicas):
                 self._step(Resized(has_failed=False))
         except QuarkparsecError as failure:
             log.warning(

@@ -147,6 +147,7 @@ class SlaveMoves:
             self._folders.copy(shard_id, move),
             lambda query: self._lanes.request(source, query),
             self._ask_master,
+            self._registry.replicas.copy_limiter,
         )
         self._copies[move] = copy
         await copy.make()

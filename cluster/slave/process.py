@@ -155,6 +155,8 @@ class Slave:
         """Adopt a topology: hold the shards that it gives to this slave, and connect to the other slaves."""
         if self.registry.belongs and topology.slave(self._name) is None:
             self.has_left.set()
+        if topology.autopilot is not None:
+            self.registry.replicas.copy_limiter.mb_per_s = topology.autopilot.copy_mb_per_s
         self.registry.learn(topology)
         if self.registry.belongs:  # otherwise the other slaves would refuse the connection
             self.lanes.follow(topology)

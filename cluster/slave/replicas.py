@@ -22,6 +22,7 @@ from cluster.disk.monitor import disk_monitor
 from cluster.disk.shard_folders import ShardFolders
 from cluster.limits import DISK_LOOK_MS
 from cluster.runtime.driver import now_ms
+from cluster.slave.copy_limiter import CopyLimiter
 from cluster.slave.first_state import open_filled, open_in_thread, takes_long
 from cluster.slave.leader_shard import LeaderShard
 from cluster.slave.open_shard import OpenShard
@@ -101,6 +102,7 @@ class Replicas:
         request_master: SendRequest,
     ) -> None:
         self.lifecycle: Final = Lifecycle(name, self, identity.genesis.shard_count)
+        self.copy_limiter: Final = CopyLimiter()
         self._identity: Final = identity
         self._genesis: Final = identity.genesis
         self._folders: Final = folders
@@ -302,7 +304,15 @@ class Replicas:
         self, order: ReplayBlocks | CopyDatabase, copy_id: MoveId, folder: Path
     ) -> AsyncIterator[ShardCopy]:
         ask = partial(self._peers.request, order.group.leader)
-        copy = ShardCopy(self._genesis, order.shard_id, copy_id, folder, ask, self._ask_master)
+        copy = ShardCopy(
+            self._genesis,
+            order.shard_id,
+            copy_id,
+            folder,
+            ask,
+            self._ask_master,
+            self.copy_limiter,
+        )
         self._copies[order.shard_id] = copy
         try:
             yield copy

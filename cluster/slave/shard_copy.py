@@ -19,6 +19,8 @@ from typing import Any, Final, TypeVar
 
 from cluster.disk.leveldb import LevelDBStore
 from cluster.limits import FOLLOW_INTERVAL_MS
+from cluster.runtime.driver import now_ms
+from cluster.slave.copy_limiter import CopyLimiter
 from cluster.slave.verification import verify
 from quarkparsec.chain.block import RootBlock, ShardBlock
 from quarkparsec.chain.genesis import Genesis
@@ -44,6 +46,9 @@ CLOSE_BEHIND_MS: Final = 250
 CATCHING_UP_MS_MAX: Final = 300_000
 """A copy that isn't close by then never will be: the shard works faster than the copy can follow."""
 
+MASTER_AWAY_MS_MAX: Final = 30_000
+"""How long a copy waits for a leading master. A failover takes a few seconds."""
+
 Response = TypeVar("Response")
 SendRequest = Callable[[Message], Awaitable[Message]]
 """Sends a request to another process. Raises Unavailable."""
@@ -60,13 +65,17 @@ class ShardCopy:
         path: Path,
         ask_source: SendRequest,
         request_master: SendRequest,
+        limiter: CopyLimiter,
     ) -> None:
+        self._limiter: Final = limiter
+        self._is_queued = False
+        """Whether the copy waits for other copies of this slave."""
         self._genesis: Final = genesis
         self._shard_id: Final = shard_id
         self._move: Final = move
         self._path: Final = path
         self._ask_source: Final = ask_source
-        self._ask_master: Final = request_master
+        self._request_master: Final = request_master
         self._thread: Final = ThreadPoolExecutor(1, f"copy-{shard_id}")
         self._lock: Final = asyncio.Lock()
         self._store: LevelDBStore | None = None
@@ -88,8 +97,8 @@ class ShardCopy:
 
     @property
     def position(self) -> int | None:
-        """A number that grows with each piece and each block; None during the verification, which counts nothing."""
-        if self._stage is MoveStage.VERIFYING:
+        """A number that grows with each piece and each block; None while the copy is queued or verified."""
+        if self._is_queued or self._stage is MoveStage.VERIFYING:
             return None
         replayer = self._replayer
         return self._snapshot.row_count + (replayer.header.number if replayer else 0)
@@ -137,8 +146,13 @@ class ShardCopy:
     # --- the snapshot
 
     async def _fetch(self) -> None:
-        while (request := self._snapshot.request) is not None:
-            await self._in_thread(self._put, await self._ask(request, Rows))
+        self._is_queued = True
+        async with self._limiter.fetches:
+            self._is_queued = False
+            while (request := self._snapshot.request) is not None:
+                before_bytes = self._snapshot.size_bytes
+                await self._in_thread(self._put, await self._ask(request, Rows))
+                await self._limiter.pay_for(self._snapshot.size_bytes - before_bytes)
 
     def _put(self, piece: Rows) -> None:
         self._open_store().write(self._snapshot.take(piece), sync=False)
@@ -224,6 +238,17 @@ class ShardCopy:
         store, self._store, self._replayer = self._store, None, None
         if store is not None:
             await self._in_thread(store.close)
+
+    async def _ask_master(self, query: Message) -> Message:
+        """Ask the leading master, and wait out a failover. Raises Unavailable."""
+        deadline_ms = now_ms() + MASTER_AWAY_MS_MAX
+        while True:
+            try:
+                return await self._request_master(query)
+            except Unavailable:
+                if now_ms() >= deadline_ms:
+                    raise
+            await asyncio.sleep(FOLLOW_INTERVAL_MS / 1000)
 
     async def _ask(self, query: Message, kind: type[Response]) -> Response:
         return answer_of("the source", await self._ask_source(query), kind, Corrupt)

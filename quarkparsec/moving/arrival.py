@@ -2,13 +2,15 @@
 
     Empty ──FetchShard──> Copying ──> Following ──CompleteCopy──> Completing ──> Whole ──topology──> Empty
       ^                      │            │                           │            │
-      └── EndMove, a failure, or no connection to the master ─────────┘            │
+      └── EndMove, or a failure ──────────────────────────────────────┘            │
       └── EndMove only ────────────────────────────────────────────────────────────┘
 
 A copy that isn't *whole* is worthless. After any failure it is deleted, and the shard stays where it is. A whole copy
 is durable, and may become the only one at any moment, or be so already. So it is kept, even if the process restarts,
 until the master decides: either the topology assigns the shard to this slave, and the copy becomes the shard, or the
 move has ended, and the copy is deleted.
+
+Until the cutover, a copy goes on without a master. The next master resumes the move, or ends it.
 """
 
 from __future__ import annotations
@@ -169,7 +171,7 @@ class Arrival:
             case MasterUp():
                 return self._ask(now)
             case MasterDown():
-                return self._discard(now) if isinstance(now, Partial) else now
+                return self._discard(now) if isinstance(now, Completing) else now
             case Given():
                 return self._adopt(now, event)
         if isinstance(now, Empty) or event.move != now.move:
@@ -205,9 +207,11 @@ class Arrival:
         return Copying(event.shard_id, event.move)
 
     def _ask(self, now: State) -> State:
-        """Ask what became of a whole copy. The master answers with EndMove or the topology."""
+        """Repeat the last report, which this master may not have heard."""
         if isinstance(now, Whole):
             self._say(Arrived(now.shard_id, now.move))
+        elif isinstance(now, Following):
+            self._say(CopyCaughtUp(now.shard_id, now.move))
         return now
 
     def _adopt(self, now: State, event: Given) -> State:

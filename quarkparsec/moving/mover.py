@@ -1,4 +1,4 @@
-"""How the master moves shards between slaves: step(now, event) → effects. One shard at a time.
+"""How the master moves shards between slaves: step(now, event) → effects. One mover has one shard at a time.
 
 The states are in `states`, the messages in `wire.moves`. Rules:
 
@@ -103,13 +103,18 @@ class Mover:
     """The current move, and how the last ones ended."""
 
     def __init__(
-        self, term: int, topology: Topology, lacking_room: LackingRoom | None = None
+        self,
+        term: int,
+        topology: Topology,
+        lacking_room: LackingRoom | None = None,
+        last_number: int = 0,
     ) -> None:
+        """`last_number`: the moves are numbered from the next one on."""
         self._lacking_room: Final = lacking_room
         self._term: Final = term
         self._topology = topology
         self._connected: Final[set[str]] = set()
-        self._number = 0
+        self._number = last_number
         self._state: State = Resting()
         self._drain: Drain | None = None
         self._status: MoveStatus | None = None
@@ -147,9 +152,19 @@ class Mover:
         return Moves([status.view() for status in self.statuses], drain)
 
     @property
+    def is_draining(self) -> bool:
+        """Whether a slave is being drained."""
+        return self._drain is not None and not self._drain.is_over
+
+    @property
+    def deadline_ms(self) -> int | None:
+        """When the current move needs a `Tick`, if it does."""
+        return self._deadline_ms if isinstance(self._state, BeforeTheWrite) else None
+
+    @property
     def under_way(self) -> str:
         """The current activity as text; "" if there is none."""
-        if self._drain is not None and not self._drain.is_over:
+        if self._drain is not None and self.is_draining:
             return f"{self._drain.name} is being drained"
         if isinstance(self._state, Resting):
             return ""
@@ -163,6 +178,13 @@ class Mover:
             move = move_to_lead(self.fleet.topology, move.shard_id, move.slave)
         self._now_ms = now_ms
         self._state = self._fetch(move)
+        return self._take_effects()
+
+    def resume(self, now_ms: int, move: Underway) -> list[Effect]:
+        """Wait for the copy of a move that an earlier master has begun."""
+        self._check_rest()
+        self._now_ms = now_ms
+        self._state = self._await_copy(move)
         return self._take_effects()
 
     def dismiss(self, now_ms: int, name: str, host_leaves: bool = False) -> list[Effect]:
@@ -186,8 +208,9 @@ class Mover:
         self._now_ms = now_ms
         if isinstance(event, Rearranged):
             self._take_topology(event.topology)
-        elif isinstance(event, SlaveUp):
+        elif isinstance(event, SlaveUp) and event.name not in self._connected:
             self._connected.add(event.name)
+            return []  # only a resumed move can be waiting for this slave, and it has sent no order
         elif isinstance(event, SlaveDown):
             self._connected.discard(event.name)
         if isinstance(event, Reported):
@@ -212,13 +235,15 @@ class Mover:
         self._number += 1
         move_id = MoveId(self._term, self._number)
         source = self._topology.holder(move.shard_id)
-        under_way = Underway(move_id, move.shard_id, source, move.slave, move)
+        self._tell(move.slave, FetchShard(move.shard_id, move_id, source))
+        return self._await_copy(Underway(move_id, move.shard_id, source, move.slave, move))
+
+    def _await_copy(self, move: Underway) -> State:
         now_ms = self._now_ms
         began_ms = self._status.began_ms if self._status else now_ms
-        self._status = MoveStatus(under_way, MoveStage.COPYING, "", 0, 0, 0, began_ms, now_ms)
-        self._tell(move.slave, FetchShard(move.shard_id, move_id, source))
+        self._status = MoveStatus(move, MoveStage.COPYING, "", 0, 0, 0, began_ms, now_ms)
         self._wait(MOVE_SILENCE_MS)
-        return AwaitingCopy(under_way)
+        return AwaitingCopy(move)
 
     def _hear(self, now: State, event: Reported) -> State:
         """Handle the report of a slave, on the current move or on another one; rule 4."""
@@ -313,6 +338,10 @@ class Mover:
         change = move.change._replace(instead_of=move.change.instead_of or move.source)
         self._wait(MOVE_RETRY_MS)
         return AwaitingLeader(move._replace(source=leader, change=change))
+
+    def _fail_resumed(self, now: AwaitingCopy, _: PoolClosed | Arrived) -> State:
+        """The last master had begun the cutover, and its hold is forgotten."""
+        return self._fail(now, "the master has changed during the cutover")
 
     def _fail_unless_opening(self, now: AwaitingCopy, report: MoveFailed) -> State:
         if self._now_ms >= self._opens_by_ms.get(now.move.shard_id, 0):
@@ -463,8 +492,8 @@ TRANSITIONS: Final[Mapping[type, Mapping[type, _Transition]]] = {
 REPORTS: Final[Mapping[type, Mapping[type, _Transition]]] = {
     CopyProgress: {AwaitingCopy: Mover._note_progress},
     CopyCaughtUp: {AwaitingCopy: Mover._hold},
-    PoolClosed: {AwaitingClosedPool: Mover._complete},
-    Arrived: {AwaitingArrival: Mover._store},
+    PoolClosed: {AwaitingClosedPool: Mover._complete, AwaitingCopy: Mover._fail_resumed},
+    Arrived: {AwaitingArrival: Mover._store, AwaitingCopy: Mover._fail_resumed},
     MoveFailed: {
         AwaitingCopy: Mover._fail_unless_opening,
         **dict.fromkeys(

@@ -136,6 +136,8 @@ class RejectedByRoot(NamedTuple):
     """The root machine refused a hold or a new topology."""
 
     reason: str
+    shard_id: ShardId | None = None
+    """The shard that this was asked for; None for the removal of a slave."""
 
 
 Event = Union[SlaveUp, SlaveDown, Reported, Held, RejectedByRoot, Rearranged, Tick]

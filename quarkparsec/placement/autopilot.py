@@ -1,6 +1,6 @@
 """The autopilot: when the leading master takes the planner's next step, or doubles the shards, by itself.
 
-1. It takes one step at a time, and none while anything else moves. An operator's request goes first.
+1. Only the planner's urgent steps run side by side. Any other waits until nothing moves. An operator goes first.
 2. A slave that doesn't work (`root.health`) is waited for, and nothing is leveled meanwhile. After
    `replace_after_ms`, it is lost. So is a single replica that neither works nor makes progress for that long.
 3. A new slave is filled after a moment. One that was lost must first stay for as long as it may be away.
@@ -8,33 +8,46 @@
    So a quiet night undoes nothing. And while the slaves are the same, no shard returns to a place that it has left.
 5. The shards double only when all else is done, and there are fewer of them than slaves (`backlog`).
 6. A move that has failed is tried again after a pause, which doubles each time.
+7. While the autopilot is paused, it only grants wishes.
+8. Masters and etcd members have quorums of their own, so they needn't wait for a copy. They change one at a time.
 """
 
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Mapping, Set
+from collections.abc import Mapping, Sequence, Set
 from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
 from quarkparsec.limits import STALL_MS
+from quarkparsec.moving.movers import MOVES_MAX, move_of
 from quarkparsec.moving.plan import SHARDS_PER_SLAVE_MAX
+from quarkparsec.placement.absences import ARRIVAL_MS, Absences
 from quarkparsec.placement.backlog import Backlog
+from quarkparsec.placement.control_pilot import ControlPilot, Description, describe
+from quarkparsec.placement.control_plane import ControlChange, ControlPlane
 from quarkparsec.placement.planner import (
-    HIGH_WATERMARK,
     REPAIRS,
     RULES,
+    URGENT,
     Replanner,
+    Rule,
     Step,
+    drain,
+    lacking_room,
     replace_lost,
+    why_undrained,
+    why_unreplaced,
 )
+from quarkparsec.placement.retries import RETRY_MS, Retries
 from quarkparsec.placement.survey import Replica, Survey
+from quarkparsec.placement.wishes import Wishes
 from quarkparsec.root.failover.stalls import StallDetector
 from quarkparsec.root.load.minute import WINDOW_MS, LastMinute
-from quarkparsec.root.topology import Topology
+from quarkparsec.root.topology import Move, Topology
 from quarkparsec.types import ShardId
-from quarkparsec.wire.autopilot import AutopilotSettings, AutopilotView, StepView
+from quarkparsec.wire.autopilot import AutopilotSettings, AutopilotView, CopyView, StepView
 from quarkparsec.wire.health import (
     ClusterHealth,
     ReplicaReport,
@@ -46,14 +59,8 @@ from quarkparsec.wire.health import (
 LOOK_MS: Final = 2_000
 """The time between two looks. By then, the slaves have reported what the last step has led to."""
 
-ARRIVAL_MS: Final = 10_000
-"""A slave that connects gets replicas after this time, in which the others of its host have come, too."""
-
 OPERATOR_MS: Final = 30_000
 """After an operator's move or split, only lost replicas are replaced for so long: more requests may follow."""
-
-RETRY_MS: Final = (10_000, 3_600_000)
-"""The first and the longest pause before a move that has failed is tried again."""
 
 RETURN_S: Final = 7 * 86_400
 """For so long, a shard doesn't return for the sake of balance. Loads repeat with the days and the weeks."""
@@ -95,6 +102,8 @@ class Situation(NamedTuple):
     """Why the root chain would refuse a split, if it would."""
     calls_leave: bool = True
     """Whether the chain's rules let calls run outside their contracts' shards."""
+    moves: Sequence[Move] = ()
+    """The moves that are under way, whoever has begun them."""
 
 
 class Autopilot:
@@ -109,28 +118,31 @@ class Autopilot:
     ) -> None:
         """`before`: what the last leading master has told."""
         before = before or AutopilotView()
-        self.step: Step | Split | None = None
-        """The step that is under way."""
+        self.running: Final[list[Step | Split]] = []
+        """The steps that are under way."""
+        self.wishes = Wishes()
         self._defaults: Final = defaults
         self._minute: Final = minute
         self._steps: Final = deque(before.steps, maxlen=STEPS_SHOWN)
         self._waiting = ""
         self._reports: Final[dict[str, SlaveReport]] = {}
         self._upkeep: Mapping[str, Upkeep] = {}
-        self._away_since_ms: dict[str, int] = {}
-        self._fit_from_ms: dict[str, int] = {}
-        self._lost: Set[str] = frozenset()
+        self._absences: Final = Absences()
+        """Of the slaves."""
+        self._control: Final = ControlPilot()
         self._usable: Set[str] = frozenset()
         self._leaders: tuple[str, ...] = ()
         self._backlog = Backlog(now_ms)
         self._loads = before.loads
         self._weighed_ms = now_ms
-        self._look_ms = now_ms + ARRIVAL_MS  # what the last master has told may be old
+        self._begins_ms: Final = now_ms + ARRIVAL_MS  # what the last master has told may be old
+        self._look_ms = self._begins_ms
+        self._settled_ms = 0
+        """When the slaves will have reported what the last step has led to."""
         self._operator_until_ms = 0
         self._split_from_ms = 0
         """When the last load that didn't divide has left the minute, whose averages it distorts."""
-        self._retries: Final[dict[Replica, tuple[int, int]]] = {}
-        """When each move has failed last, and the pause since."""
+        self._retries: Final = Retries[Replica]()
         self._vacated = before.vacated
         self._planner: Final = Replanner()
         self._stalls: Final = StallDetector[Replica]()
@@ -145,16 +157,37 @@ class Autopilot:
         """The settings in force."""
         return self._defaults.changed_to(topology.autopilot)
 
-    def view(self, topology: Topology) -> AutopilotView:
-        """What operators and the standbys are told."""
-        settings = self.settings(topology)
-        waiting = self._waiting if settings.is_on else ""
-        return AutopilotView(settings, tuple(self._steps), waiting, self._loads, self._vacated)
+    def view(self, topology: Topology, copies: Sequence[CopyView] = ()) -> AutopilotView:
+        """What operators and the standbys are told. `copies`: those that are under way, whoever has begun them."""
+        settings, wishes = self.settings(topology), self.wishes
+        reasons = {
+            step.move.shard_id: step.reason for step in self.running if isinstance(step, Step)
+        }
+        waiting = self._waiting if settings.is_on or wishes.leaving else ""
+        return AutopilotView(
+            settings,
+            tuple(self._steps),
+            "; and ".join(filter(None, (waiting, self._control.waiting))),
+            self._loads,
+            self._vacated,
+            copies=tuple(replace(copy, reason=reasons.get(copy.shard_id, "")) for copy in copies),
+            leaving=tuple(sorted(self._leaving(topology))),
+        )
+
+    def resume(self, copy: CopyView) -> Step:
+        """Take on a move that the last leading master's autopilot has begun. It must be answered with `ended`."""
+        step = Step(move_of(copy), copy.instead_of or copy.source, copy.reason)
+        self.running.append(step)
+        return step
+
+    def is_wished(self, step: Step | Split, topology: Topology) -> bool:
+        """Whether a step serves a wish, so that a pause doesn't end it."""
+        return isinstance(step, Step) and step.source in self._leaving(topology)
 
     def lacking_room(self, topology: Topology, shard_id: ShardId) -> set[str]:
-        """The slaves that a drain should avoid, because this shard would have to leave their disks again."""
-        survey = Survey(topology, (), *self._disks(topology))
-        return {it for it in survey.places if survey.fullness(it, shard_id) > HIGH_WATERMARK}
+        """The slaves that an operator's drain and a growing group should avoid."""
+        survey = Survey(topology, (), *self._disks(topology), leaving=self._leaving(topology))
+        return lacking_room(survey, shard_id)
 
     def hear(self, slave: str, report: SlaveReport) -> None:
         """A slave has reported."""
@@ -172,66 +205,89 @@ class Autopilot:
         """The step to begin now, if any. Call it at least once a second. `now_s` is the wall clock."""
         settings = self.settings(situation.topology)
         self._watch_slaves(now_ms, now_s, situation.status, settings)
+        self._control.watch(now_ms, now_s, situation.status, settings)
         self._watch_load(now_ms, situation)
         self._upkeep = {each.name: each.upkeep for each in situation.status.processes}
         self._watch_replicas(now_ms, situation, settings)
-        if not settings.is_on or self.step or situation.is_changing or now_ms < self._look_ms:
+        is_blocked = (situation.is_changing or self.running) and not 0 < len(
+            situation.moves
+        ) < MOVES_MAX
+        if is_blocked or now_ms < self._look_ms or not (settings.is_on or self.wishes.leaving):
             return None
-        self._look_ms = now_ms + LOOK_MS
         self._vacated = tuple([each for each in self._vacated if now_s < each[2] + RETURN_S])
         choice = self._choose(now_ms, situation, settings)
-        self.step, self._waiting = (None, choice) if isinstance(choice, str) else (choice, "")
-        if self.step:
-            self._steps.append(StepView(now_s, self.step.action, self.step.reason))
-        return self.step
+        if isinstance(choice, str):
+            self._waiting, self._look_ms = choice, now_ms + LOOK_MS
+            return None
+        self._waiting = ""
+        self.running.append(choice)
+        self._steps.append(StepView(now_s, choice.action, choice.reason))
+        return choice
 
-    def ended(self, now_ms: int, error: str = "") -> None:
-        """The step is done, or has failed."""
-        step, self.step = self.step, None
-        self._look_ms = now_ms + (RETRY_MS[0] if error else LOOK_MS)
-        self._steps[-1] = replace(self._steps[-1], error=error)
+    def ended(self, now_ms: int, now_s: int, step: Step | Split, error: str = "") -> None:
+        """A step is done, or has failed."""
+        self.running.remove(step)
+        self._settled_ms = now_ms + LOOK_MS
+        self._look_ms = now_ms + RETRY_MS[0] if error else max(now_ms, self._begins_ms)
+        self._show_error(step.action, error)
         if not isinstance(step, Step):
             return
-        target = step.move.shard_id, step.move.slave
-        _, pause_ms = self._retries.pop(target, (0, RETRY_MS[0]))
+        shard_id = step.move.shard_id
         if error:
-            self._retries[target] = now_ms, min(2 * pause_ms, RETRY_MS[1])
-        elif not step.is_temporary:
-            shard_id, time_s = step.move.shard_id, self._steps[-1].time_s
-            self._vacated += tuple(
-                [(shard_id, it, time_s) for it in (step.source, step.dropped) if it]
-            )
+            self._retries.failed(now_ms, (shard_id, step.move.slave))
+            return
+        self._retries.succeeded((shard_id, step.move.slave))
+        if not step.is_temporary:
+            left = filter(None, (step.source, step.dropped))
+            self._vacated += tuple([(shard_id, name, now_s) for name in left])
+
+    def look_at_control_plane(
+        self, now_ms: int, situation: Situation, control: ControlPlane
+    ) -> tuple[ControlChange, Description | None] | None:
+        """The change to make now, if any; rule 8. `control` must have been read after the last change was made."""
+        if control.wishes.leaving != self.wishes.leaving:
+            self._waiting, self._look_ms = "", max(now_ms, self._begins_ms)
+        self.wishes = control.wishes
+        if now_ms < self._begins_ms:
+            return None
+        survey, is_on = self._survey(now_ms, situation), self.settings(situation.topology).is_on
+        change = self._control.look(now_ms, survey, control, is_on=is_on)
+        return None if change is None else (change, describe(change, survey, control))
+
+    def changed_control_plane(
+        self,
+        now_ms: int,
+        now_s: int,
+        change: ControlChange,
+        words: Description | None,
+        error: str = "",
+    ) -> None:
+        """A change was made, or its host's ports weren't found open."""
+        self._control.ended(now_ms, change, has_failed=bool(error))
+        if words is not None:
+            self._steps.append(StepView(now_s, *words, error))
+
+    def _show_error(self, action: str, error: str) -> None:
+        shown = [index for index, view in enumerate(self._steps) if view.action == action]
+        for index in shown[-1:]:
+            self._steps[index] = replace(self._steps[index], error=error)
+
+    def _leaving(self, topology: Topology) -> set[str]:
+        return {place.name for place in topology.slaves if place.host in self.wishes.leaving}
 
     # --- watching
 
     def _watch_slaves(
         self, now_ms: int, now_s: int, status: ClusterHealth, settings: AutopilotSettings
     ) -> None:
-        """Rules 2 and 3. The wall clock only says how long a slave was away before this master."""
-        slaves = {
-            slave.name: now_s if slave.fault and slave.away_since_s is None else slave.away_since_s
-            for slave in status.processes
-            if slave.kind == "slave"
-        }
-        patience_ms = settings.replace_after_ms
-        self._away_since_ms = away = {
-            name: self._away_since_ms.get(name, now_ms - 1_000 * max(0, now_s - since_s))
-            for name, since_s in slaves.items()
-            if since_s is not None
-        }
-        self._fit_from_ms = {
-            it: self._fit_from_ms.get(
-                it, now_ms + (patience_ms if it in self._lost else ARRIVAL_MS)
-            )
-            for it in slaves.keys() - away.keys()
-        }
-        fit = {name for name, from_ms in self._fit_from_ms.items() if now_ms >= from_ms}
-        overdue = {name for name, since_ms in away.items() if now_ms >= since_ms + patience_ms}
-        self._lost = (slaves.keys() & self._lost) - fit | overdue
-        for name in self._reports.keys() - self._fit_from_ms.keys():
+        """Rules 2 and 3."""
+        absences = self._absences
+        slaves = [process for process in status.processes if process.kind == "slave"]
+        absences.look(now_ms, now_s, slaves, settings.replace_after_ms)
+        for name in self._reports.keys() - absences.fit_from_ms.keys():
             del self._reports[name]
-        before, self._usable = self._usable, slaves.keys() - self._lost
-        if (before and before != self._usable) or not settings.is_on:
+        before, self._usable = self._usable, absences.hosts.keys() - absences.distrusted
+        if (before and before != self._usable) or not (settings.is_on or self.wishes.leaving):
             self._vacated = ()
             self._retries.clear()
 
@@ -299,18 +355,29 @@ class Autopilot:
     ) -> Step | Split | str:
         """A step, or why something stays undone, or "" if nothing does."""
         survey = self._survey(now_ms, situation)
+
+        def step_of(rules: Sequence[Rule]) -> Step | None:
+            return self._planner.next_step(now_ms, survey, rules)
+
         if now_ms < self._operator_until_ms:
-            return replace_lost(survey) or "an operator has just moved or split shards"
+            step = replace_lost(survey) if settings.is_on else None
+            return step or "an operator has just moved or split shards"
+        if survey.moves or now_ms < self._settled_ms:
+            return step_of(URGENT if settings.is_on else (drain,)) or ""
+        if not settings.is_on:
+            return step_of((drain,)) or why_undrained(survey)
         if unrest := self._unrest(now_ms, survey):
-            return self._planner.next_step(now_ms, survey, REPAIRS) or unrest
+            return step_of(REPAIRS) or why_undrained(survey) or unrest
         return (
-            self._planner.next_step(now_ms, survey, RULES)
-            or _unreplaced(survey)
+            step_of(RULES)
+            or why_unreplaced(survey)
+            or why_undrained(survey)
             or self._split(now_ms, survey, situation, settings)
         )
 
     def _survey(self, now_ms: int, situation: Situation) -> Survey:
         topology, reports = situation.topology, self._reports
+        fit_from_ms = self._absences.fit_from_ms
         replicas = {
             (ShardId(at), it) for at, one in enumerate(topology.groups) for it in one.replicas
         }
@@ -320,32 +387,38 @@ class Autopilot:
             for each in views
             if each.stage.is_working
         }
-        fit = {it for it in situation.able if now_ms >= self._fit_from_ms.get(it, now_ms + 1)}
+        fit = {it for it in situation.able if now_ms >= fit_from_ms.get(it, now_ms + 1)}
         names = {each.name for each in topology.slaves}
         return Survey(
             topology,
             self._loads,
             *self._disks(topology),
             away=names - reports.keys(),
-            lost=names & self._lost & self._away_since_ms.keys(),
+            lost=names & self._absences.lost,
             unfit=names - fit,
             detached={each for each in replicas - working if each[1] in reports},
-            failed={it for it, times_ms in self._retries.items() if now_ms < sum(times_ms)},
+            failed=self._retries.paused(now_ms),
             vacated={each[:2] for each in self._vacated},
             stalled=self._stalled & replicas,
             faults={view.name: view.fault for view in situation.status.processes if view.fault},
+            leaving=self._leaving(topology),
+            concessions=self.wishes.concessions,
+            moves=tuple(situation.moves),
         )
 
     def _unrest(self, now_ms: int, survey: Survey) -> str:
         """What is about to change the balance anyway; "" if nothing is."""
-        if awaited := survey.away - survey.lost:
+        if awaited := survey.away - survey.lost - survey.leaving:
             name = min(awaited)
             patience_ms = self.settings(survey.topology).replace_after_ms
-            left_s = (self._away_since_ms.get(name, now_ms) + patience_ms - now_ms) // 1_000
+            left_s = (
+                self._absences.away_since_ms.get(name, now_ms) + patience_ms - now_ms
+            ) // 1_000
             state = "has a faulty disk" if name in survey.faults else "is away"
             return f"{name} {state}, and counts as lost in {left_s} s"
-        if coming := [name for name, from_ms in self._fit_from_ms.items() if now_ms < from_ms]:
-            left_s = (self._fit_from_ms[min(coming)] - now_ms) // 1_000
+        fit_from_ms = self._absences.fit_from_ms
+        if coming := [name for name, from_ms in fit_from_ms.items() if now_ms < from_ms]:
+            left_s = (fit_from_ms[min(coming)] - now_ms) // 1_000
             return f"{min(coming)} has just connected, and can get replicas in {left_s} s"
         if attaching := survey.detached - survey.stalled:
             shard_id, name = min(attaching)
@@ -383,14 +456,3 @@ class Autopilot:
         idle = f"{slaves - count} of {slaves} slaves lead no shard"
         reason = f"a backlog that would divide has lasted for a minute, while {idle}"
         return situation.no_split or Split(2 * count, reason)
-
-
-def _unreplaced(survey: Survey) -> str:
-    """Why a lost replica isn't replaced; "" if there is none."""
-    for shard_id, name in survey.to_replace:
-        if not survey.has_quorum(shard_id):
-            return f"shard {shard_id} can't be copied without {name}"
-        if any(each == shard_id for each, _ in survey.failed):
-            return f"a copy of shard {shard_id} has failed, and will be tried again"
-        return f"no other host has room for the replicas of {name}; add one"
-    return ""

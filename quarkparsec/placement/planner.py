@@ -1,16 +1,21 @@
-"""The planner: the next move for a cluster, and its reason. The first of these rules that finds one decides.
+"""The planner: the next move of a replica, and its reason. The first of these rules that finds one decides.
 
 1. Replace a replica whose slave is lost, or that has stalled.
-2. Separate replicas that share a host or a zone.
-3. Relieve a disk that is nearly full.
-4. Level the leaders by their work, if possible among the replicas that a shard has, because that needs no copy.
-5. Level the other replicas by their number and size.
+2. Move a replica off a host that is being retired.
+3. Separate replicas that share a host or a zone.
+4. Relieve a disk that is nearly full.
+5. Level the leaders by their work, if possible among the replicas that a shard has, because that needs no copy.
+6. Level the other replicas by their number and size.
 
-**No move lowers what the cluster survives.** A new replica is complete before the old one goes. Rule 1 gives up only
-a replica that doesn't work, and never puts more on one host. The others move only shards whose replicas all work,
-and never put more on one host or in one zone.
+**No move lowers what the cluster survives,** unless an operator has made that concession to rule 2. A new replica is
+complete before the old one goes. Rule 1 gives up only a replica that doesn't work, and never puts more on one host.
+Rules 3 to 6 move only shards whose replicas all work, and never put more on one host or in one zone.
+
+**Rules 1 and 2 find moves beside those that are under way.** A host sends one copy at a time, and receives one.
 
 **The moves end.** No rule undoes what an earlier one has gained, and each move gains something for its own rule.
+
+`control_planner` has the rules for masters and etcd members.
 """
 
 from __future__ import annotations
@@ -23,7 +28,8 @@ from typing import Final, NamedTuple
 from quarkparsec.codec.plurals import counted
 from quarkparsec.moving.plan import SHARDS_PER_SLAVE_MAX, move_to_lead
 from quarkparsec.placement.leveling import Levels
-from quarkparsec.placement.survey import Survey
+from quarkparsec.placement.survey import Replica, Survey
+from quarkparsec.placement.wishes import Concessions
 from quarkparsec.root.topology import Move
 from quarkparsec.types import ShardId
 
@@ -31,7 +37,7 @@ HIGH_WATERMARK: Final = 0.85
 """Replicas leave a disk that is fuller than this."""
 
 LOW_WATERMARK: Final = 0.75
-"""Only the replacement of a lost replica may fill a disk further, so that what arrives needn't leave again soon."""
+"""Only the urgent rules may fill a disk further, so that what arrives needn't leave again soon."""
 
 REPLAN_MS: Final = 60_000
 """Every block changes sizes and free space. That alone leads to a new plan only after this time."""
@@ -58,18 +64,55 @@ class Step(NamedTuple):
 
 def replace_lost(survey: Survey) -> Step | None:
     """Rule 1. The shards that have lost most come first."""
-    targets, groups = _Targets(survey, is_urgent=True), survey.topology.groups
+    targets = _Targets(survey, concessions=Concessions(zones=True))  # better than a lost replica
+    groups = survey.topology.groups
     for shard_id, old in sorted(
         survey.to_replace, key=lambda it: -len(survey.away & {*groups[it[0]].replicas})
     ):
-        if survey.has_quorum(shard_id) and (new := targets.best(shard_id, old)):
+        if survey.can_begin_copy(shard_id) and (new := targets.best(shard_id, old)):
             why = f"{old} stays away" if old in survey.lost else "that replica makes no progress"
             return Step(Move(shard_id, new, old), old, survey.faults.get(old, why))
     return None
 
 
-def separate(survey: Survey) -> Step | None:
+def drain(survey: Survey) -> Step | None:
     """Rule 2."""
+    targets = _Targets(survey, concessions=survey.concessions_now)
+    for shard_id, old in survey.to_drain:
+        if survey.can_begin_copy(shard_id) and (new := targets.best(shard_id, old)):
+            reason = f"the host of {old} is being retired"
+            return Step(Move(shard_id, new, old), old, reason, is_temporary=True)
+    return None
+
+
+def why_unreplaced(survey: Survey) -> str:
+    """Why rule 1 finds no move for a lost replica; "" if there is none."""
+    return _obstacle(survey, survey.to_replace)
+
+
+def why_undrained(survey: Survey) -> str:
+    """Why rule 2 finds no move for a replica on a retiring host; "" if there is none."""
+    return _obstacle(survey, survey.to_drain)
+
+
+def _obstacle(survey: Survey, replicas: Sequence[Replica]) -> str:
+    for shard_id, name in replicas:
+        if not survey.has_quorum(shard_id):
+            return f"shard {shard_id} can't be copied without {name}"
+        if any(failed == shard_id for failed, _ in survey.failed):
+            return f"a copy of shard {shard_id} has failed, and will be tried again"
+        return f"no other host has room for the replicas of {name}; add one"
+    return ""
+
+
+def lacking_room(survey: Survey, shard_id: ShardId) -> set[str]:
+    """The slaves that a further replica of a shard would have to leave again: full ones, and leaving ones."""
+    full = {name for name in survey.places if survey.fullness(name, shard_id) > HIGH_WATERMARK}
+    return full | survey.leaving
+
+
+def separate(survey: Survey) -> Step | None:
+    """Rule 3."""
     return next(separations(survey), None)
 
 
@@ -87,7 +130,7 @@ def separations(survey: Survey) -> Iterator[Step]:
 
 
 def relieve_disks(survey: Survey) -> Step | None:
-    """Rule 3. The largest replica that fits elsewhere goes first."""
+    """Rule 4. The largest replica that fits elsewhere goes first."""
     targets = _Targets(survey)
     for shard_id in sorted(survey.whole_shards, key=lambda it: -survey.sizes_bytes.get(it, 0)):
         for old in survey.topology.groups[shard_id].replicas:
@@ -102,7 +145,7 @@ def relieve_disks(survey: Survey) -> Step | None:
 
 
 def level_leaders(survey: Survey) -> Step | None:
-    """Rule 4."""
+    """Rule 5."""
     levels, groups = Levels.of_leaders(survey), survey.topology.groups
     targets = _Targets(survey, levels)
     led = [it for it in survey.whole_shards if groups[it].leader == groups[it].replicas[0]]
@@ -110,7 +153,7 @@ def level_leaders(survey: Survey) -> Step | None:
         (it, groups[it].leader, new)
         for it in led
         for new in groups[it].replicas[1:]
-        if new not in survey.unfit and (it, new) not in survey.failed
+        if new not in survey.unfit | survey.leaving and (it, new) not in survey.failed
     )
     for shard_id, old, new in _by_gain(survey, levels, transfers):
         return Step(Move(shard_id, new), old, _uneven(levels, old, new, "leads"))
@@ -123,7 +166,7 @@ def level_leaders(survey: Survey) -> Step | None:
 
 
 def level_replicas(survey: Survey) -> Step | None:
-    """Rule 5."""
+    """Rule 6."""
     levels, groups = Levels.of_replicas(survey), survey.topology.groups
     targets = _Targets(survey, levels)
     copies = (
@@ -140,7 +183,8 @@ def level_replicas(survey: Survey) -> Step | None:
 
 Rule = Callable[[Survey], Step | None]
 
-REPAIRS: Final[Sequence[Rule]] = (replace_lost, separate, relieve_disks)
+URGENT: Final[Sequence[Rule]] = (replace_lost, drain)
+REPAIRS: Final[Sequence[Rule]] = (*URGENT, separate, relieve_disks)
 RULES: Final[Sequence[Rule]] = (*REPAIRS, level_leaders, level_replicas)
 
 
@@ -203,11 +247,12 @@ class _Targets:
     """The slaves that can take a new replica."""
 
     def __init__(
-        self, survey: Survey, levels: Levels | None = None, *, is_urgent: bool = False
+        self, survey: Survey, levels: Levels | None = None, concessions: Concessions | None = None
     ) -> None:
-        """`is_urgent`: whether the replica replaces a lost one."""
+        """Only the urgent rules name `concessions`. Those rules also use unfit slaves, and fill disks further."""
         self._survey: Final = survey
-        self._is_urgent: Final = is_urgent
+        self._is_urgent: Final = concessions is not None
+        self._concessions: Final = concessions or Concessions()
         if levels is not None:
             self._levels = levels
 
@@ -219,7 +264,7 @@ class _Targets:
     def _hosts(self) -> list[list[str]]:
         """The slaves of each host that may get a replica, by what they carry."""
         survey = self._survey
-        barred = survey.away if self._is_urgent else survey.away | survey.unfit
+        barred = survey.away | survey.leaving | (frozenset() if self._is_urgent else survey.unfit)
         return [
             sorted([it for it in names if it not in barred], key=self._levels.carried)
             for names in survey.topology.hosts()
@@ -232,21 +277,29 @@ class _Targets:
                 yield found
 
     def is_safe(self, shard_id: ShardId, old: str, new: str) -> bool:
-        """Whether a shard survives as much with a replica on `new` instead of `old`."""
+        """Whether a shard survives as much with a replica on `new` instead of `old`, apart from the concessions."""
         before, after = self._survey.sharing(shard_id), self._survey.sharing(shard_id, old, new)
-        # A replica in a zone that has one already is better than a lost one.
-        return after.is_as_safe_as(
-            before._replace(zones=after.zones) if self._is_urgent else before
-        )
+        if self._concessions.zones:
+            before = before._replace(zones=after.zones)
+        return self._concessions.hosts or after.is_as_safe_as(before)
 
     def best(self, shard_id: ShardId, old: str) -> str | None:
-        """Where the replica on `old` is furthest from the others, and then where least is carried."""
-        survey, carried = self._survey, self._levels.carried
-        return min(
-            (it for it in self.one_of_each_host(shard_id) if self.is_safe(shard_id, old, it)),
-            key=lambda it: (survey.sharing(shard_id, old, it), it in survey.unfit, carried(it)),
-            default=None,
+        """Where the replica on `old` is furthest from the others, and then where least is carried.
+
+        If all of the safest hosts are receiving a copy, the replica waits for one of them.
+        """
+        survey = self._survey
+
+        def rank(name: str) -> tuple[object, ...]:
+            is_full = survey.fullness(name, shard_id) > HIGH_WATERMARK
+            hindrances = is_full, name in survey.unfit, survey.is_receiving(name)
+            return survey.sharing(shard_id, old, name), *hindrances, self._levels.carried(name)
+
+        safe = (
+            name for name in self.one_of_each_host(shard_id) if self.is_safe(shard_id, old, name)
         )
+        best = min(safe, key=rank, default=None)
+        return None if best is None or survey.is_receiving(best) else best
 
     def _has_room(self, shard_id: ShardId, name: str) -> bool:
         survey, watermark = self._survey, HIGH_WATERMARK if self._is_urgent else LOW_WATERMARK
@@ -254,5 +307,5 @@ class _Targets:
             name not in survey.topology.groups[shard_id].replicas
             and (shard_id, name) not in survey.failed
             and survey.counts[name] < SHARDS_PER_SLAVE_MAX
-            and survey.fullness(name, shard_id) <= watermark
+            and survey.fullness(name, shard_id) <= (1 if self._concessions.disks else watermark)
         )

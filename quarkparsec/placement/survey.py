@@ -9,6 +9,7 @@ from functools import cached_property
 from typing import Final
 
 from quarkparsec.moving.plan import after_move
+from quarkparsec.placement.wishes import Concessions
 from quarkparsec.root.survival import majority
 from quarkparsec.root.topology import Move, Sharing, SlavePlace, Topology, sharing
 from quarkparsec.types import ShardId
@@ -46,6 +47,32 @@ class Survey:
     """The replicas that have neither worked nor made progress for so long that they are to be replaced."""
     faults: Mapping[str, str] = field(default_factory=dict)
     """What is wrong with the disks of slaves that count as away, by slave."""
+    leaving: Set[str] = frozenset()
+    """The slaves of the hosts that are being retired."""
+    concessions: Concessions = field(default_factory=Concessions)
+    moves: Sequence[Move] = ()
+    """The moves that are under way."""
+
+    @cached_property
+    def to_drain(self) -> list[Replica]:
+        """The replicas of the leaving slaves, in the order of those slaves."""
+        held_by = self.topology.held_by
+        return [(shard_id, name) for name in sorted(self.leaving) for shard_id in held_by(name)]
+
+    @property
+    def concessions_now(self) -> Concessions:
+        """None is made while a slave is expected back, because that slave may make it needless."""
+        return Concessions() if self.away - self.lost - self.leaving else self.concessions
+
+    def can_begin_copy(self, shard_id: ShardId) -> bool:
+        """Whether a shard can be copied now: it has a quorum, and its leader's host sends no other copy."""
+        sending = {self._leaders_host(move.shard_id) for move in self.moves}
+        return self.has_quorum(shard_id) and self._leaders_host(shard_id) not in sending
+
+    def is_receiving(self, slave: str) -> bool:
+        """Whether a copy is being made on the host of `slave`."""
+        host = self.places[slave].host
+        return any(self.places[move.slave].host == host for move in self.moves)
 
     @cached_property
     def to_replace(self) -> list[Replica]:
@@ -96,14 +123,14 @@ class Survey:
         host = self.places[slave].host
         if host not in self.free_bytes:
             return 0
-        held = self._held_bytes[host]
+        held = self.held_bytes[host]
         more = 0 if arriving is None else self.sizes_bytes.get(arriving, 0)
         return (held + more + RESERVE_BYTES) / max(1, held + self.free_bytes[host])
 
     @property
     def has_room_for_split(self) -> bool:
         """Whether the shards could take twice their space, as they may until both halves have been swept."""
-        held = self._held_bytes
+        held = self.held_bytes
         return all(
             free >= held[it] + RESERVE_BYTES for it, free in self.free_bytes.items() if it in held
         )
@@ -116,10 +143,13 @@ class Survey:
         """This cluster with its replicas elsewhere, and with the free space that this leaves."""
         then = replace(self, topology=topology)
         free_bytes = {
-            host: free + self._held_bytes[host] - then._held_bytes[host]
+            host: free + self.held_bytes[host] - then.held_bytes[host]
             for host, free in self.free_bytes.items()
         }
         return replace(then, free_bytes=free_bytes)
+
+    def _leaders_host(self, shard_id: ShardId) -> str:
+        return self.places[self.topology.holder(shard_id)].host
 
     def _working(self, shard_id: ShardId) -> tuple[str, ...]:
         present = [it for it in self.topology.groups[shard_id].replicas if it not in self.away]
@@ -131,7 +161,8 @@ class Survey:
         return {}
 
     @cached_property
-    def _held_bytes(self) -> Counter[str]:
+    def held_bytes(self) -> Counter[str]:
+        """The size of the replicas on each host."""
         held = Counter[str]()
         for shard_id, group in enumerate(self.topology.groups):
             for name in group.replicas:

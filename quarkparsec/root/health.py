@@ -163,7 +163,11 @@ class HealthTracker:
         if now_ms >= self._began_ms + RESPONSE_TIMEOUT_MS:
             while self._awaited:
                 self.lose(self._awaited.pop())
-        before = {(each.kind, each.name): each for each in self.latest.processes}
+        before = {ProcessId(each.kind, each.name): each for each in self.latest.processes}
+        for process, site in processes.items():
+            if process in before and before[process].host not in ("", site.host):
+                del before[process]  # its absence and its disk were those of its old host
+                self._upkeep.pop(process.name, None)
         faults = self._faults(now_ms)
         self._stalled_replicas = self._replica_stalls.look(now_ms, self._behind(groups), STALL_MS)
         views = [

@@ -20,6 +20,26 @@ of it."""
 RESTART_STEADY_MS: Final = 10_000
 """A process that runs this long counts as healthy."""
 
+CRASH_LOOP_ENDS: Final = 3
+"""A process that has ended by itself so many times in a row, each soon after its start, won't recover unaided."""
+
+CRASH_LOOP_LIFE_MS: Final = 60_000
+"""What counts as soon for that. It includes the start, which takes long on a busy machine."""
+
+
+class CrashLoop:
+    """Notices that one process keeps ending by itself."""
+
+    def __init__(self) -> None:
+        self._ends = 0
+
+    def is_found(self, lived_ms: float, *, was_killed: bool) -> bool:
+        """Count an end after `lived_ms`. Returns whether that completes a crash loop, and then counts anew."""
+        self._ends = 0 if was_killed or lived_ms >= CRASH_LOOP_LIFE_MS else self._ends + 1
+        is_found = self._ends == CRASH_LOOP_ENDS
+        self._ends %= CRASH_LOOP_ENDS
+        return is_found
+
 
 class Restarts:
     """The restarts of one process."""

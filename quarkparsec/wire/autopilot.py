@@ -11,12 +11,19 @@ from quarkparsec.codec.durations import duration_text
 from quarkparsec.errors import InvalidInput
 from quarkparsec.limits import SHARDS_MAX
 from quarkparsec.types import Recipient, ShardId, is_shard_count
+from quarkparsec.wire.moves import MoveId
 
 REPLACE_AFTER_MS: Final = 300_000
 """By default, a slave is lost after so long an absence. A reboot or an upgrade takes less."""
 
 REPLACE_AFTER_RANGE_MS: Final = (5_000, 365 * 86_400_000)
 """What an operator may choose instead. The restart of a process takes a few seconds."""
+
+COPY_MB_PER_S: Final = 64
+"""By default, a slave fetches copies of shards at about half the speed of a gigabit link."""
+
+COPY_RATE_RANGE_MB_PER_S: Final = (1, 100_000)
+"""What an operator may choose instead. At a lower rate, sources would release their snapshots between two pieces."""
 
 NO_AUTOPILOT: Final = (
     "there is no autopilot on a development chain, or until masters and gateways are upgraded"
@@ -37,6 +44,7 @@ class AutopilotSettings(Struct, frozen=True, array_like=True):
     replace_after_ms: int = REPLACE_AFTER_MS
     configured_max: int = 0
     """The `max_shards` that cluster.json had when these settings were made. A later change of that file holds."""
+    copy_mb_per_s: int = COPY_MB_PER_S
 
     def changed_to(self, stored: AutopilotSettings | None) -> AutopilotSettings:
         """The settings in force, if these are cluster.json's, and `stored` those that an operator has made."""
@@ -61,6 +69,20 @@ class StepView(Struct, frozen=True, array_like=True):
     action: str
     reason: str
     error: str = ""
+
+
+class CopyView(Struct, frozen=True, array_like=True):
+    """A copy that is under way. The fields after `source` are those of its `root.topology.Move`."""
+
+    id: MoveId
+    source: str
+    shard_id: ShardId
+    slave: str
+    instead_of: str
+    is_more: bool
+    is_preferred: bool
+    reason: str = ""
+    """Why the autopilot has begun the move; "" if somebody else has."""
 
 
 class SpreadingView(Struct, frozen=True, array_like=True):
@@ -88,6 +110,10 @@ class AutopilotView(Struct, frozen=True, array_like=True):
     """The shards that were lately moved, each with the slave that it has left, and when."""
     spreading: SpreadingView | None = None
     """None from a master of release 0.10.0."""
+    copies: tuple[CopyView, ...] = ()
+    """What the next leading master resumes."""
+    leaving: tuple[str, ...] = ()
+    """The slaves of the hosts that are being retired."""
 
 
 def check_max_shards(count: int) -> None:
@@ -96,6 +122,13 @@ def check_max_shards(count: int) -> None:
         raise InvalidInput(
             f"the maximum number of shards is a power of two up to {SHARDS_MAX}, or 0 for no splits, not {count}"
         )
+
+
+def check_copy_rate(mb_per_s: int) -> None:
+    """Raise InvalidInput unless copies may be limited to this rate."""
+    least, most = COPY_RATE_RANGE_MB_PER_S
+    if not least <= mb_per_s <= most:
+        raise InvalidInput(f"the rate of copies is between {least} and {most:,} MB/s")
 
 
 def check_replace_after(time_ms: int) -> None:

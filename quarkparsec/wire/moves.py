@@ -17,8 +17,9 @@
 Before it writes the topology, the master can send EndMove at any time, and the shard stays where it is.
 
 Messages are lost only when a connection breaks. Before the write, a broken connection or a stopped process ends the
-move. But a slave that has begun the cutover can't know whether the master has written the topology. So it sends
-PoolClosed or Arrived again to each master that it connects to, and gets EndMove or the topology as the answer.
+move, except that a new leading master resumes a copy. A slave that has begun the cutover can't know whether the
+master has written the topology. So it sends PoolClosed or Arrived again to each master that it connects to, and gets
+EndMove or the topology as the answer.
 """
 
 from __future__ import annotations

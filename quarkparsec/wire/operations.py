@@ -88,6 +88,7 @@ class SetAutopilot(BusMessage, frozen=True):
     is_on: bool | None = None
     max_shards: int | None = None
     replace_after_ms: int | None = None
+    copy_mb_per_s: int | None = None
 
     def applied_to(self, settings: AutopilotSettings) -> AutopilotSettings:
         """The settings with this change."""
@@ -157,7 +158,7 @@ class DrainView(msgspec.Struct, frozen=True, array_like=True, rename={"reason": 
 
 
 class Moves(BusMessage, frozen=True):
-    """The last moves, with the current one at the end, and the last slave whose removal was requested."""
+    """The last moves, with the current ones at the end, and the last slave whose removal was requested."""
 
     moves: list[MoveView]
     drain: DrainView | None

@@ -34,8 +34,8 @@ class MovingCluster:
     async def move(self, shard_id: int, slave: str) -> str:
         """Move a shard. Returns the reason if that failed, otherwise ""."""
         self.master.moves.begin(Move(ShardId(shard_id), slave))
-        await until(lambda: not self.master.moves.mover.under_way)
-        last = self.master.moves.mover.statuses[-1]
+        await until(lambda: not self.master.moves.movers.under_way)
+        last = self.master.moves.movers.statuses[-1]
         return last.reason if last.stage is MoveStage.FAILED else ""
 
     @property

@@ -38,10 +38,10 @@ class RunningEtcd:
         self._config: Final = config
         self._members: Final[dict[int, subprocess.Popen[bytes]]] = {}
 
-    def start(self, number: int) -> None:
+    def start(self, number: int, *flags: str) -> None:
         """Start a member, for the first time or again."""
         name = f"etcd-{number}"
-        command = [sys.executable, "-m", "cluster", "etcd", "--name", name]
+        command = [sys.executable, "-m", "cluster", "etcd", "--name", name, *flags]
         with (self._config.parent / f"{name}.log").open("ab") as log:
             self._members[number] = subprocess.Popen(
                 [*command, "--config", str(self._config)], cwd=ROOT, stdout=log, stderr=log

@@ -60,8 +60,9 @@ def test_a_copy_becomes_the_shard_when_the_topology_says_so() -> None:
     assert made.state == Empty()
 
 
-@pytest.mark.parametrize("steps", [1, 2, 3])
-@pytest.mark.parametrize("end", [MasterDown(), EndMove(SHARD, ID)])
+@pytest.mark.parametrize(
+    ("steps", "end"), [*((steps, EndMove(SHARD, ID)) for steps in (1, 2, 3)), (3, MasterDown())]
+)
 def test_an_incomplete_copy_is_discarded_when_its_move_ends(steps: int, end: Any) -> None:
     made = arrival(steps)
     assert made.step(end) == [Discard(SHARD, ID)]
@@ -72,6 +73,14 @@ def test_an_incomplete_copy_is_discarded_when_its_move_ends(steps: int, end: Any
 def test_a_failed_copy_is_discarded_and_reported(steps: int) -> None:
     failed = [Say(MoveFailed(SHARD, ID, "no room")), Discard(SHARD, ID)]
     assert arrival(steps).step(HasFailed(ID, "no room")) == failed
+
+
+@pytest.mark.parametrize(("steps", "repeated"), [(1, []), (2, [Say(CopyCaughtUp(SHARD, ID))])])
+def test_a_copy_outlasts_its_master_until_the_cutover(steps, repeated):
+    made = arrival(steps)
+    assert made.step(MasterDown()) == []
+    assert made.step(MasterUp()) == repeated
+    assert made.state == arrival(steps).state
 
 
 def test_a_complete_copy_survives_a_lost_connection_and_is_reported_again() -> None:

@@ -145,7 +145,7 @@ def test_a_drain_avoids_a_slave_that_is_empty_because_its_disk_is_full():
     world.disks["d"] = 200 * MB
     world.run(10)
     world.mover.dismiss(0, "c0")
-    assert world.mover.state.move.target == "e0"
+    assert [move.target for move in world.mover.moves.values()] == ["e0"]
 
 
 def test_a_connected_slave_with_a_bad_disk_is_replaced_and_gets_nothing():
@@ -202,3 +202,35 @@ def test_it_plans_only_after_a_change(monkeypatch):
     world.run(2, tick_s=2)
     world.disks["b"] = 200 * MB
     assert [step.reason for step in world.run(2, tick_s=2)] == ["the disk of b0 is nearly full"]
+
+
+def large_shards_lose_a_host():
+    world = settled(on_hosts(1, 1, 1, 1, 1, 1), 12)
+    world.sizes = [5_000 * MB] * 12
+    world.down.add("b")
+    world.run(330)
+    return world
+
+
+def test_lost_replicas_are_copied_side_by_side_and_no_host_sends_or_receives_two():
+    world, most = large_shards_lose_a_host(), 0
+    while moves := world.mover.moves.values():
+        assert (
+            len({move.source for move in moves})
+            == len({move.target for move in moves})
+            == len(moves)
+        )
+        most = max(most, len(moves))
+        world.run(10)
+    assert most >= 3
+    assert not world.topology.held_by("b0")
+
+
+def test_a_change_of_master_begins_no_copy_again():
+    world = large_shards_lose_a_host()
+    lost = len(world.topology.held_by("b0"))
+    while world.topology.held_by("b0"):
+        assert world.now_s < 2_000
+        world.change_master()
+        world.run(30)
+    assert len(world.fetched) == lost

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from cluster.master.root_reads import read_root
+from cluster.slave.copy_limiter import CopyLimiter
 from cluster.slave.shard_copy import ShardCopy
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.interfaces.store import MemoryStore
@@ -60,6 +61,6 @@ def test_a_copy_far_behind_gets_the_whole_history(store: MemoryStore, tmp_path: 
     async def ask(query: Message) -> Message:
         return read_root(store, chain, Directory(store, GENESIS), query)
 
-    copy = ShardCopy(GENESIS, HOME, None, tmp_path, ask, ask)
+    copy = ShardCopy(GENESIS, HOME, None, tmp_path, ask, ask, CopyLimiter())
     hashes = run_steadily(copy._root_hashes(BlockReplayer(GENESIS, HOME, behind), Epoch(HEAD)))
     assert hashes == chain.hashes(HEAD - 8_191, HEAD)

@@ -99,7 +99,13 @@ def _is_wrong(seed: int, crash: Crash) -> bool:
 def test_a_target_that_discards_a_complete_copy_is_found(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(arrival, "Partial", arrival.Partial | arrival.Whole)
+    usual = arrival.Arrival._next
+
+    def discarding(self, now, event):
+        is_alone = isinstance(event, arrival.MasterDown)
+        return self._discard(now) if is_alone else usual(self, now, event)
+
+    monkeypatch.setattr(arrival.Arrival, "_next", discarding)
     assert is_found()
 
 

@@ -8,9 +8,11 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from quarkparsec.structures.restarts import (
+    CRASH_LOOP_LIFE_MS,
     RESTART_DELAY_MS_MAX,
     RESTART_DELAY_MS_MIN,
     RESTART_STEADY_MS,
+    CrashLoop,
     Restarts,
 )
 
@@ -48,3 +50,17 @@ def test_kills_do_not_lengthen_the_delay_after_a_failure(lives: list[tuple[float
         delay_ms = with_kills.delay_ms(lived_ms, is_own_fault=is_own_fault)
         if is_own_fault:
             assert delay_ms <= without.delay_ms(lived_ms, is_own_fault=True)
+
+
+def test_only_early_ends_of_its_own_in_a_row_are_a_crash_loop():
+    loop = CrashLoop()
+    ends = [
+        (1, False),
+        (1, False),
+        (1, True),
+        (1, False),
+        (CRASH_LOOP_LIFE_MS, False),
+        *[(1, False)] * 6,
+    ]
+    found = [loop.is_found(lived_ms, was_killed=was_killed) for lived_ms, was_killed in ends]
+    assert [index for index, is_found in enumerate(found) if is_found] == [7, 10]

@@ -15,11 +15,12 @@ from tempfile import TemporaryDirectory, mkdtemp
 import click
 
 from cluster.bus.identity import Identity
+from cluster.configuration.hosts_etcd import is_of_new_cluster
 from cluster.disk.checkpoint import copy_to_inspect, is_database, still
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.locating import candidates
 from cluster.etcd.alone import copy_alone
-from cluster.etcd.member import HOST_FOLDER, is_of_new_cluster
+from cluster.etcd.member import HOST_FOLDER
 from cluster.local.directory.etcd_member import has_data
 from cluster.local.directory.layout import DataDirectory
 from cluster.master.etcd import load_access

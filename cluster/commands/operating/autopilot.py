@@ -16,7 +16,13 @@ from cluster.local.options.flags import flags
 from cluster.local.options.table import Lasts
 from quarkparsec.codec.durations import parse_duration_ms
 from quarkparsec.errors import InvalidInput, Rejected
-from quarkparsec.wire.autopilot import NO_AUTOPILOT, AutopilotSettings, check_replace_after
+from quarkparsec.wire.autopilot import (
+    COPY_MB_PER_S,
+    COPY_RATE_RANGE_MB_PER_S,
+    NO_AUTOPILOT,
+    AutopilotSettings,
+    check_replace_after,
+)
 
 
 def _seconds(_: click.Context, __: click.Parameter, text: str | None) -> int | None:
@@ -40,29 +46,47 @@ def _seconds(_: click.Context, __: click.Parameter, text: str | None) -> int | N
     "replace_after_s",
     metavar="TIME",
     callback=_seconds,
-    help="Replace the replicas of a host that has been away for so long, such as 90s or 1h.",
+    help="Replace what a host runs once it has been away for so long, such as 90s or 1h.",
     show_default="5m",
+    cls=Option,
+    lasts=Lasts.REMEMBERED,
+)
+@click.option(
+    "--copy-rate",
+    "copy_mb_per_s",
+    metavar="MB",
+    type=click.IntRange(*COPY_RATE_RANGE_MB_PER_S),
+    help="Let a slave fetch copies of shards with at most so many megabytes a second.",
+    show_default=str(COPY_MB_PER_S),
     cls=Option,
     lasts=Lasts.REMEMBERED,
 )
 @data_dir_option
 def main(
-    switch: str | None, max_shards: int | None, replace_after_s: int | None, data_dir: Path
+    switch: str | None,
+    max_shards: int | None,
+    replace_after_s: int | None,
+    copy_mb_per_s: int | None,
+    data_dir: Path,
 ) -> None:
     """Let a running cluster place and replace its replicas by itself, or pause that for maintenance.
 
-    The autopilot replaces the replicas of a host that stays away, fills a new host, and evens out leaders, replicas
-    and disks. Its settings hold for the whole cluster, also after a restart. Without arguments, this command shows
-    them, and the last steps with their reasons.
+    The autopilot replaces the replicas, the master and the etcd member of a host that stays away. It fills a new
+    host, and evens out leaders, replicas and disks. Its settings hold for the whole cluster, also after a restart.
+    Without arguments, this command shows them, and the last steps with their reasons.
     """
     status = ask_admin(data_dir, "admin_status")
     if (view := status.get("autopilot")) is None:
         raise Rejected(NO_AUTOPILOT)
-    change = None if switch is None else switch == "on", max_shards, replace_after_s
-    if change != (None, None, None):
+    change = [None if switch is None else switch == "on", max_shards, replace_after_s]
+    if copy_mb_per_s is not None:  # a gateway of release 0.10.0 takes only three
+        change.append(copy_mb_per_s)
+    if change != [None, None, None]:
         view = ask_admin(data_dir, "admin_setAutopilot", *change)
     first, *others = autopilot_lines(view, time.time())
     click.echo("\n".join([f"The autopilot is {first}", *others]))
+    if rate := view.get("copyMegabytesPerSecond"):
+        click.echo(f"A slave fetches copies with at most {int(rate, 16):,} MB/s.")
     if max_shards and max_shards <= (count := len(status["shards"])):
         click.echo(f"The chain has {count} shards already, and they never become fewer.")
     if not view["on"]:

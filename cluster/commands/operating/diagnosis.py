@@ -376,6 +376,12 @@ def _absences(view: View, now_s: float) -> Iterator[str]:
         elif process["name"] in faults:
             yield _absence(view, process, now_s)
     away = [process for process in away if process["name"] not in {*full, *faults}]
+    for process in [process for process in away if _is_lone_etcd(view, process)]:
+        away.remove(process)
+        yield (
+            f"{_absence(view, process, now_s)} Its host answers, so read logs/{process['name']}.log there, and check "
+            "that ports 2379 and 2380 are open. If its data is outdated or damaged, run-host rebuilds it."
+        )
     for process in away:
         remedy = "" if _has_hosts(view) else " Start it again, unless the launcher does."
         if remedy and process["kind"] == "etcd":
@@ -385,9 +391,14 @@ def _absences(view: View, now_s: float) -> Iterator[str]:
         yield (
             "Check the network of that host, and that quarkparsec run-host and any etcd of your own run there. "
             "If it is lost for good, start a new machine with quarkparsec run-host --replace, "
-            "or remove it with quarkparsec retire-host, which gives its master and etcd to a host that has none. "
+            "or remove it with quarkparsec retire-host. "
             "Its address is in cluster.json."
         )
+
+
+def _is_lone_etcd(view: View, process: View) -> bool:
+    """Whether a process that is away is an etcd member on one of several hosts, and others there are heard."""
+    return process["kind"] == "etcd" and _has_hosts(view) and bool(process.get("hostAnswers"))
 
 
 def _absence(view: View, process: View, now_s: float) -> str:

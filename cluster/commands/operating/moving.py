@@ -59,20 +59,9 @@ async def _move(admin: RpcClient, move: Move, progress: Progress) -> None:
         await _await_leader(admin, move, progress)
 
 
-async def drain_host(admin: RpcClient, host: str, console: Console) -> None:
-    """Move all replicas off a host, and remove its slaves. Raises Rejected if that fails."""
-    status = await admin.call("admin_status")
-    for slave in status["slaves"]:
-        if status["places"].get(slave["name"], {}).get("host") == host:
-            await drain(admin, slave["name"], console, host_leaves=True)
-
-
-async def drain(
-    admin: RpcClient, name: str, console: Console, *, host_leaves: bool = False
-) -> None:
+async def drain(admin: RpcClient, name: str, console: Console) -> None:
     """Remove a slave from the cluster, after its shards. Raises Rejected if that fails."""
-    # A gateway of release 0.9.0 takes only the name.
-    await admin.call("admin_removeSlave", *((name, True) if host_leaves else (name,)))
+    await admin.call("admin_removeSlave", name)
     with _progress(console) as progress:
         while True:
             status = await admin.call("admin_status")

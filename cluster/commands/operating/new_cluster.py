@@ -32,8 +32,6 @@ from cluster.etcd.certificates import create_authority
 from cluster.etcd.member import EtcdMember
 from cluster.following.keys import KEY_FILE, add_key
 from cluster.hosts.bundle import pack
-from cluster.hosts.control_plane import apart_first
-from cluster.hosts.tolerance import survival_of
 from cluster.local.directory.first_keys import first_keys
 from cluster.local.directory.hosts import config_of_hosts
 from cluster.local.directory.layout import DataDirectory
@@ -44,7 +42,11 @@ from cluster.local.options.access_options import give_token_key
 from cluster.local.options.changes import with_changes
 from cluster.local.options.flags import changes_of, flags
 from cluster.local.sizing.choice import SLAVES_MAX
+from cluster.master.roster import Roster
 from quarkparsec.errors import InvalidInput
+from quarkparsec.placement.control_planner import apart_first
+from quarkparsec.placement.forecast import Cluster
+from quarkparsec.placement.survey import Survey
 from quarkparsec.root.survival import survival_text
 from quarkparsec.root.topology import first_topology
 
@@ -156,7 +158,8 @@ def _shape(words: Sequence[str], options: dict[str, Any]) -> ClusterConfig:
 
 
 def _survival_line(config: ClusterConfig, shards: int) -> str:
-    survives = survival_of(config, first_topology(config.places(), shards, config.replicas))
+    survey = Survey(first_topology(config.places(), shards, config.replicas))
+    survives = Cluster(survey, Roster().control_plane(config)).survival
     most = max(each for each in get_args(Replicas) if each <= len(config.hosts))
     advice = f" With --replicas {most}, these hosts would survive the loss of {most // 2}."
     return f"{survival_text(survives.hosts, survives.zones)}.{advice * (most > config.replicas)}"

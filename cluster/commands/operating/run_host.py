@@ -16,11 +16,12 @@ from cluster.command_line.options import (
     zone_name,
 )
 from cluster.configuration.cluster_file import load_config
+from cluster.etcd.member import members_here
 from cluster.hosts import own_etcd, running
 from cluster.hosts.bundle import unpack
 from cluster.hosts.joining import NewHost, join
 from cluster.hosts.replacing import take_over
-from cluster.hosts.roster import Roster
+from cluster.hosts.roster_follower import RosterFollower
 from cluster.local.directory.etcd_member import check_installed
 from cluster.local.directory.hosts import names_here
 from cluster.local.directory.layout import DataDirectory
@@ -115,31 +116,31 @@ def main(
         if bundle is not None:
             unpack(bundle, directory, rollback)
             directory.check_is_there()
-        config, roster = load_config(directory.config), Roster(directory)
+        config, follower = load_config(directory.config), RosterFollower(directory)
         check_access(directory.path, config)
         is_usual, declines_etcd = bundle is not None or is_new, runs_etcd is False
         runs_etcd = own_etcd.supervises(directory, config, runs_etcd, is_usual=is_usual)
         if is_new and runs_etcd:
             check_installed()
         if lost is not None:
-            take_over(directory, roster, lost, new)
+            take_over(console, directory, follower, lost, new)
         elif joins:
-            join(directory, roster, new)
-        etcd_runs = _refresh(roster) or is_new or bool(config.host_changes)
-        config = roster.config
+            join(directory, follower, new)
+        etcd_runs = _refresh(follower) or is_new or bool(config.host_changes)
+        config = follower.config
         host = running.Host(
-            directory, config, _own_names(directory, roster), runs_etcd, roster, bundle
+            directory, config, _own_names(directory, follower), runs_etcd, follower, bundle
         )
         running.put_aside_what_has_moved(host)
-        if is_new:
-            own_etcd.enter(directory, roster)
+        if is_new and not (runs_etcd or config.learner):
+            own_etcd.enter(directory, config)
         if runs_etcd:
             own_etcd.take_charge(
                 directory, host.etcd_members(config), rollback, etcd_runs=etcd_runs
             )
         else:
             own_etcd.leave_to_operator(directory, rollback, is_wanted=declines_etcd)
-            own_etcd.certify_for_operator(console, own_etcd.own_members(directory, config))
+            own_etcd.certify_for_operator(console, members_here(directory.path, config))
         rollback.watch_folders(directory.logs)
         rollback.watch_folders(directory.run)
         directory.make_folders()
@@ -162,21 +163,21 @@ def _new_host(options: dict[str, Any], lost: str | None, *, joins: bool) -> NewH
     )
 
 
-def _refresh(roster: Roster) -> bool:
+def _refresh(follower: RosterFollower) -> bool:
     """Learn of changes before anything starts: this host may be gone. Returns whether etcd answers."""
     with suppress(QuarkparsecError):
-        roster.refresh()
+        follower.refresh()
         return True
     return False
 
 
-def _own_names(directory: DataDirectory, roster: Roster) -> set[str]:
+def _own_names(directory: DataDirectory, follower: RosterFollower) -> set[str]:
     """The masters, slaves and gateways of this machine. Raises InvalidInput or Rejected if it has none."""
-    if running.is_retired(roster):
+    if running.is_retired(follower):
         raise Rejected(
             f"this host was retired; to add it again, delete {directory.path}, and use --join"
         )
-    if not (names := names_here(roster.config)):
+    if not (names := names_here(follower.config)):
         raise InvalidInput(
             f"no address in {directory.config} belongs to this machine; with a new data directory, "
             "add it with --join, or name a lost host with --replace"

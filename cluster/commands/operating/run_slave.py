@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import shutil
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from functools import partial
 from pathlib import Path
 
@@ -17,7 +17,7 @@ from cluster.command_line.options import (
 )
 from cluster.configuration.cluster_file import SlaveConfig
 from cluster.disk.data_lock import DataLock, running_slaves, slave_lock
-from cluster.hosts.roster import Roster
+from cluster.hosts.roster_follower import RosterFollower
 from cluster.local.console.start_progress import StartProgress
 from cluster.local.directory.admin_port import admin_client
 from cluster.local.directory.layout import DataDirectory
@@ -31,7 +31,7 @@ from cluster.local.supervisor.log_files import open_console
 from cluster.local.supervisor.watchdog import Child, Watchdog
 from cluster.runtime.logs import LogOptions
 from cluster.runtime.stop_signal import stop_signal
-from quarkparsec.errors import Rejected
+from quarkparsec.errors import QuarkparsecError, Rejected
 from quarkparsec.jsonrpc.arguments.scalars import parse_slave_name
 
 
@@ -112,9 +112,10 @@ async def _run(
 
 async def _follow_addresses(console: Console, directory: DataDirectory) -> None:
     """Keep cluster.json up to date, so that the slave finds a master on a host that has replaced a lost one."""
-    roster = await asyncio.to_thread(Roster, directory)
-    async for _ in roster.follow(console, roster.config):
-        pass
+    follower = await asyncio.to_thread(RosterFollower, directory)
+    async for _ in follower.follow(console, follower.config):
+        with suppress(QuarkparsecError, OSError):  # it is tried again
+            follower.save()
 
 
 async def _join(

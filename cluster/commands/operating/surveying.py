@@ -44,6 +44,7 @@ async def look(admin: RpcClient, leaving: str | None = None) -> Surveyed:
         {it.host: int(free[it.name], 16) for it in topology.slaves if free.get(it.name)},
         away=frozenset(away),
         unfit={it["name"] for it in status.get("processes", ()) if it.get("unreachable")},
+        leaving={*(autopilot or {}).get("leaving", ())},
     )
     return Surveyed(survey, transactions, RULES if autopilot else [level_leaders])
 

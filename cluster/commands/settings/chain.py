@@ -23,9 +23,9 @@ from quarkparsec.interfaces.store import Reader
 from quarkparsec.jsonrpc.views.rules import rules_view, values_view
 from quarkparsec.root.following.role import NetworkSettings, StoredRole
 from quarkparsec.root.store import RootStore
-from quarkparsec.wire.autopilot import AutopilotSettings
+from quarkparsec.wire.autopilot import COPY_MB_PER_S, AutopilotSettings
 
-AUTOPILOT: Final = ("max-shards", "autopilot.on", "autopilot.replace-after")
+AUTOPILOT: Final = ("max-shards", "autopilot.on", "autopilot.replace-after", "autopilot.copy-rate")
 
 
 class ChainSettings(NamedTuple):
@@ -50,7 +50,8 @@ def asked(directory: DataDirectory) -> ChainSettings:
             values["follow"] = [it["url"] for it in network["sources"]]
     if view := status.get("autopilot"):
         most, after_s = int(view["maxShards"], 16), int(view["replaceAfterSeconds"], 16)
-        values |= _autopilot(AutopilotSettings(view["on"], most, after_s * 1_000))
+        rate = int(view.get("copyMegabytesPerSecond") or hex(COPY_MB_PER_S), 16)
+        values |= _autopilot(AutopilotSettings(view["on"], most, after_s * 1_000, 0, rate))
     return ChainSettings(int(status["epoch"], 16), values)
 
 
@@ -91,7 +92,12 @@ def _read(store: Reader, config: ClusterConfig, genesis: Genesis) -> ChainSettin
 
 
 def _autopilot(settings: AutopilotSettings) -> dict[str, Any]:
-    values = settings.max_shards, settings.is_on, duration_text(settings.replace_after_ms)
+    values = (
+        settings.max_shards,
+        settings.is_on,
+        duration_text(settings.replace_after_ms),
+        settings.copy_mb_per_s,
+    )
     return dict(zip(AUTOPILOT, values, strict=True))
 
 

@@ -23,6 +23,7 @@ from cluster.configuration.cluster_file import (
     ProcessConfig,
     SlaveConfig,
 )
+from cluster.configuration.hosts_etcd import etcd_of_hosts
 from cluster.disk import bounded
 from cluster.local.directory.shape import BUS_PORT_OFFSET, Replicas, RpcPorts
 from quarkparsec.errors import InvalidInput
@@ -91,18 +92,6 @@ def etcd_members_here(config: EtcdConfig) -> list[str]:
     """The etcd members whose address belongs to this machine."""
     members = zip(config.names, config.endpoints, strict=True)
     return [name for name, endpoint in members if is_ours(endpoint.host)]
-
-
-def etcd_of_hosts(members: Sequence[Endpoint]) -> EtcdConfig:
-    """An etcd with the files that a new cluster gets."""
-    return EtcdConfig(
-        endpoints=tuple(members),
-        ca="etcd/cert.pem",
-        cert="etcd/cert.pem",
-        key="etcd/key.pem",
-        user="root",
-        password="etcd/password",  # noqa: S106 - a file's name
-    )
 
 
 def answers(host: str, port: int) -> bool:

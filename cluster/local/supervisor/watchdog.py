@@ -6,7 +6,7 @@ still there after a while. If this process dies before it can stop them, they ar
 Gateways stop first, then masters, because a single one has a gateway. So running requests still find their shards.
 Members of etcd stop one by one: a leader hands over before it ends, and would wait for one that is ending, too.
 A port that several gateway processes share is opened here, and stays open while they are restarted.
-A child that refuses another release's data isn't restarted.
+A child that refuses another release's data isn't restarted. An etcd member that keeps crashing is rebuilt.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ from cluster.runtime.lifeline import tied_environment
 from cluster.runtime.logs import LogOptions
 from cluster.runtime.system_errors import explain
 from quarkparsec.limits import STALL_MS
-from quarkparsec.structures.restarts import Restarts
+from quarkparsec.structures.restarts import CrashLoop, Restarts
 
 STOP_TIMEOUT_MS: Final = 10_000
 """A process that hasn't stopped by then is killed. Nothing acknowledged is lost."""
@@ -58,6 +58,13 @@ class Child(NamedTuple):
     arguments: tuple[str, ...]
     shares: GatewayConfig | None = None
     """The gateway whose port it serves together with other processes."""
+    repair: tuple[str, ...] = ()
+    """Further arguments for one start, after it has ended by itself again and again."""
+
+
+def etcd_child(name: str) -> Child:
+    """The process of an etcd member."""
+    return Child(name, ("etcd", "--name", name), repair=("--rebuild",))
 
 
 class Watchdog:
@@ -86,12 +93,16 @@ class Watchdog:
         await self.keep_only(self._first)
         return self
 
-    async def keep_only(self, children: list[Child]) -> None:
-        """Stop all other children, and start those of these that are new."""
+    async def stop_all_but(self, children: list[Child]) -> None:
+        """Stop all other children."""
         for child in self._tasks.keys() - children:
             self._tasks[child].cancel()
             await asyncio.wait([self._tasks[child]])
             del self._tasks[child], self._files[child]
+
+    async def keep_only(self, children: list[Child]) -> None:
+        """Stop all other children, and start those of these that are new."""
+        await self.stop_all_but(children)
         for child in children:
             if child not in self._tasks:
                 self._files[child] = LogFile(self._log(child), self._logs)
@@ -128,12 +139,12 @@ class Watchdog:
                 print_record(self._console, line)
 
     async def _keep(self, child: Child) -> None:
-        restarts = Restarts()
+        restarts, crash_loop, repair = Restarts(), CrashLoop(), tuple[str, ...]()
         loop = asyncio.get_running_loop()
         while True:
             started = loop.time()
             try:
-                ended = await self.run(child)
+                ended = await self.run(child._replace(arguments=(*child.arguments, *repair)))
             except OSError as error:  # no memory for a process
                 ended = ProcessExit(exit_status.FAILED, explain(error, self._directory.path))
             if ended.status == exit_status.REMOVED:
@@ -149,6 +160,8 @@ class Watchdog:
                 return
             lived_ms = (loop.time() - started) * 1000
             delay_ms = restarts.delay_ms(lived_ms, is_own_fault=ended.is_own_fault)
+            was_killed = ended.status < 0 and not ended.is_own_fault
+            repair = child.repair if crash_loop.is_found(lived_ms, was_killed=was_killed) else ()
             self._tell(child, ended, delay_ms)
             self.failures.take(child.name, ended)
             await asyncio.sleep(delay_ms / 1000)

@@ -48,6 +48,7 @@ from quarkparsec.types import Epoch, Recipient, ShardId
 from quarkparsec.wire.autopilot import (
     NO_AUTOPILOT,
     NO_SPREADING,
+    check_copy_rate,
     check_max_shards,
     check_replace_after,
 )
@@ -172,16 +173,22 @@ async def move_shard(
 
 
 async def set_autopilot(
-    operator: Operator, is_on: bool | None, max_shards: int | None, replace_after_s: int | None
+    operator: Operator,
+    is_on: bool | None,
+    max_shards: int | None,
+    replace_after_s: int | None,
+    copy_mb_per_s: int | None,
 ) -> dict[str, Any] | None:
     """Turn the autopilot on or pause it, and set its limits. A null leaves that setting as it is."""
     check_max_shards(max_shards or 0)
     replace_after_ms = None if replace_after_s is None else 1_000 * replace_after_s
     if replace_after_ms is not None:
         check_replace_after(replace_after_ms)
+    if copy_mb_per_s is not None:
+        check_copy_rate(copy_mb_per_s)
     if operator.cluster_view().cluster_health.autopilot is None:
         raise Rejected(NO_AUTOPILOT)
-    await operator.operate(SetAutopilot(is_on, max_shards, replace_after_ms))
+    await operator.operate(SetAutopilot(is_on, max_shards, replace_after_ms, copy_mb_per_s))
     return autopilot_view(operator.cluster_view().cluster_health.autopilot)
 
 
@@ -286,6 +293,7 @@ _METHODS: Final = (
             Argument("on", parse_bool, None),
             Argument("max shards", parse_count, None),
             Argument("replace after", parse_count, None),
+            Argument("copy rate", parse_count, None),
         ),
         Cost.MEMORY,
     ),

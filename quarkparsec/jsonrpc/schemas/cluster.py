@@ -103,6 +103,7 @@ _PROCESS: Final = record(
         "expiringIssuer": or_null(record({"expires": QUANTITY, "subject": TEXT})),
         "lacksProducerKey": BOOLEAN,
         "fault": or_null(TEXT),
+        "hostAnswers": BOOLEAN,
         "logFault": or_null(TEXT),
     }
 )
@@ -181,6 +182,8 @@ _AUTOPILOT: Final = record(
         "on": BOOLEAN,
         "maxShards": QUANTITY,
         "replaceAfterSeconds": QUANTITY,
+        "copyMegabytesPerSecond": QUANTITY,
+        "leaving": list_of(TEXT),
         "waiting": or_null(TEXT),
         "loads": list_of(QUANTITY),
         "steps": list_of(

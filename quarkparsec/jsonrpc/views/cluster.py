@@ -93,6 +93,8 @@ def autopilot_view(autopilot: AutopilotView | None) -> dict[str, Any] | None:
         "on": autopilot.settings.is_on,
         "maxShards": quantity(autopilot.settings.max_shards),
         "replaceAfterSeconds": quantity(autopilot.settings.replace_after_ms // 1_000),
+        "copyMegabytesPerSecond": quantity(autopilot.settings.copy_mb_per_s),
+        "leaving": list(autopilot.leaving),
         "waiting": autopilot.waiting or None,
         "loads": [quantity(round(1_000 * each)) for each in autopilot.loads],
         "steps": [
@@ -212,6 +214,7 @@ def address_view(address: Address, shard_count: int) -> dict[str, str]:
 
 def processes_view(status: ClusterHealth, producer: bytes | None) -> list[dict[str, Any]]:
     """All processes that the leading master knows of, the etcd members included."""
+    heard_hosts = {process.host for process in status.processes if process.away_since_s is None}
     return [
         {
             "kind": each.kind,
@@ -219,6 +222,7 @@ def processes_view(status: ClusterHealth, producer: bytes | None) -> list[dict[s
             "leads": each.leads,
             "lag": quantity(each.lag),
             "awaySince": _moment(each.away_since_s),
+            "hostAnswers": each.host in heard_hosts,
             "release": each.release or None,
             "unreachable": list(each.unreachable),
             "lossy": list(each.lossy),

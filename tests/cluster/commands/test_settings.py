@@ -190,6 +190,7 @@ def test_what_commands_have_changed_comes_from_the_chain_also_after_a_stop(tmp_p
         assert (former["follow"], present["follow"]) == (([new.url], "chain"), ([], "chain"))
         assert (former["max-shards"], former["autopilot.on"]) == ((4, "chain"), (False, "chain"))
         assert former["autopilot.replace-after"] == ("5m", "chain")
+        assert former["autopilot.copy-rate"] == (64, "chain")
         assert former["rules.gasLimit"] == present["rules.gasLimit"] == (40_000_000, "chain")
 
 

@@ -6,11 +6,13 @@ import asyncio
 from unittest.mock import Mock
 
 import pytest
+from msgspec.structs import replace
 
 from cluster.configuration.cluster_file import load_config
 from cluster.hosts.own_etcd import leave_to_operator, prepare, supervises, take_charge
 from cluster.local.directory.rollback import Rollback
 from quarkparsec.errors import Rejected
+from quarkparsec.placement.control_plane import Learner
 
 
 @pytest.mark.parametrize("is_wanted", [True, False])
@@ -22,9 +24,19 @@ def test_no_etcd_is_remembered_before_the_member_has_data(made, is_wanted):
     assert supervises(made, config, None, is_usual=False)
 
 
-@pytest.mark.parametrize(("wait_s", "advice"), [(600, "start etcd with"), (0, "it still works")])
-def test_a_moved_etcd_member_waits_for_the_former_one_to_go(made, monkeypatch, wait_s, advice):
-    enter = Mock(side_effect=[Rejected("it still works"), None])
-    monkeypatch.setattr("cluster.hosts.own_etcd.enter", enter)
-    monkeypatch.setattr("cluster.hosts.own_etcd._REMOVAL_S", wait_s)
-    assert advice in asyncio.run(prepare(made, Mock()))
+@pytest.mark.parametrize(
+    ("failure", "advice"),
+    [
+        (None, "start etcd with {}/etcd/127.0.0.4.yml"),
+        (Rejected("it isn't added"), "it isn't added"),
+    ],
+)
+def test_the_operator_is_told_of_a_member_that_is_moving_here(made, monkeypatch, failure, advice):
+    monkeypatch.setattr("cluster.hosts.own_etcd.enter", Mock(side_effect=failure))
+    monkeypatch.setattr("cluster.hosts.own_etcd.answers", lambda *_: False)
+    config, console = (
+        replace(load_config(made.config), learner=Learner("etcd-2", "127.0.0.4")),
+        Mock(),
+    )
+    asyncio.run(prepare(console, made, config))
+    assert advice.format(made.path) in console.print.call_args.args[0]

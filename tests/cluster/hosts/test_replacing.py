@@ -1,15 +1,16 @@
 """A host is only replaced if it is lost, and by an address that the others can reach."""
 
 from pathlib import Path
-from unittest.mock import Mock
 
 import pytest
 
 from cluster.access.rpc_client import RpcClient
-from cluster.hosts import control_plane, own_address, replacing
+from cluster.bus.address_book import hosts_of
+from cluster.hosts import own_address, replacing
 from cluster.hosts.joining import NewHost
 from cluster.local.directory.hosts import config_of_hosts
 from cluster.local.directory.shape import RpcPorts
+from cluster.master.roster import Roster
 from quarkparsec.errors import InvalidInput, Rejected
 
 HOSTS, NEW = ("10.0.0.1", "10.0.0.2", "10.0.0.3"), "10.0.0.5"
@@ -25,22 +26,24 @@ def replace_third(monkeypatch):
             slave = {"name": "slave-2", "awaySince": None if is_heard else "0x1"}
             return {"trouble": None, "processes": [slave, {"name": "slave-0", "awaySince": None}]}
 
-        for module in (replacing, control_plane):
-            monkeypatch.setattr(module, "answers", lambda host, _: host in answering)
+        monkeypatch.setattr(replacing, "answers", lambda host, _: host in answering)
         monkeypatch.setattr(own_address, "is_ours", lambda host: host == own)
         monkeypatch.setattr(replacing, "NOTICED_MS", -1)
         monkeypatch.setattr(RpcClient, "call", view)
-        roster = Mock()
-        replacing._move(Path(), CONFIG, roster, HOSTS[2], NewHost(own, None, None, 1))
-        return roster.record.call_args.args[0]
+        own = replacing._checked_address(Path(), CONFIG, HOSTS[2], NewHost(own, None, None, 1))
+        return replacing.replaced(Roster(), CONFIG, HOSTS[2], own, None)
 
     return run
 
 
 def test_a_host_that_nobody_hears_is_replaced(replace_third):
-    assert replace_third(HOSTS[:2]) == dict.fromkeys(
-        ("master-2", "slave-2", "gateway-2", "etcd-2"), NEW
-    )
+    roster = replace_third(HOSTS[:2])
+    config = roster.applied_to(CONFIG)
+    assert [name for name, host in hosts_of(config).items() if host == NEW] == [
+        "slave-2",
+        "gateway-2",
+    ]
+    assert (config.vacant, roster.wishes.joining) == (("master-2", "etcd-2"), (NEW,))
 
 
 def test_a_host_that_only_the_new_machine_cannot_reach_stays(replace_third):
@@ -48,9 +51,9 @@ def test_a_host_that_only_the_new_machine_cannot_reach_stays(replace_third):
         replace_third(HOSTS[:2], is_heard=True)
 
 
-def test_a_host_stays_if_the_others_are_no_majority(replace_third):
-    with pytest.raises(Rejected, match=f"etcd doesn't answer on {HOSTS[1]}"):
-        replace_third(HOSTS[:1])
+def test_a_host_that_still_answers_stays(replace_third):
+    with pytest.raises(Rejected, match="still answers"):
+        replace_third(HOSTS)
 
 
 def test_a_loopback_address_is_refused(replace_third):

@@ -111,7 +111,7 @@ def test_an_order_waits_for_a_shard_that_is_held_for_a_leader_transfer(
             assert not obeying.done()
             master.driver.run(lambda: machine.release(now_ms(), 1))
             await obeying
-            await until(lambda: not master.moves.mover.under_way)
+            await until(lambda: not master.moves.movers.under_way)
             assert machine.head.shard_count == 8 or cluster.holders[2] == "slave-1"
 
     run_steadily(scene())
@@ -126,7 +126,7 @@ def test_only_an_order_that_can_succeed_cancels_the_autopilots_copy(tmp_path, mo
 
     async def scene():
         async with running(make_identity(tmp_path, min_epoch_ms=20)) as cluster:
-            master, mover = cluster.master, cluster.master.moves.mover
+            master, mover = cluster.master, cluster.master.moves.movers
             await master._obey(SetAutopilot(is_on=True))
             await until(lambda: mover.under_way)
             for order in (MoveShard(9, "slave-1"), RemoveSlave("nobody"), Reshard(6)):
@@ -230,7 +230,9 @@ def test_a_move_waits_for_a_leader_transfer_that_begins_while_it_copies(tmp_path
             await until(lambda: all(shard.joined for shard in machine.shards))
             master.driver.run(lambda: machine.hold(now_ms(), 1))
             moving = asyncio.create_task(cluster.move(2, "slave-1"))
-            await until(lambda: moving.done() or isinstance(master.moves.mover.state, Deferred))
+            await until(
+                lambda: moving.done() or isinstance(master.moves.movers._movers[0].state, Deferred)
+            )
             master.driver.run(lambda: machine.release(now_ms(), 1))
             assert (await moving, cluster.holders[2]) == ("", "slave-1")
 
@@ -252,9 +254,9 @@ def test_a_move_goes_on_after_its_shards_leader_was_deposed(tmp_path, monkeypatc
             master, moves, held_back = cluster.master, cluster.master.moves, []
             await until(lambda: NEW in master._waiting_slaves)
             await moves.handle(joins)
-            await until(lambda: NEW in moves.mover.fleet.connected)
+            await until(lambda: NEW in moves.movers.fleet.connected)
             moves.begin(Move(2, "slave-1", is_more=True))
-            await until(lambda: not moves.mover.under_way)
+            await until(lambda: not moves.movers.under_way)
             with monkeypatch.context() as patch:  # so the copying lasts
                 patch.setattr(moves, "hear", lambda _, report: held_back.append(type(report)))
                 moves.begin(Move(2, NEW))
@@ -263,9 +265,9 @@ def test_a_move_goes_on_after_its_shards_leader_was_deposed(tmp_path, monkeypatc
             monkeypatch.setattr(moves, "fill_up", lambda _: False)
             master._failover._look_around()  # it had stopped, for lack of replicas
             await until(lambda: cluster.holders[2] != "slave-0")
-            await until(lambda: not moves.mover.under_way)
-            assert [each.stage for each in moves.mover.statuses] == [MoveStage.DONE] * 2
-            assert moves.mover.statuses[-1].move.source == "slave-1"
+            await until(lambda: not moves.movers.under_way)
+            assert [each.stage for each in moves.movers.statuses] == [MoveStage.DONE] * 2
+            assert moves.movers.statuses[-1].move.source == "slave-1"
             assert master.machine.topology.groups[2].replicas == (NEW, "slave-1")
 
     run_steadily(scene())

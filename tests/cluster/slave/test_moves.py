@@ -225,7 +225,7 @@ def test_only_one_move_or_split_runs_at_a_time(tmp_path: Path) -> None:
                 await master._splits.split(8)
             with pytest.raises(Rejected, match="wait until that is done"):
                 master.moves.dismiss("slave-0")
-            await until(lambda: not master.moves.mover.under_way)
+            await until(lambda: not master.moves.movers.under_way)
             split = asyncio.create_task(master._splits.split(8))
             await until(lambda: master.machine.splits or split.done())
             if not split.done():

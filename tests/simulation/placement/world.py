@@ -1,4 +1,4 @@
-"""The real autopilot, mover and health tracker, among slaves that only report, so that a day takes seconds.
+"""The real autopilot, movers and health tracker, among slaves that only report, so that a day takes seconds.
 
 Blocks are counts, a copy takes a time by its size, and a failover takes one tick.
 """
@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from quarkparsec.interfaces.effects import Tick
 from quarkparsec.moving import states
-from quarkparsec.moving.mover import Mover
+from quarkparsec.moving.movers import Movers
 from quarkparsec.placement.autopilot import Autopilot, Situation, Split
 from quarkparsec.root.health import NOBODY, HealthTracker, ProcessId, Site
 from quarkparsec.root.load.minute import LastMinute
@@ -44,6 +44,8 @@ class Load(NamedTuple):
 
 
 class World:
+    tick_s = TICK_S
+
     def __init__(self, slaves, shards, replicas=3, max_shards=0, seed=0):
         self.chance, self.now_s = Random(seed), 0
         self.topology = first_topology(slaves, shards, replicas)
@@ -57,12 +59,17 @@ class World:
         """The replicas that are being copied, each with a function from the time to its progress."""
         self.idle_cores = 1
         self.steps = []
+        self.copies = {}
+        """By slave: the move whose copy it makes, and the bytes that have arrived."""
+        self.fetched = []
+        """The shard and the slave of each copy that was ordered."""
+        self._term = 0
         self._defaults = AutopilotSettings(True, max_shards)
         self._elect(NOBODY, None)
 
     @property
     def view(self):
-        return self.autopilot.view(self.topology)
+        return self.autopilot.view(self.topology, self.mover.copies)
 
     @property
     def present(self):
@@ -75,11 +82,11 @@ class World:
         for slave in slaves:
             self.rearrange(self.topology.joined(slave))
 
-    def run(self, seconds, tick_s=TICK_S):
+    def run(self, seconds, tick_s=None):
         """Returns the steps that have begun meanwhile."""
         first, end_s = len(self.steps), self.now_s + seconds
         while self.now_s < end_s:
-            self.now_s += TICK_S if self.mover.under_way else tick_s
+            self.now_s += self.tick_s if self.mover.under_way else tick_s or self.tick_s
             self._tick()
         return self.steps[first:]
 
@@ -95,9 +102,9 @@ class World:
         elif step.move.shard_id in self.topology.followed_by(step.move.slave):
             self.rearrange(self.topology.preferring(*step.move[:2]))
         else:
-            self._carry_out(self.mover.begin(self._now_ms, step.move))
+            self._carry_out(self.mover.begin(self._now_ms, step.move, is_alone=False))
             return
-        self.autopilot.ended(self._now_ms)
+        self.autopilot.ended(self._now_ms, self.now_s, step)
 
     @property
     def _now_ms(self):
@@ -107,9 +114,18 @@ class World:
         self.minute = LastMinute(0)
         self.autopilot = Autopilot(self._now_ms, self._defaults, self.minute, view)
         self.health = HealthTracker(self._now_ms, status)
-        self.mover = Mover(
-            1, self.topology, lambda it: self.autopilot.lacking_room(self.topology, it)
-        )
+        self._term += 1
+        self.mover = Movers(self._term, self.topology, self._lacking_room)
+        self.mover.resume(self._now_ms, view.copies if view else ())
+        for copy in view.copies if view else ():
+            if copy.reason and copy.shard_id in self.mover.moves:
+                self.autopilot.resume(copy)
+
+    def _lacking_room(self, shard_id):
+        return self.autopilot.lacking_room(self.topology, shard_id)
+
+    def _other_sites(self):
+        return {MASTER: Site()}
 
     def _tick(self):
         present = self.present
@@ -122,12 +138,17 @@ class World:
             if (first := next(working, group.leader)) != group.leader:
                 self.rearrange(self.topology.led(shard_id, first))
         self._report(present, self._commit())
-        sites = {ProcessId("slave", it.name): Site(it.host) for it in self.topology.slaves}
+        sites = {
+            ProcessId("slave", it.name): Site(it.host, it.zone) for it in self.topology.slaves
+        }
         status = self.health.tick(
-            self._now_ms, self.now_s, sites | {MASTER: Site()}, self.topology.groups
+            self._now_ms, self.now_s, sites | self._other_sites(), self.topology.groups
         )
-        situation = Situation(self.topology, status, {*present}, bool(self.mover.under_way))
-        if step := self.autopilot.look(self._now_ms, self.now_s, situation):
+        changes = [move.change for move in self.mover.moves.values()]
+        self.situation = Situation(
+            self.topology, status, {*present}, bool(self.mover.under_way), moves=changes
+        )
+        if step := self.autopilot.look(self._now_ms, self.now_s, self.situation):
             self.begin(step)
 
     def _works(self, shard_id, name, present):
@@ -182,18 +203,23 @@ class World:
             self.health.hear_of_replicas(name, 0, replicas[name])
 
     def _copy(self):
-        if isinstance(self.mover.state, states.AwaitingCopy):
-            move, status = self.mover.state.move, self.mover.statuses[-1]
-            size, copied = self.sizes[move.shard_id], status.size_bytes + TICK_S * COPIED_PER_S
-            report = moves.CopyProgress(move.shard_id, move.id, status.stage, 0, copied, size)
-            if move.target in self.broken:
-                report = moves.MoveFailed(move.shard_id, move.id, "the disk is broken")
+        for name, (order, copied) in list(self.copies.items()):
+            if name not in self.present:
+                del self.copies[name]
+                continue
+            size, copied = self.sizes[order.shard_id], copied + self.tick_s * COPIED_PER_S
+            self.copies[name], about = (order, copied), (order.shard_id, order.move)
+            report = moves.CopyProgress(*about, moves.MoveStage.COPYING, 0, copied, size)
+            if name in self.broken:
+                report = moves.MoveFailed(*about, "the disk is broken")
             elif copied >= size:
-                report = moves.CopyCaughtUp(move.shard_id, move.id)
-            self._tell(states.Reported(move.target, report))
+                report = moves.CopyCaughtUp(*about)
+            self._tell(states.Reported(name, report))
         self._tell(Tick())
-        if self.autopilot.step and not self.mover.under_way:
-            self.autopilot.ended(self._now_ms, self.mover.statuses[-1].reason)
+        for step in list(self.autopilot.running):
+            if step.move.shard_id not in self.mover.moves:
+                reasons = {status.move.shard_id: status.reason for status in self.mover.statuses}
+                self.autopilot.ended(self._now_ms, self.now_s, step, reasons[step.move.shard_id])
 
     def _tell(self, event):
         self._carry_out(self.mover.step(self._now_ms, event))
@@ -201,11 +227,20 @@ class World:
     def _carry_out(self, effects):
         for effect in effects:
             match effect:
+                case states.Tell(name, moves.FetchShard(shard_id) as order):
+                    self.copies[name] = order, 0
+                    self.fetched.append((shard_id, name))
+                case states.Tell(name, moves.EndMove(move=move)):
+                    if name in self.copies and self.copies[name][0].move == move:
+                        del self.copies[name]
+                case states.Dismiss(name):
+                    self.rearrange(self.topology.left(name))
                 case states.HoldShard(shard_id):
                     self._tell(Held(shard_id, bytes(32)))
                 case states.Tell(name, moves.ClosePool(shard_id, move)):
                     self._tell(states.Reported(name, moves.PoolClosed(shard_id, move)))
                 case states.Tell(name, moves.CompleteCopy(shard_id, move)):
+                    del self.copies[name]
                     self._tell(states.Reported(name, moves.Arrived(shard_id, move)))
                 case states.Rearrange(move):
                     self.rearrange(self.topology.moved(move))

@@ -1,0 +1,112 @@
+"""`quarkparsec change-replicas`: records the wish for five replicas, and shows how the planner grants it."""
+
+from __future__ import annotations
+
+import asyncio
+from functools import partial
+from pathlib import Path
+from typing import Any, Final
+
+import click
+
+from cluster.access.rpc_client import RpcClient
+from cluster.command_line.command import Command
+from cluster.command_line.options import data_dir_option
+from cluster.commands.operating import wishing
+from cluster.commands.operating.wishing import Proposal
+from cluster.configuration.cluster_file import ClusterConfig, load_config
+from cluster.hosts.outlook import cluster_of
+from cluster.hosts.presence import check_all_upgraded, check_releases, check_runs
+from cluster.hosts.progress import Progress, watch
+from cluster.hosts.roster_follower import RosterFollower
+from cluster.local.directory.admin_port import admin_client
+from cluster.local.directory.layout import DataDirectory
+from cluster.master.roster import Change, Roster, is_placed_by_planner
+from quarkparsec.codec.plurals import counted
+from quarkparsec.errors import Rejected
+from quarkparsec.placement.forecast import of_growth
+
+FIVE: Final = 5
+
+
+@click.command(cls=Command, examples=["change-replicas 5"])
+@click.argument("count", type=click.IntRange(1), metavar="5")
+@wishing.yes_option
+@wishing.dry_run_option
+@data_dir_option
+def main(count: int, yes: bool, dry_run: bool, data_dir: Path) -> None:
+    """Take a running cluster on several hosts from three replicas to five, so that it survives two losses.
+
+    Each shard gets two further replicas, and two hosts get a master and an etcd member, even while the autopilot is
+    paused. That needs five running hosts, and can't be undone. Run this on any host. If it is interrupted, the
+    cluster goes on; run it again to watch.
+    """
+    if count != FIVE:
+        raise click.UsageError("running hosts can only go from 3 replicas to 5")
+    directory = DataDirectory(data_dir)
+    directory.check_is_there()
+    config = load_config(directory.config)
+    if len(config.hosts) == 1:
+        raise Rejected("on one machine, stop the cluster, and start it with --replicas 5")
+    if config.etcd is None:
+        raise Rejected(
+            "this cluster has no etcd; hand the chain over to new hosts that have replicas"
+        )
+    check_runs(config)
+    asyncio.run(_grow(directory, yes=yes, dry_run=dry_run))
+
+
+async def _grow(directory: DataDirectory, *, yes: bool, dry_run: bool) -> None:
+    follower = RosterFollower(directory)
+
+    async def is_granted(view: Any) -> bool:
+        return _has_five(follower.config, view)
+
+    async with admin_client(directory.path) as admin:
+        make = partial(_make_proposal, admin, follower)
+        wish = await wishing.propose(follower, make, "Go on?", yes=yes, dry_run=dry_run)
+        if wish is not None and dry_run:
+            click.echo("Nothing was changed.")
+            return
+        try:
+            await watch(admin, Progress(click.echo), is_granted)
+        except Rejected as error:
+            raise Rejected(
+                f"{error}. The cluster goes on when it can. Run the command again to watch"
+            ) from error
+    click.echo("The cluster has five replicas.")
+
+
+async def _make_proposal(admin: RpcClient, follower: RosterFollower) -> Proposal | None:
+    view = await wishing.read_cluster(admin, follower)
+    check_releases(view)
+    if _has_five(follower.config, view):
+        return None
+    check_all_upgraded(view, follower.roster.launchers)
+    if leaving := follower.roster.wishes.leaving:
+        raise Rejected(f"{', '.join(leaving)} is being retired; wait until that is done")
+    return proposal(follower.config, follower.roster, view, await admin.call("admin_getLoad"))
+
+
+def proposal(config: ClusterConfig, roster: Roster, view: Any, loads: Any) -> Proposal:
+    """The wish for five replicas, given the answers to `admin_status` and `admin_getLoad`. Raises Rejected."""
+    if not any(change.replicas == FIVE for change in roster.changes):
+        roster = roster.changed(config, {}, Change(replicas=FIVE))
+    forecast = of_growth(cluster_of(roster.applied_to(config), roster, view, loads), FIVE)
+    headlines = [f"{counted(forecast.copies, 'replica')} will be copied."]
+    if not is_placed_by_planner(config):
+        headlines.append(
+            "Your own etcd stays as it is. To survive two losses, it needs five members."
+        )
+    return Proposal(headlines, forecast, roster)
+
+
+def _has_five(config: ClusterConfig, view: Any) -> bool:
+    """Whether five replicas of each shard work, five masters, and five members unless etcd is the operator's own."""
+    kinds = [process["kind"] for process in view["processes"] if wishing.is_ready(process)]
+    counts = [kinds.count("master"), *[kinds.count("etcd")] * is_placed_by_planner(config)]
+    for shard in view["shards"]:
+        counts.append(
+            sum(replica["state"] in ("leading", "following") for replica in shard["replicas"])
+        )
+    return min(counts) >= FIVE

@@ -1,0 +1,109 @@
+"""What the commands share that record a wish for the planner: the forecast, the operator's consent, and the write."""
+
+from __future__ import annotations
+
+import asyncio
+import sys
+from collections.abc import Awaitable, Callable, Sequence
+from typing import Any, NamedTuple, TypeVar
+
+import click
+
+from cluster.access.rpc_client import RpcClient
+from cluster.command_line.command import confirm
+from cluster.hosts.outlook import described, warnings
+from cluster.hosts.roster_follower import RosterFollower
+from cluster.limits import HOST_CHANGE_MS, REPORT_MS
+from cluster.master.roster import Roster
+from cluster.runtime.driver import now_ms
+from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.placement.forecast import Forecast
+from quarkparsec.root.survival import STANDBY_LAG_MAX
+
+Result = TypeVar("Result")
+
+yes_option = click.option(
+    "--yes",
+    "-y",
+    is_flag=True,
+    help="Don't ask. Without a terminal, it is needed if the cluster would survive less, or a disk would fill up.",
+)
+dry_run_option = click.option("--dry-run", is_flag=True, help="Only say what would happen.")
+
+
+class Proposal(NamedTuple):
+    """A wish, before it is recorded."""
+
+    headlines: Sequence[str]
+    forecast: Forecast
+    roster: Roster
+    """The roster with the wish."""
+
+    @property
+    def price(self) -> tuple[object, ...]:
+        """What the operator accepts. Free space changes all the time, so only the disks' names count."""
+        forecast = self.forecast
+        after = forecast.after.survival
+        survives = (after.hosts, after.zones) if forecast.lowers_survival else None
+        return survives, forecast.filled_disks.keys()
+
+
+async def propose(
+    follower: RosterFollower,
+    make: Callable[[], Awaitable[Proposal | None]],
+    question: str,
+    *,
+    yes: bool,
+    dry_run: bool,
+) -> Proposal | None:
+    """Show a proposal, and record it if the operator agrees. Returns None if `make` finds nothing left to wish for.
+
+    The write fails if another wish has come since the forecast, so that no two commands count on the same host.
+    """
+    agreed: Proposal | None = None
+
+    async def attempt() -> Proposal | None:
+        nonlocal agreed
+        while (proposal := await make()) is not None:
+            if agreed is not None and proposal.price == agreed.price:
+                follower.write(proposal.roster)
+                return proposal
+            if agreed is not None:
+                click.echo("The cluster has changed meanwhile.")
+            click.echo("\n".join([*proposal.headlines, *described(proposal.forecast)]))
+            if dry_run:
+                return proposal
+            if warnings(proposal.forecast) and not (yes or sys.stdin.isatty()):
+                raise Rejected("nothing was changed; add a host first, or accept that with --yes")
+            confirm(question, yes=yes)
+            agreed = proposal
+        return None
+
+    return await patiently(attempt)
+
+
+async def read_cluster(admin: RpcClient, follower: RosterFollower) -> Any:
+    """Read the roster, and then return the answer to `admin_status`. Raises QuarkparsecError, OSError."""
+    follower.read()
+    return await admin.call("admin_status")
+
+
+def is_ready(process: Any) -> bool:
+    """Whether a process in the answer to `admin_status` counts for what the cluster survives."""
+    is_behind = int(process["lag"], 16) > STANDBY_LAG_MAX
+    return not (process["awaySince"] or process.get("fault") or is_behind)
+
+
+async def patiently(step: Callable[[], Awaitable[Result]]) -> Result:
+    """Repeat a step for a while after its first Unavailable. Leaders may be changing."""
+    deadline_ms = None
+    while True:
+        try:
+            return await step()
+        except Unavailable as error:
+            if deadline_ms is None:
+                click.echo(f"Waiting: {error}", err=True)
+            deadline_ms = deadline_ms or now_ms() + HOST_CHANGE_MS
+            if now_ms() > deadline_ms:
+                raise
+        await asyncio.sleep(REPORT_MS / 1000)

@@ -1,0 +1,24 @@
+"""The etcd that `quarkparsec new-cluster` sets up on several hosts. Any other one there is the operator's own."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from cluster.configuration.cluster_file import Endpoint, EtcdConfig
+
+
+def etcd_of_hosts(members: Sequence[Endpoint]) -> EtcdConfig:
+    """An etcd with the files that a new cluster gets."""
+    return EtcdConfig(
+        endpoints=tuple(members),
+        ca="etcd/cert.pem",
+        cert="etcd/cert.pem",
+        key="etcd/key.pem",
+        user="root",
+        password="etcd/password",  # noqa: S106 - a file's name
+    )
+
+
+def is_of_new_cluster(config: EtcdConfig) -> bool:
+    """Whether `quarkparsec new-cluster` has set an etcd up. Otherwise it is the launcher's, or the operator's own."""
+    return config == etcd_of_hosts(config.endpoints)

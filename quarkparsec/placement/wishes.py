@@ -1,0 +1,43 @@
+"""What operators have asked of the planner. The planner grants these wishes even while the autopilot is paused."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+
+class Concessions(Struct, frozen=True, omit_defaults=True):
+    """What an operator has accepted so that hosts can retire. Without concessions, the planner waits for a host."""
+
+    zones: bool = False
+    """More replicas, masters or etcd members may share a zone."""
+    hosts: bool = False
+    """Replicas may share a host, and a master or an etcd member may be left without a host."""
+    disks: bool = False
+    """A disk may be filled beyond the high watermark."""
+
+
+class Wishes(Struct, frozen=True, omit_defaults=True):
+    """The hosts that are joining or retiring. A wish is deleted once it is granted."""
+
+    joining: tuple[str, ...] = ()
+    """New hosts, which get a master and an etcd member if that keeps those further apart."""
+    leaving: dict[str, tuple[str, ...]] = {}
+    """The hosts to retire, each with the names of its slaves and gateways."""
+    concessions: Concessions = Concessions()
+
+    def with_joining(self, host: str) -> Wishes:
+        """These wishes, and that `host` joins."""
+        others = self.without(host)
+        return replace(others, joining=(*others.joining, host))
+
+    def with_leaving(self, host: str, names: tuple[str, ...], concessions: Concessions) -> Wishes:
+        """These wishes, and that `host` retires. The `concessions` replace the earlier ones."""
+        others = self.without(host)
+        return replace(others, leaving={**others.leaving, host: names}, concessions=concessions)
+
+    def without(self, host: str) -> Wishes:
+        """These wishes, except the one that concerns `host`."""
+        leaving = {other: names for other, names in self.leaving.items() if other != host}
+        joining = tuple(other for other in self.joining if other != host)
+        return Wishes(joining, leaving, self.concessions if leaving else Concessions())
