@@ -1,0 +1,63 @@
+"""etcd's membership, with the refusals of the real one."""
+
+from dataclasses import dataclass
+from itertools import count
+
+from quarkparsec.root.survival import majority
+from tests.simulation.checker import require
+
+
+class Refused(Exception):
+    pass
+
+
+@dataclass
+class Entry:
+    id: int
+    has_vote: bool
+    has_started: bool = False
+
+
+class Etcd:
+    def __init__(self, hosts, *, is_strict):
+        self._is_strict = is_strict
+        self._ids = count(1)
+        self.entries = {host: Entry(next(self._ids), True, True) for host in hosts}
+        self.data = {host: entry.id for host, entry in self.entries.items()}
+        """The member whose data each host has on its disk; 0 if it is outdated."""
+        self.running = set(hosts)
+        self.cut_off = set()
+        """The hosts whose ports for etcd let nobody in."""
+
+    @property
+    def voters(self):
+        return [host for host, entry in self.entries.items() if entry.has_vote]
+
+    def works(self, host):
+        entry = self.entries.get(host)
+        is_reached = host in self.running and host not in self.cut_off
+        return is_reached and entry is not None and self.data.get(host) == entry.id
+
+    def has_quorum(self, without=()):
+        working = sum(self.works(host) for host in self.voters if host not in without)
+        return working >= majority(len(self.voters))
+
+    def add_learner(self, host):
+        if host in self.entries or len(self.voters) < len(self.entries):
+            raise Refused("too many learner members in cluster")
+        if self._is_strict and not all(map(self.works, self.voters)):
+            raise Refused("unhealthy cluster")
+        self.entries[host] = Entry(next(self._ids), False)
+
+    def start(self, host):
+        """The empty process of an added member copies the data, even if its host lets nobody in."""
+        self.entries[host].has_started, self.data[host] = True, self.entries[host].id
+
+    def promote(self, host):
+        if self.data.get(host) != self.entries[host].id or host not in self.running:
+            raise Refused("can only promote a learner member which is in sync with leader")
+        self.entries[host].has_vote = True
+
+    def remove(self, host):
+        del self.entries[host]
+        require(self.has_quorum(), "a removal takes etcd's majority")
