@@ -17,7 +17,7 @@ from tests.system.processes.json_rpc import JsonRpc, NoAnswer, Refused
 
 RPC_PORT: Final = 8545
 
-_NEW_GENESIS: Final = re.compile(r"^quarkparsec new-genesis .*$", re.MULTILINE)
+NEW_GENESIS: Final = re.compile(r"^quarkparsec new-genesis .*$", re.MULTILINE)
 
 
 class RunningHosts:
@@ -120,4 +120,4 @@ def _host(name: str) -> int:
 
 
 def _with_development_chain(commands: str) -> str:
-    return _NEW_GENESIS.sub("cp genesis/devnet.json genesis.json", commands)
+    return NEW_GENESIS.sub("cp genesis/devnet.json genesis.json", commands)
