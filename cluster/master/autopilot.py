@@ -22,7 +22,7 @@ from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.revisions import allows_sums
 from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
 from quarkparsec.placement.autopilot import Autopilot, Situation, Split
-from quarkparsec.placement.control_pilot import Description
+from quarkparsec.placement.control_pilot import Description, outcome_text
 from quarkparsec.placement.control_plane import ControlChange, DismissSlave
 from quarkparsec.placement.planner import Step
 from quarkparsec.root.failover.eligibility import Eligibility
@@ -236,7 +236,7 @@ class MasterAutopilot:
         except PortBlocked as refusal:
             error = str(refusal)
         if words is None:
-            log.info("the autopilot has made the change %s", change)
+            log.info("%s", outcome_text(change))
         elif error:
             log.warning("the autopilot could not %s: %s", words.action, error)
         else:

@@ -7,13 +7,18 @@ from typing import Final, NamedTuple
 from quarkparsec.placement.absences import Absences
 from quarkparsec.placement.control_plane import (
     AbandonMove,
+    AddLearner,
     BeginMove,
     ControlChange,
     ControlPlane,
+    DismissSlave,
+    FinishJoin,
     FinishMove,
     FinishRetirement,
     Learner,
     MoveMaster,
+    Promote,
+    RemoveMember,
     Vacate,
 )
 from quarkparsec.placement.control_planner import Circumstances, Wait, next_change
@@ -112,3 +117,21 @@ def describe(change: ControlChange, survey: Survey, control: ControlPlane) -> De
         case FinishRetirement(host):
             return Description(f"retire {named(host)}", "an operator has asked for that")
     return None
+
+
+def outcome_text(change: ControlChange) -> str:
+    """Return what the log says after a change that `describe` has no words for. The log may name addresses."""
+    match change:
+        case AddLearner(host):
+            return f"etcd has a learner on {host}"
+        case Promote(host):
+            return f"the etcd member on {host} has its vote"
+        case RemoveMember(host):
+            return f"the etcd member on {host} was removed"
+        case FinishMove(Learner(name, host)):
+            return f"{name} is on {host} now"
+        case DismissSlave(name):
+            return f"{name} was removed"
+        case FinishJoin(host):
+            return f"{host} has finished joining"
+    return str(change)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, Final
 
 import click
 from msgspec.structs import replace
@@ -27,13 +27,18 @@ from cluster.hosts.presence import (
 )
 from cluster.hosts.progress import Progress, watch
 from cluster.hosts.roster_follower import RosterFollower
+from cluster.limits import REPORT_MS
 from cluster.local.directory.admin_port import admin_client
 from cluster.local.directory.hosts import is_ours
 from cluster.local.directory.layout import DataDirectory
 from cluster.master.roster import Roster
+from cluster.runtime.driver import now_ms
 from quarkparsec.codec.plurals import counted
 from quarkparsec.errors import InvalidInput, Rejected
 from quarkparsec.placement.forecast import of_retirement
+
+STOPPING_MS: Final = 3 * REPORT_MS
+"""Until its launcher has stopped it, a master that has moved passes for its successor."""
 
 
 @click.command(cls=Command, examples=["retire-host 10.0.0.3", "retire-host --cancel 10.0.0.3"])
@@ -144,9 +149,13 @@ async def _until_retired(
     awaited = {name for name, new_host in wish.forecast.moved.items() if new_host}
     number = follower.config.host_changes or 0
 
+    stopped_ms = now_ms() + STOPPING_MS
+
     async def is_granted(view: Any) -> bool:
+        nonlocal stopped_ms
         follower.read()
         if host in follower.roster.wishes.leaving:
+            stopped_ms = now_ms() + STOPPING_MS
             return False
         if not any(
             change.retired == host and change.number > number for change in follower.roster.changes
@@ -154,7 +163,7 @@ async def _until_retired(
             raise click.ClickException(f"the retirement of {host} was cancelled")
         ready = {process["name"] for process in view["processes"] if wishing.is_ready(process)}
         is_expected = any(host_of(view, process) == host for process in view["processes"])
-        return awaited <= ready and not is_expected
+        return awaited <= ready and not is_expected and now_ms() >= stopped_ms
 
     try:
         await watch(admin, Progress(click.echo), is_granted)
