@@ -1,6 +1,6 @@
 """The masters, gateways and etcd members, as cluster.json has them now.
 
-Hosts come and go, and the launchers write that into their cluster.json (cluster/hosts/roster.py). Running processes
+Hosts come and go, and the launchers write that into their cluster.json (cluster/master/roster.py). Running processes
 take only from the changed file which of these there are, and where. Slaves are in the topology.
 """
 

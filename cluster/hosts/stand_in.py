@@ -51,11 +51,11 @@ async def stand_in(identity: Identity, admin: RpcClient, host: str) -> None:
         while True:
             with suppress(QuarkparsecError, OSError):  # the next look decides anew
                 view = await admin.call("admin_status")
-                if view["processes"] and not view["trouble"]:
-                    if not has_earlier_release(view):
-                        return
-                    if not grants_wishes(view):
-                        await _look(control_plane, hearsay, view, host)
+                is_known = view["processes"] and not view["trouble"]
+                if is_known and not has_earlier_release(view):
+                    return
+                if is_known and not grants_wishes(view):
+                    await _look(control_plane, hearsay, view, host)
             await asyncio.sleep(REPORT_MS / 1000)
 
 

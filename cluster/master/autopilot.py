@@ -11,7 +11,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from cluster.bus.identity import Identity
-from cluster.limits import REPORT_MS
+from cluster.limits import HOST_CHANGE_MS, REPORT_MS
 from cluster.master.control_plane import MasterControlPlane, PortBlocked
 from cluster.master.health import HealthMonitor
 from cluster.master.moves import MasterMoves
@@ -78,7 +78,7 @@ class MasterAutopilot:
         """Looks after the control plane, once there are several hosts."""
         self._situation: Situation | None = None
         self._tasks: Final[dict[Step | Split, asyncio.Task[None]]] = {}
-        """They carry out the steps that are under way."""
+        """The task that carries out each step that is under way."""
         self._resume(before.copies if before else ())
 
     @property
@@ -110,8 +110,7 @@ class MasterAutopilot:
         if step := self._autopilot.look(now_ms(), int(time.time()), situation):
             log.info("the autopilot will %s, because %s", step.action, step.reason)
             self._start(step, self._take(step))
-        if self._tending is None and self._has_hosts():
-            self._tending = asyncio.create_task(self._tend_control_plane())
+        self._keep_tending()
         self._spreading.tick(status.full_slaves, has_backlog=self._autopilot.has_backlog)
 
     async def give_way(self, order: MoveShard | RemoveSlave | Reshard) -> None:
@@ -202,8 +201,19 @@ class MasterAutopilot:
         hosts = {*config.hosts, *(place.host for place in self._machine.topology.slaves)}
         return len(hosts) > 1 or bool(config.host_changes)
 
-    async def _tend_control_plane(self) -> None:
+    def _keep_tending(self) -> None:
+        """A bug in the planner mustn't stop the chain, or end the healing unnoticed."""
+        if self._tending is None and self._has_hosts():
+            self._tending = asyncio.create_task(self._tend_control_plane(0))
+        elif self._tending is not None and self._tending.done():
+            log.error(
+                "the planner has failed; please report this", exc_info=self._tending.exception()
+            )
+            self._tending = asyncio.create_task(self._tend_control_plane(HOST_CHANGE_MS))
+
+    async def _tend_control_plane(self, after_ms: int) -> None:
         """Make one change after the other. One that fails is decided anew, because it may have been made."""
+        await asyncio.sleep(after_ms / 1000)
         said = ""
         while True:
             rest_ms = REPORT_MS

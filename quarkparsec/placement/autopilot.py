@@ -128,7 +128,7 @@ class Autopilot:
         self._reports: Final[dict[str, SlaveReport]] = {}
         self._upkeep: Mapping[str, Upkeep] = {}
         self._absences: Final = Absences()
-        """Of the slaves."""
+        """Only the slaves' absences. `_control` has those of masters and etcd members."""
         self._control: Final = ControlPilot()
         self._usable: Set[str] = frozenset()
         self._leaders: tuple[str, ...] = ()

@@ -19,7 +19,7 @@ class Learner(Struct, frozen=True):
     """An etcd member that is moving to another host, or getting its first one."""
 
     name: str
-    """Its name, such as `etcd-2`."""
+    """The member's name, such as `etcd-2`."""
     host: str
     """The new host. The member copies the others' data there, and gets its vote when it has caught up."""
 

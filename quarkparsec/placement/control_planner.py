@@ -53,7 +53,7 @@ class Circumstances(NamedTuple):
     idle: Set[str] = frozenset()
     """The masters and members that are away, or make no progress."""
     lost: Set[str] = frozenset()
-    """Those of `idle` that have been so for too long."""
+    """The masters and members that have been idle for too long."""
     failed_hosts: Set[str] = frozenset()
     """Where moves have failed lately."""
     leader: str = ""

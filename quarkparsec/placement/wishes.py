@@ -27,17 +27,17 @@ class Wishes(Struct, frozen=True, omit_defaults=True):
     concessions: Concessions = Concessions()
 
     def with_joining(self, host: str) -> Wishes:
-        """These wishes, and that `host` joins."""
+        """Return a copy with the wish that `host` joins."""
         others = self.without(host)
         return replace(others, joining=(*others.joining, host))
 
     def with_leaving(self, host: str, names: tuple[str, ...], concessions: Concessions) -> Wishes:
-        """These wishes, and that `host` retires. The `concessions` replace the earlier ones."""
+        """Return a copy with the wish that `host` retires. The `concessions` replace the earlier ones."""
         others = self.without(host)
         return replace(others, leaving={**others.leaving, host: names}, concessions=concessions)
 
     def without(self, host: str) -> Wishes:
-        """These wishes, except the one that concerns `host`."""
+        """Return a copy without the wish that concerns `host`."""
         leaving = {other: names for other, names in self.leaving.items() if other != host}
         joining = tuple(other for other in self.joining if other != host)
         return Wishes(joining, leaving, self.concessions if leaving else Concessions())

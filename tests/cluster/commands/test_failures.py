@@ -88,6 +88,7 @@ REFUSALS = {
     "run-host --slaves 2": "belongs to --join",
     "run-host --join --zone a=b": "no zone's name",
     "retire-host 127.0.0.1": "cannot connect",
+    "change-replicas 5": "on one machine",
     "run-host --replace 127.0.0.2": "no replicas",
     f"{NEW_GENESIS} --output slower.json": "exists",
     f"{NEW_GENESIS} --output new/chain.json": "new",

@@ -44,7 +44,7 @@ def cut_off_etcd(host, world):
 
 
 def join_with_ports_of_etcd_closed(world):
-    """Its firewall rejects instead of dropping, so the ports look as if nothing listened yet."""
+    """The host's firewall rejects instead of dropping, so the ports look as if nothing listened yet."""
     world.add_host("w", "v")
     world.etcd.cut_off.add("w")
 

@@ -258,6 +258,14 @@ def test_the_advice_for_what_is_away_fits_one_machine_or_several():
     assert not any(each in said for each in ("launcher", "delete"))
 
 
+def test_the_network_of_a_host_that_answers_is_not_blamed_for_its_etcd():
+    view = on_hosts()
+    view["processes"].append(process("etcd", "etcd-1", 5) | {"hostAnswers": True})
+    (said,) = diagnose(view, NOW_S)
+    assert "read logs/etcd-1.log there" in said
+    assert "network" not in said
+
+
 def test_bad_links_are_told_once_and_by_the_process_that_has_most():
     view = on_hosts()
     first, second, third = view["processes"][1:4]
