@@ -11,6 +11,8 @@ from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from typing import Final, Protocol, TypeVar
 
+from msgspec.structs import replace
+
 from cluster.bus.identity import Identity
 from cluster.bus.port_probe import PortState, probe_port
 from cluster.configuration.cluster_file import ClusterConfig, Endpoint
@@ -78,7 +80,7 @@ class MasterControlPlane:
         self._roster = await self._do(self._store.read)
         self._config = self._roster.applied_to(self._identity.present_config())
         control = self._roster.control_plane(self._config)
-        voters = None
+        voters, awaited = None, self._roster.awaited(self._config)
         if is_placed_by_planner(self._config):
             # The member that has just served a linearizable read knows all earlier changes.
             listed = await self._do(etcd_membership.list_members, self._etcd)
@@ -92,11 +94,13 @@ class MasterControlPlane:
                 for host, member in self._listed.items()
             }
             control = dataclasses.replace(control, membership=membership)
+            places = {name: host for name, host in awaited.items() if name in control.members}
+            places |= control.voters
             voters = {
-                name: Endpoint(host, etcd_port(self._config))
-                for name, host in control.voters.items()
+                name: Endpoint(host, etcd_port(self._config)) for name, host in places.items()
             }
-        self._health.follow(self._config, voters)
+        vacant = tuple(name for name in self._config.vacant or () if name not in awaited)
+        self._health.follow(replace(self._config, vacant=vacant), voters)
         return control
 
     async def make(self, change: MembershipChange | RosterChange) -> None:

@@ -131,6 +131,16 @@ class Roster(msgspec.Struct, frozen=True, rename={"history": "addresses", "chang
             case FinishJoin(host):
                 return replace(self, wishes=self.wishes.without(host))
 
+    def awaited(self, config: ClusterConfig) -> dict[str, str]:
+        """The last hosts of the vacant names that count as away: no operator has retired those hosts."""
+        retired = {*self.wishes.leaving, *(change.retired for change in self.changes)}
+        last = {
+            name: host
+            for name, host in last_hosts(config).items()
+            if name in (config.vacant or ())
+        }
+        return {name: host for name, host in last.items() if host not in retired}
+
     def without(self, host: str) -> Roster:
         """This roster without the wish and the launcher of a host that is gone."""
         launchers = {other: runs for other, runs in self.launchers.items() if other != host}

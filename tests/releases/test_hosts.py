@@ -2,11 +2,17 @@
 
 import pytest
 
+from quarkparsec.versions import RELEASE
 from tests.patience import wait_for
 from tests.system.hosts.guide import LOST_HOST, MAIN_PART, Guide
 from tests.system.hosts.network import Network
 from tests.system.hosts.running_hosts import view, wait_until_whole
-from tests.system.hosts.watching import pay, wait_until_paid, wait_until_repaired, web3
+from tests.system.hosts.watching import (
+    pay,
+    wait_until_paid,
+    wait_until_repaired,
+    web3,
+)
 
 pytestmark = [pytest.mark.processes, pytest.mark.timeout(1_800)]
 
@@ -16,6 +22,12 @@ def wait_until_one_may_be_lost():
         lambda: ((view(5) or {}).get("survives") or {}).get("hosts") == "0x1",
         "no host may be lost",
     )
+
+
+def releases():
+    return {
+        process["name"]: process["release"] for process in (view(5) or {}).get("processes", ())
+    }
 
 
 def test_a_host_is_replaced_while_a_master_of_the_last_release_leads(tmp_path, last_code):
@@ -28,10 +40,12 @@ def test_a_host_is_replaced_while_a_master_of_the_last_release_leads(tmp_path, l
         last, receipt = "", pay(host=1)
         guide.lose(3)
         guide.follow(LOST_HOST)
+        wait_for(lambda: releases().get("master-2"), "the new master doesn't start")
         wait_until_repaired(guide, 3, (1, 2, 5))
         wait_until_one_may_be_lost()
-        releases = {process["name"]: process["release"] for process in view(5)["processes"]}
-        assert releases["master-0"] == "0.10.0" != releases["master-2"]
+        wait_for(
+            lambda: {*releases().values()} == {None, "0.10.0", RELEASE}, "a release is missing"
+        )
         guide.enter(5, "quarkparsec change-replicas 5 2>&1 | grep 'upgrade it first'")
         network.switch_off(1)
         wait_until_paid(host=5)

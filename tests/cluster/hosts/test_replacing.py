@@ -44,6 +44,7 @@ def test_a_host_that_nobody_hears_is_replaced(replace_third):
         "gateway-2",
     ]
     assert (config.vacant, roster.wishes.joining) == (("master-2", "etcd-2"), (NEW,))
+    assert roster.awaited(config) == {"master-2": HOSTS[2], "etcd-2": HOSTS[2]}
 
 
 def test_a_host_that_only_the_new_machine_cannot_reach_stays(replace_third):
