@@ -65,7 +65,7 @@ def described(forecast: Forecast) -> Iterator[str]:
         names = [name for name in moved if moved[name] == host]
         yield f"{host} takes over {', '.join(names)}."
         if control.members.keys() & names and not control.runs_etcd(host):
-            yield "You run etcd there yourself, so start it when run-host says so."
+            yield f"You run etcd on {host} yourself, so start it when run-host says so."
     if vacant := [name for name, host in moved.items() if not host]:
         yield f"No host is free for {', '.join(vacant)}; hosts that join will get them."
     before, after = forecast.before.survival, forecast.after.survival

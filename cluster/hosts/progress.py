@@ -46,7 +46,7 @@ class Progress:
         if self._shown is None:
             self._shown = {key for key in steps if int(key[0], 16) < self._began_s}
         for key in [key for key in steps if key not in self._shown]:
-            _, action, error = key
+            action, error = with_addresses(key[1], view), key[2]
             self._say(f"Could not {action}: {error}" if error else f"Step: {action}")
             self._shown.add(key)
             self.advanced_ms = self.advanced_ms if error else now_ms()
@@ -91,6 +91,16 @@ async def watch(
             progress.wait_for(str(error))
         await asyncio.sleep(REPORT_MS / 2_000)
     raise Rejected(f"nothing moves: {progress.waiting or 'run quarkparsec status'}")
+
+
+def with_addresses(text: str, view: Any) -> str:
+    """Add the addresses from `admin_status` to a text of the planner, which names hosts after their slaves."""
+
+    def named(found: re.Match[str]) -> str:
+        host = view.get("places", {}).get(found[1], {}).get("host")
+        return f"{found[0]} ({host})" if host else found[0]
+
+    return re.sub(r"the host of ([^\s,]+)", named, text)
 
 
 def _without_countdown(reason: str) -> str:

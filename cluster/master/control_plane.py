@@ -90,7 +90,7 @@ class MasterControlPlane:
                 for member in listed
             }
             membership = {
-                host: Member(member.has_vote, await self._works(host, member))
+                host: Member(member.has_vote, await self._works(host, member), member.has_started)
                 for host, member in self._listed.items()
             }
             control = dataclasses.replace(control, membership=membership)

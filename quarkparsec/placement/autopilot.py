@@ -125,6 +125,8 @@ class Autopilot:
         self._minute: Final = minute
         self._steps: Final = deque(before.steps, maxlen=STEPS_SHOWN)
         self._waiting = ""
+        self._looked_with: AutopilotSettings | None = None
+        """The settings under which `_waiting` was found."""
         self._reports: Final[dict[str, SlaveReport]] = {}
         self._upkeep: Mapping[str, Upkeep] = {}
         self._absences: Final = Absences()
@@ -163,7 +165,8 @@ class Autopilot:
         reasons = {
             step.move.shard_id: step.reason for step in self.running if isinstance(step, Step)
         }
-        waiting = self._waiting if settings.is_on or wishes.leaving else ""
+        is_current = settings == self._looked_with and (settings.is_on or wishes.leaving)
+        waiting = self._waiting if is_current else ""
         return AutopilotView(
             settings,
             tuple(self._steps),
@@ -217,7 +220,8 @@ class Autopilot:
         self._vacated = tuple([each for each in self._vacated if now_s < each[2] + RETURN_S])
         choice = self._choose(now_ms, situation, settings)
         if isinstance(choice, str):
-            self._waiting, self._look_ms = choice, now_ms + LOOK_MS
+            self._waiting, self._looked_with = choice, settings
+            self._look_ms = now_ms + LOOK_MS
             return None
         self._waiting = ""
         self.running.append(choice)

@@ -27,12 +27,6 @@ from quarkparsec.placement.survey import Survey
 from quarkparsec.wire.autopilot import AutopilotSettings
 from quarkparsec.wire.health import ClusterHealth
 
-LEARNER_MS: Final = 90_000
-"""A new etcd member has so long to work. Its launcher hears of it within seconds, and etcd holds only megabytes."""
-
-OPERATORS_LEARNER_MS: Final = 3_600_000
-"""A new etcd member that the operator must start has so long to work."""
-
 
 class Description(NamedTuple):
     """A change as operators see it. Anybody can read this, so a host is named after a slave."""
@@ -70,8 +64,6 @@ class ControlPilot:
         """Return the change to make now, if any."""
         if control.learner != self._learner:
             self._learner, self._learner_since_ms = control.learner, now_ms
-        is_ours = control.learner is None or control.runs_etcd(control.learner.host)
-        deadline_ms = self._learner_since_ms + (LEARNER_MS if is_ours else OPERATORS_LEARNER_MS)
         absences, places = self._absences, {**control.masters, **control.members}
         # What is known of a process that has just moved may be about its old host.
         known = {name for name, host in places.items() if absences.hosts.get(name) == host}
@@ -81,7 +73,7 @@ class ControlPilot:
             lost=known & absences.lost,
             failed_hosts=self.retries.paused(now_ms),
             leader=self._leader,
-            is_learner_overdue=now_ms >= deadline_ms,
+            learner_ms=now_ms - self._learner_since_ms,
         )
         choice = next_change(survey, control, circumstances)
         self.waiting = choice.reason if isinstance(choice, Wait) else ""

@@ -29,7 +29,8 @@ class Member(NamedTuple):
 
     has_vote: bool
     works: bool
-    """With a vote: it commits writes, and reaches the others. Without one: it has started, and its ports answer."""
+    """With a vote: it commits writes, and reaches the others. Without one: its ports answer."""
+    has_started: bool = True
 
 
 @dataclass(frozen=True)

@@ -3,13 +3,13 @@
 They keep no state, so a new leading master goes on where the last one stopped. The first rule with a change decides:
 
 1. Give a member that has rebuilt itself its vote back, and remove members that the roster has given up.
-2. Finish the move that is under way. Nothing else changes meanwhile.
+2. Finish the move that is under way. No other member changes meanwhile.
 3. Vacate what doesn't work on a retiring host.
 4. Move an etcd member, and then a master, if it is vacant, lost, on a retiring host, or shares a zone needlessly.
 5. Retire a host that has nothing left, and close the wish of a new host that has all it should get.
 
     BeginMove ─> AddLearner ─> Promote ─> RemoveMember (the old one) ─> FinishMove
-        └────────────┴───────────┴─ overdue, or not wanted any more ─> RemoveMember (the new one) ─> AbandonMove
+        └────────────┴───────────┴─ overdue, or not wanted any more ─> AbandonMove ─> RemoveMember (the new one)
 
 **A member goes only after its successor works.** A lost one goes just before the promotion, so that the majority
 never grows beyond the working members. Where the operator runs etcd, it takes no learner while a voter is down.
@@ -45,6 +45,15 @@ from quarkparsec.placement.survey import Survey
 from quarkparsec.root.survival import majority
 from quarkparsec.root.topology import Sharing, SlavePlace, sharing
 
+LEARNER_MS: Final = 90_000
+"""A new etcd member has so long to work. Its launcher hears of it within seconds, and etcd holds only megabytes."""
+
+OPERATORS_LEARNER_MS: Final = 3_600_000
+"""A new etcd member that the operator must start has so long to work."""
+
+UNREACHED_LEARNER_MS: Final = 30_000
+"""A learner that runs, but whose ports don't answer, is given up sooner. A firewall won't open by itself."""
+
 
 class Circumstances(NamedTuple):
     """What the autopilot has found out over time."""
@@ -58,7 +67,8 @@ class Circumstances(NamedTuple):
     """Where moves have failed lately."""
     leader: str = ""
     """The leading master. Moving it pauses the chain, so another one is preferred."""
-    is_learner_overdue: bool = False
+    learner_ms: int = 0
+    """For how long this master has known the present learner."""
 
 
 class Wait(NamedTuple):
@@ -72,6 +82,8 @@ class _Move(NamedTuple):
     host: str
     reason: str
 
+
+_UNREACHED: Final = "doesn't answer at etcd's two ports; check that host's firewall"
 
 _Places = Mapping[str, str]
 """The hosts of the masters, or of the members."""
@@ -117,6 +129,13 @@ class _Rules:
         yield from self._tidy_membership()
         if self._control.learner is not None and self._control.membership is not None:
             yield self._go_on_moving(self._control.learner)
+            move = self._best_move(self._control.masters)
+            if (
+                move
+                and move.name in self._now.idle
+                and not self._control.runs_etcd(self._control.learner.host)
+            ):
+                yield self._move_master(move)  # a repair needn't wait for the operator
             return
         for name, host in (*self._members.items(), *self._control.masters.items()):
             if host in self._wishes.leaving and name in self._now.idle:
@@ -163,13 +182,15 @@ class _Rules:
                 return RemoveMember(old_host)
             return Wait(f"etcd would have no majority without the old {learner.name}")
         if abandonment := self._abandonment(learner, old_host):
-            return abandonment if new is None else RemoveMember(learner.host)
+            return abandonment
         if new is None:
             return self._admit(learner)
         if new.works:
             old = self._membership.get(old_host)
             is_down = old is not None and not old.works and learner.name in self._now.idle
             return RemoveMember(old_host) if is_down else Promote(learner.host)
+        if new.has_started:
+            return Wait(f"{learner.name} runs on its new host, but {_UNREACHED}")
         if self._control.runs_etcd(learner.host):
             return Wait(f"{learner.name} is starting on its new host")
         return Wait(f"start {learner.name} on its new host, as run-host says there")
@@ -185,8 +206,7 @@ class _Rules:
 
     def _abandonment(self, learner: Learner, old_host: str) -> AbandonMove | None:
         """Return the end of a move whose new member doesn't vote and work yet, if it should end."""
-        if self._now.is_learner_overdue:
-            error = "it didn't start there in time; read its log, and check that host's firewall"
+        if error := self._why_overdue(learner):
             return AbandonMove(learner, error, is_host_to_blame=True)
         if learner.host in self._wishes.leaving:
             return AbandonMove(learner, "that host is being retired", is_host_to_blame=False)
@@ -195,6 +215,21 @@ class _Rules:
         if can_stop and not self._reason(self._members, learner.name, learner.host):
             return AbandonMove(learner, "that isn't needed any more", is_host_to_blame=False)
         return None
+
+    def _why_overdue(self, learner: Learner) -> str:
+        new, age_ms = self._membership.get(learner.host), self._now.learner_ms
+        is_ours = self._control.runs_etcd(learner.host)
+        if (
+            is_ours
+            and new
+            and new.has_started
+            and not (new.works or new.has_vote)
+            and age_ms >= UNREACHED_LEARNER_MS
+        ):
+            return f"it {_UNREACHED}"
+        if age_ms >= (LEARNER_MS if is_ours else OPERATORS_LEARNER_MS):
+            return "it didn't work there in time; read its log, and check that host's firewall"
+        return ""
 
     def _clear_the_way(self, learner: Learner) -> Iterator[RemoveMember | Wait]:
         """etcd has room for one learner. And only a repair may go on while a voter is down, if etcd allows that."""
@@ -349,5 +384,10 @@ class _Rules:
     def _unplaced(self) -> Iterator[Wait]:
         places = (*self._control.masters.items(), *self._members.items())
         lost = self._now.lost if self._now.is_on else ()
+        for name, host in self._members.items():
+            if name in lost and not self._control.runs_etcd(host):
+                yield Wait(
+                    f"you run {name} yourself, so it moves only if you retire or replace its host"
+                )
         if names := [name for name, host in places if not host or name in lost]:
             yield Wait(f"no host is free for {', '.join(names)}")

@@ -144,7 +144,12 @@ def of_retirement(cluster: Cluster, replicas: int, host: str, names: tuple[str, 
         if not after.control.wishes.leaving:
             return Forecast(before, after)
     cause, _, remedy = obstacle.partition("; ")
-    advice = ". Add a host first, with quarkparsec run-host --join" if remedy else ""
+    if (
+        len({place.host for name, place in survey.places.items() if name not in leaving})
+        < replicas
+    ):
+        cause = f"the other hosts are too few for {replicas} replicas"
+    advice = ". Add a host first, with quarkparsec run-host --join or --replace" if remedy else ""
     raise Rejected(f"{host} can't retire: {cause}{advice}")
 
 

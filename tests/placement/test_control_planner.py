@@ -83,15 +83,23 @@ def test_a_member_that_cannot_be_reached_gets_no_vote_and_the_old_one_stays():
     world = Hosts("xyy")
     world.add_host("d", "z")
     world.etcd.cut_off.add("d")
-    world.run(130)
+    world.run(65)
     assert [kind for kind in kinds(world) if kind is not MoveMaster][:4] == [
         BeginMove,
         AddLearner,
-        RemoveMember,
         AbandonMove,
+        RemoveMember,
     ]
     assert world.etcd.voters == ["a", "b", "c"]
     assert any("check that host's firewall" in step.reason for step in world.view.steps)
+
+
+def test_a_lost_member_that_the_operator_runs_stays_and_the_autopilot_says_why():
+    world = Hosts("----", runs_etcd=False)
+    world.switch_off("c")
+    world.run(LONG_S)
+    assert kinds(world) == [MoveMaster]
+    assert "you run etcd-2 yourself" in world.view.waiting
 
 
 def test_a_host_that_returns_in_time_keeps_its_member():

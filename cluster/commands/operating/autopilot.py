@@ -11,6 +11,7 @@ import click
 from cluster.command_line.command import Command, Option
 from cluster.command_line.options import data_dir_option
 from cluster.commands.operating.diagnosis import View, since
+from cluster.hosts.progress import with_addresses
 from cluster.local.directory.admin_port import ask_admin
 from cluster.local.options.flags import flags
 from cluster.local.options.table import Lasts
@@ -84,7 +85,7 @@ def main(
     if change != [None, None, None]:
         view = ask_admin(data_dir, "admin_setAutopilot", *change)
     first, *others = autopilot_lines(view, time.time())
-    click.echo("\n".join([f"The autopilot is {first}", *others]))
+    click.echo(with_addresses("\n".join([f"The autopilot is {first}", *others]), status))
     if rate := view.get("copyMegabytesPerSecond"):
         click.echo(f"A slave fetches copies with at most {int(rate, 16):,} MB/s.")
     if max_shards and max_shards <= (count := len(status["shards"])):
@@ -100,5 +101,7 @@ def autopilot_lines(view: View, now_s: float, steps_max: int = 0) -> Iterator[st
     for step in view["steps"][-steps_max:]:
         failure = f". Not done: {step['error']}" if step["error"] else ""
         yield f"{since(step['time'], now_s)} ago: {step['action']}, because {step['reason']}{failure}"
+    if leaving := view.get("leaving"):
+        yield f"retiring: {', '.join(leaving)}, with all else on the same hosts"
     if view["waiting"]:
         yield f"waiting: {view['waiting']}"

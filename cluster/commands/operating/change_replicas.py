@@ -17,7 +17,6 @@ from cluster.commands.operating.wishing import Proposal
 from cluster.configuration.cluster_file import ClusterConfig, load_config
 from cluster.hosts.outlook import cluster_of
 from cluster.hosts.presence import check_all_upgraded, check_releases, check_runs
-from cluster.hosts.progress import Progress, watch
 from cluster.hosts.roster_follower import RosterFollower
 from cluster.local.directory.admin_port import admin_client
 from cluster.local.directory.layout import DataDirectory
@@ -68,12 +67,7 @@ async def _grow(directory: DataDirectory, *, yes: bool, dry_run: bool) -> None:
         if wish is not None and dry_run:
             click.echo("Nothing was changed.")
             return
-        try:
-            await watch(admin, Progress(click.echo), is_granted)
-        except Rejected as error:
-            raise Rejected(
-                f"{error}. The cluster goes on when it can. Run the command again to watch"
-            ) from error
+        await wishing.watch_wish(admin, is_granted, "Run the command again to watch")
     click.echo("The cluster has five replicas.")
 
 

@@ -25,7 +25,6 @@ from cluster.hosts.presence import (
     host_of,
     hosts_with,
 )
-from cluster.hosts.progress import Progress, watch
 from cluster.hosts.roster_follower import RosterFollower
 from cluster.limits import REPORT_MS
 from cluster.local.directory.admin_port import admin_client
@@ -165,9 +164,4 @@ async def _until_retired(
         is_expected = any(host_of(view, process) == host for process in view["processes"])
         return awaited <= ready and not is_expected and now_ms() >= stopped_ms
 
-    try:
-        await watch(admin, Progress(click.echo), is_granted)
-    except Rejected as error:
-        raise Rejected(
-            f"{error}. The cluster goes on when it can. Run the command again to watch, or with --cancel"
-        ) from error
+    await wishing.watch_wish(admin, is_granted, "Run the command again to watch, or with --cancel")

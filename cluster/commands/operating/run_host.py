@@ -23,7 +23,7 @@ from cluster.hosts.joining import NewHost, join
 from cluster.hosts.replacing import take_over
 from cluster.hosts.roster_follower import RosterFollower
 from cluster.local.directory.etcd_member import check_installed
-from cluster.local.directory.hosts import names_here
+from cluster.local.directory.hosts import is_ours, names_here
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.rollback import Rollback
 from cluster.local.options.access_options import check_access
@@ -178,8 +178,12 @@ def _own_names(directory: DataDirectory, follower: RosterFollower) -> set[str]:
             f"this host was retired; to add it again, delete {directory.path}, and use --join"
         )
     if not (names := names_here(follower.config)):
+        history = follower.roster.history
+        histories = [history.get(slave.name, []) for slave in follower.config.slaves]
+        successors = [hosts[-1] for hosts in histories if any(map(is_ours, hosts))]
+        cause = f"{successors[-1]} has replaced this host, so " if successors else ""
         raise InvalidInput(
-            f"no address in {directory.config} belongs to this machine; with a new data directory, "
+            f"{cause}no address in {directory.config} belongs to this machine; with a new data directory, "
             "add it with --join, or name a lost host with --replace"
         )
     return names

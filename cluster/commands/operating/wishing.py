@@ -12,6 +12,7 @@ import click
 from cluster.access.rpc_client import RpcClient
 from cluster.command_line.command import confirm
 from cluster.hosts.outlook import described, warnings
+from cluster.hosts.progress import Progress, watch
 from cluster.hosts.roster_follower import RosterFollower
 from cluster.limits import HOST_CHANGE_MS, REPORT_MS
 from cluster.master.roster import Roster
@@ -61,17 +62,19 @@ async def propose(
     The write fails if another wish has come since the forecast, so that no two commands count on the same host.
     """
     agreed: Proposal | None = None
+    shown: Sequence[str] = ()
 
     async def attempt() -> Proposal | None:
-        nonlocal agreed
+        nonlocal agreed, shown
         while (proposal := await make()) is not None:
-            if agreed is not None and proposal.price == agreed.price:
+            lines = [*proposal.headlines, *described(proposal.forecast)]
+            is_agreed = agreed is not None and proposal.price == agreed.price
+            if not is_agreed or proposal.headlines != shown:
+                click.echo("\n".join(["The cluster has changed meanwhile."] * bool(shown) + lines))
+                shown = proposal.headlines
+            if is_agreed:
                 follower.write(proposal.roster)
-                return proposal
-            if agreed is not None:
-                click.echo("The cluster has changed meanwhile.")
-            click.echo("\n".join([*proposal.headlines, *described(proposal.forecast)]))
-            if dry_run:
+            if is_agreed or dry_run:
                 return proposal
             if warnings(proposal.forecast) and not (yes or sys.stdin.isatty()):
                 raise Rejected("nothing was changed; add a host first, or accept that with --yes")
@@ -80,6 +83,22 @@ async def propose(
         return None
 
     return await patiently(attempt)
+
+
+async def watch_wish(
+    admin: RpcClient, is_granted: Callable[[Any], Awaitable[bool]], advice: str
+) -> None:
+    """Show the progress until the wish is granted. Raises Rejected after a standstill.
+
+    The wish outlasts this command, so a standstill and Ctrl-C both end with the `advice`.
+    """
+    try:
+        await watch(admin, Progress(click.echo), is_granted)
+    except Rejected as error:
+        raise Rejected(f"{error}. The cluster goes on when it can. {advice}") from error
+    except asyncio.CancelledError:
+        click.echo(f"\nThe cluster goes on. {advice}.", err=True)
+        raise
 
 
 async def read_cluster(admin: RpcClient, follower: RosterFollower) -> Any:

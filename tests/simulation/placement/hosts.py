@@ -246,7 +246,7 @@ class Hosts(World):
 
     def _membership(self):
         return {
-            host: Member(entry.has_vote, self.etcd.works(host))
+            host: Member(entry.has_vote, self.etcd.works(host), entry.has_started)
             for host, entry in self.etcd.entries.items()
         }
 

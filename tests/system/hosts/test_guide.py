@@ -86,7 +86,7 @@ def test_an_operator_can_follow_the_guide(tmp_path: Path) -> None:
             wait_until_repaired(guide, 4, (1, 2, 5))
         assert [pids(guide, host) for host in (1, 2, 4)] == others
         guide.enter(3, "! quarkparsec run-host")
-        assert "no address in" in guide.said(3)
+        assert "10.0.0.5 has replaced this host, so no address in" in guide.said(3)
 
         network.switch_off(1)  # the next loss
         wait_until_paid(host=5)
