@@ -11,7 +11,12 @@ import msgspec
 
 from cluster.bus.address_book import AddressBook, Place, PresentPlace
 from cluster.bus.credentials import Credentials, PresentSecrets
-from cluster.configuration.cluster_file import ClusterConfig, load_config, load_secrets
+from cluster.configuration.cluster_file import (
+    CONFIG_FILE,
+    ClusterConfig,
+    load_config,
+    load_secrets,
+)
 from cluster.configuration.genesis_file import load_genesis
 from cluster.disk.watched import Watched
 from quarkparsec.chain.genesis import Genesis
@@ -30,6 +35,13 @@ class Identity(NamedTuple):
     """The secret that was in use when the process started."""
     addresses: AddressBook | None = None
     secrets: PresentSecrets | None = None
+    file_name: str = CONFIG_FILE
+    """The name of the configuration file."""
+
+    @property
+    def file(self) -> Path:
+        """The configuration file."""
+        return self.folder / self.file_name
 
     def present_config(self) -> ClusterConfig:
         """The configuration with the hosts that have come and gone since the process started."""
@@ -76,4 +88,5 @@ def load_identity(path: Path, track: Track = untracked) -> Identity:
     if config.min_epoch_ms is not None:  # the operator's choice, not part of the chain
         genesis = msgspec.structs.replace(genesis, min_epoch_ms=config.min_epoch_ms)
     secrets = Watched([folder / config.secret], partial(load_secrets, folder / config.secret))
-    return Identity(folder, config, genesis, secrets()[0], AddressBook(path.absolute()), secrets)
+    addresses = AddressBook(path.absolute())
+    return Identity(folder, config, genesis, secrets()[0], addresses, secrets, path.name)

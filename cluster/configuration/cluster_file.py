@@ -25,6 +25,7 @@ import msgspec
 from cluster.disk import bounded
 from cluster.disk.checkpoint import is_database
 from cluster.disk.durable import write_file
+from quarkparsec.backups.settings import check_backup
 from quarkparsec.chain.genesis.values import read_checked_address
 from quarkparsec.codec.json_text import read_typed_json
 from quarkparsec.codec.quantities import parse_data
@@ -234,6 +235,21 @@ class Tls(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The path of its private key in PEM, without a password."""
 
 
+class Backup(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The cluster's continuous backup."""
+
+    to: str
+    """The path of a folder outside the data directory, or `s3://BUCKET/PREFIX`."""
+    recipients: tuple[str, ...] = ()
+    """The public keys of `age` or SSH to which the files are encrypted."""
+    every: str = "1d"
+    """The time between two full backups."""
+    keep: int = 3
+    """How many full backups stay, with all blocks since the oldest of them."""
+    wait: str = "1d"
+    """Pruning spares a block that isn't stored yet until the block is this old."""
+
+
 class ClusterConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The whole file."""
 
@@ -289,6 +305,8 @@ class ClusterConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The masters and etcd members whose host is gone. They run nowhere until a host is free."""
     learner: Learner | msgspec.UnsetType = msgspec.UNSET
     """The `name` and the new `host` of the etcd member that is moving. Launchers write it."""
+    backup: Backup | msgspec.UnsetType = msgspec.UNSET
+    """If it is there, the leading master keeps [a continuous backup](../how-to/continuous-backup.md)."""
 
     @property
     def hosts(self) -> set[str]:
@@ -443,6 +461,8 @@ def check_config(config: ClusterConfig, *, has_begun: bool = False) -> None:
         parse_retention(str(config.keep_blocks))
     check_max_shards(config.max_shards or 0)
     _check_following(config)
+    if backup := config.backup:
+        check_backup(backup.to, backup.recipients, backup.keep, (backup.every, backup.wait))
     read_limits(config.limits or {})
     _check_ports(config)
 

@@ -31,7 +31,7 @@ _FILES: Final = (
     r"|pace-override\.json|txpool\.journal|migration\.txt|rewound-\d+\.txt|unfinished-rewind|withdrawn-tokens\.txt"
     r"|former-secrets\.txt|last-backup\.txt|txpool\.crashes|roster\.json"
 )
-_DRAFT_FOLDERS: Final = r"unfinished-restore|(un)?finished-sync"
+_DRAFT_FOLDERS: Final = r"unfinished-restore|(un)?finished-sync|.+\.unfinished-backup"
 _DATABASE_FOLDERS: Final = r"format-2|migration|(audit|repair)-[a-z0-9_]{8}"
 """Folders of databases, whose names people might choose, too."""
 _NUMBERED: Final = r"master|(master|slave|etcd|gateway)-\d+"

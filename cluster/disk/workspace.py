@@ -7,10 +7,10 @@ from __future__ import annotations
 
 import shutil
 import signal
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
-from typing import Final
+from typing import BinaryIO, Final
 
 from cluster.disk.leveldb import LevelDBStore, Sharers
 from cluster.disk.open_files import allow_open_files
@@ -47,6 +47,16 @@ def put(store: LevelDBStore, batch: WriteBatch) -> None:
     """Write to one of these databases. Raises DiskFull."""
     leave_room(store.path)
     store.write(batch, sync=False)
+
+
+def careful_writer(file: BinaryIO, folder: Path) -> Callable[[bytes], None]:
+    """A function that writes to an open file in this folder, and raises DiskFull like `leave_room`."""
+
+    def write(piece: bytes) -> None:
+        leave_room(folder)
+        file.write(piece)
+
+    return write
 
 
 def leave_room(folder: Path) -> None:

@@ -134,7 +134,7 @@ class Signing:
                 if count < 1:
                     return wire.SignedRoots([], [], b"")
                 return await self.read(
-                    lambda it: it.roots(first, count),
+                    lambda it: (it.roots if query.is_signed else it.unsigned_roots)(first, count),
                     is_light=(head + 1 - first if machine.role.follows else count)
                     <= INLINE_ROOTS_MAX,
                 )

@@ -27,7 +27,7 @@ from quarkparsec.chain.live_spreading import STAGE_NAMES, Spreading
 from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.method import Client
 from quarkparsec.jsonrpc.service import check_budget
-from quarkparsec.wire.health import ClusterHealth, Measurement, Measurements
+from quarkparsec.wire.health import BackupStatus, ClusterHealth, Measurement, Measurements
 from quarkparsec.wire.network import NetworkStatus
 
 SCRAPE_KEPT_MS: Final = 1_000
@@ -147,6 +147,9 @@ def measure_network(status: NetworkStatus, head: int) -> Iterator[Measurement]:
 def measure_upkeep(status: ClusterHealth, network: NetworkStatus) -> Iterator[Measurement]:
     """The last backup, the gateways' certificates, and the masters' keys."""
     yield Metric.BACKUP_TIMESTAMP_SECONDS.at(status.backed_up_s)
+    backup = status.backup or BackupStatus()
+    yield Metric.BACKUP_LAG_SECONDS.at(backup.lag_s)
+    yield Metric.BACKUP_FAILING.at(bool(backup.fault or backup.gap_end))
     for each in status.processes:
         if each.kind == "gateway":
             yield Metric.CERTIFICATE_EXPIRY_SECONDS.at(

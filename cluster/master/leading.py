@@ -27,6 +27,7 @@ from cluster.following.signing import Signing, network_settings
 from cluster.limits import DISK_LOOK_MS, REPORT_MS
 from cluster.master.addresses import SlaveAddresses
 from cluster.master.autopilot import MasterAutopilot
+from cluster.master.backup_supervisor import BackupSupervisor
 from cluster.master.copy_stamp import copied_term
 from cluster.master.etcd_log import Deposed
 from cluster.master.filter_keeper import FilterKeeper
@@ -185,6 +186,7 @@ class Master:
         self._autopilot: Final = MasterAutopilot(
             identity, machine, driver, self.moves, self._splits, self._health, left_ms
         )
+        self.backup: Final = BackupSupervisor(identity, name, machine, self._chain)
         self._addresses: Final = SlaveAddresses(machine, driver, asking)
         self._eligibility: Final = Eligibility(REPORT_MS)
         self._failover: Final = ShardFailover(
@@ -413,7 +415,7 @@ class Master:
         self._rule_orders.tick()
         self._signing.tick()
         self._poller.tick()
-        self._health.hear_of_upkeep(self._folder.name, master_upkeep(self._folder))
+        self._health.hear_of_upkeep(self._folder.name, master_upkeep(self._folder, self.backup))
         self._health.avoid(self._topology, self._eligibility.lossy)
         self._tell_health()
         self._autopilot.tick(self._health.latest, self._eligibility)
@@ -532,11 +534,8 @@ class Master:
         elif isinstance(effect, EpochCommitted):
             self._store.write(self._directory.take(effect.block), sync=False)
             self._filter.take(effect.block)
-            block, first_kept, pace = (
-                effect.block.encode(),
-                self._chain.first_kept(),
-                self.machine.pace,
-            )
+            block, first_kept = effect.block.encode(), self._chain.first_kept()
+            pace = self.machine.pace
             self._tell_gateways(RootCommitted(block, first_kept, pace.backlog_ms, pace.lingers))
             self._splits.committed(effect.block)
             self._autopilot.committed(effect.block)

@@ -11,6 +11,7 @@ import logging
 from contextlib import closing, suppress
 from typing import NamedTuple
 
+from cluster.backups.writer_link import delete_draft
 from cluster.bus.connection import Listener, listen
 from cluster.bus.identity import Identity
 from cluster.disk.durable import put_aside
@@ -71,6 +72,7 @@ async def _run_masters(identity: Identity, name: str, begun: asyncio.Event) -> N
     """
     access = check_succession(identity, name)
     meter = MasterMeter(identity.folder / name)
+    await asyncio.to_thread(delete_draft, identity.folder, name)
     while True:
         try:
             sharers = Sharers(1, identity.config.limits_in_force)
@@ -185,7 +187,8 @@ async def _lead(
         bus = await listen(config.host, config.port, credentials, master)
         master.start(None if term is None else term.time_offset)
         begun.set()
-        done, _ = await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
+        async with master.backup.running():
+            done, _ = await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
         for end in done:
             end.result()
     except DiskFault as fault:

@@ -7,13 +7,21 @@ from quarkparsec.errors import InvalidInput, PrunedHistory
 from quarkparsec.interfaces.store import Store
 from quarkparsec.limits import BLOCK_HASH_WINDOW, HISTORY_WINDOW
 from quarkparsec.root.directory import Directory
+from quarkparsec.root.following.role import StoredRole
 from quarkparsec.root.log_replayer import chain_after
 from quarkparsec.root.store import RootStore
 from quarkparsec.types import Epoch, Hash32, Recipient
 from quarkparsec.wire.copies import ReadRootHashes, RootHashes
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.queries import Encoded, Nothing
-from quarkparsec.wire.root_queries import Locate, Located, ReadRootBlock, ReadRootChain
+from quarkparsec.wire.root_queries import (
+    ChainEnds,
+    Locate,
+    Located,
+    ReadChainEnds,
+    ReadRootBlock,
+    ReadRootChain,
+)
 
 
 def read_root(store: Store, chain: RootStore, directory: Directory, query: Message) -> Message:
@@ -21,6 +29,9 @@ def read_root(store: Store, chain: RootStore, directory: Directory, query: Messa
     match query:
         case ReadRootChain():
             return chain_after(store.snapshot(), query.epoch, COPIED_BLOCKS_BYTES_MAX)
+        case ReadChainEnds():
+            follows, topology = bool(StoredRole.read(store).follows), chain.topology().encode()
+            return ChainEnds(chain.oldest(), chain.head_number(), follows, topology)
         case ReadRootBlock():
             return _read_block(chain, query)
         case ReadRootHashes():

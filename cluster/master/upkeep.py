@@ -5,17 +5,22 @@ from __future__ import annotations
 from functools import lru_cache
 from pathlib import Path
 
+from msgspec.structs import replace
+
 from cluster.bus.upkeep import read_upkeep
 from cluster.disk.watched import version_of
 from cluster.following.keys import KEY_FILE, read_keys
+from cluster.master.backup_supervisor import BackupSupervisor
 from quarkparsec.errors import InvalidInput
 from quarkparsec.wire.health import Upkeep
 
 
-def master_upkeep(folder: Path) -> Upkeep:
-    """The notice of the master with this folder in its data directory."""
+def master_upkeep(folder: Path, backup: BackupSupervisor | None = None) -> Upkeep:
+    """The notice of the master with this folder in its data directory. The leading one has a `backup`."""
     keys = folder.parent / KEY_FILE
-    return read_upkeep(folder.parent, folder.name, producers=_addresses(keys, *version_of([keys])))
+    producers = _addresses(keys, *version_of([keys]))
+    upkeep = read_upkeep(folder.parent, folder.name, producers=producers)
+    return upkeep if backup is None else replace(upkeep, backup=backup.status())
 
 
 @lru_cache(maxsize=1)

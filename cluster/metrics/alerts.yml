@@ -330,7 +330,7 @@ groups:
         annotations:
           summary: "This cluster has never had a backup"
           description: >-
-            Run `quarkparsec backup`, and let a job repeat that every day.
+            Start it with --backup-to, or let a job run `quarkparsec backup` every day.
 
       - alert: BackupOld
         expr: time() - (max without (instance) (quarkparsec_backup_timestamp_seconds) > 0) > 2 * 86400
@@ -338,7 +338,26 @@ groups:
         annotations:
           summary: "The last backup is {{ $value | humanizeDuration }} old"
           description: >-
-            Run `quarkparsec backup`, and check the job that should have.
+            Run `quarkparsec backup`, and check the job or the continuous backup that should have made one.
+
+      - alert: BackupBehind
+        expr: max without (instance) (quarkparsec_backup_lag_seconds) > 10
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The continuous backup is {{ $value | humanizeDuration }} behind"
+          description: >-
+            The receipts since then would be lost with the cluster. `quarkparsec status` says what is wrong with the
+            folder or the bucket.
+
+      - alert: BackupFailing
+        expr: max without (instance) (quarkparsec_backup_failing) == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The continuous backup fails, or needs a new full backup"
+          description: >-
+            `quarkparsec status` says why. The cluster keeps trying.
 
       - alert: PoolNearlyFull
         expr: max by (job, shard) (quarkparsec_pool_full_ratio) > 0.8

@@ -50,7 +50,8 @@ class EpochImport:
             plan = plan._replace(base_fee=root.header.base_fee, seed=root.header.prevrandao)
         self._genesis, self._chain, self._root, self._parent = genesis, chain, root, parent
         self._lane: Final = AwaitingLane(plan, Lane.IN_SHARD, {})
-        self._built: Final[dict[ShardId, BuiltBlock]] = {}
+        self.built: Final[dict[ShardId, BuiltBlock]] = {}
+        """The blocks that have been executed to their headers."""
 
     def execute(self, state: ShardState) -> BuiltBlock | str:
         """Execute a participant's block on its state, which doesn't change. Returns it, or why it is invalid.
@@ -65,7 +66,7 @@ class EpochImport:
         outcome = import_round(genesis, state, open_round, plan.blocks[shard_id])
         self._lane.ended[shard_id] = report_of(open_round, outcome)
         if isinstance(outcome, BuiltBlock):
-            self._built[shard_id] = outcome
+            self.built[shard_id] = outcome
         return outcome
 
     def verdict(self, states: Mapping[ShardId, ShardState]) -> str:
@@ -89,7 +90,7 @@ class EpochImport:
         seals = awaiting_seals(self._parent, self._lane)
         if fault := lane_fault(self._lane, seals):
             return fault
-        for shard_id, block in self._built.items():
+        for shard_id, block in self.built.items():
             seals.summaries[shard_id] = block.summary
             seals.list_parts[shard_id] = with_list_parts(block, seals.outlines).list_parts
         return result_fault(

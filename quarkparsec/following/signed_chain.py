@@ -58,8 +58,7 @@ class SignedChain:
 
         Raises PrunedHistory, and Unavailable if it can't be signed.
         """
-        if first < max(self.chain.first_kept(), self.genesis.first_block + 1):
-            raise PrunedHistory(f"block {first} is no longer kept, or can't be executed again")
+        self._check_is_kept(first)
         head = self.chain.head_number()
         last = self._last_of_revision(first, min(head, first + min(count, RANGE_BLOCKS_MAX) - 1))
         blocks: list[RootBlock] = []
@@ -88,6 +87,21 @@ class SignedChain:
         stop = signature.number + 1 - first
         participants = [list(block.participants) for block in blocks[:stop]]
         return SignedRoots(encoded[:stop], participants, signature.encode())
+
+    def unsigned_roots(self, first: Epoch, count: int) -> SignedRoots:
+        """At most `count` committed blocks from `first` on, whether anybody could sign them or not.
+
+        They end with a succession, so that the next producer can sign what follows. Raises PrunedHistory.
+        """
+        self._check_is_kept(first)
+        roots, gas, size_bytes = SignedRoots([], [], b""), 0, 0
+        for block in map(self.chain.require, range(first, first + min(count, RANGE_BLOCKS_MAX))):
+            roots.blocks.append(block.encode())
+            roots.participants.append(list(block.participants))
+            gas, size_bytes = gas + block.header.gas_used, size_bytes + len(roots.blocks[-1])
+            if gas >= RANGE_GAS or size_bytes >= RANGE_ROOT_BYTES or is_succession(block):
+                break
+        return roots
 
     def successions(self, after: Epoch) -> list[SignedRoots]:
         """Some of the blocks after this one that change the producer or the owner. Raises Unavailable."""
@@ -147,6 +161,10 @@ class SignedChain:
         if self._signing_refusal:
             return f"this cluster signs nothing, because {self._signing_refusal}; {RESUME} goes on regardless"
         return ""
+
+    def _check_is_kept(self, first: int) -> None:
+        if first < max(self.chain.first_kept(), self.genesis.first_block + 1):
+            raise PrunedHistory(f"block {first} is no longer kept, or can't be executed again")
 
     def _last_of_revision(self, first: int, last: int) -> int:
         """The last of some blocks that has the revision of the first."""

@@ -98,7 +98,7 @@ class RootMachine:
         network: NetworkSettings = ALONE,
     ) -> None:
         self._genesis: Final = genesis
-        self._window: Final = Window(genesis, store, retention)
+        self.window: Final = Window(genesis, store, retention)
         self._effects: Final = Effects[Told]()
         self._tick_ms = 0
         """When to check next whether messages must be repeated."""
@@ -173,7 +173,7 @@ class RootMachine:
     def start(self, now_ms: int) -> list[Effect]:
         """The first step, before any event."""
         self._now_ms = now_ms
-        self._window.begin(now_ms)
+        self.window.begin(now_ms)
         self._tickets.reserve(len(self._shards))
         self.role.certifier.look_for_missed()
         is_new = self.term == 1 and not self._head.number
@@ -515,7 +515,7 @@ class RootMachine:
     def _write(self, block: RootBlock, *, splits: bool) -> int:
         batch = self.importer.batch(block) if self.role.follows else rows.block_batch(block)
         is_whole, last = not self._shards.away, self.role.certifier.certificates.last_prunable
-        batch |= self._window.batch(self._now_ms, block, is_whole=is_whole, rows=batch, last=last)
+        batch |= self.window.batch(self._now_ms, block, is_whole=is_whole, rows=batch, last=last)
         batch |= self.role.certifier.batch()
         batch = self._rule_changes.keep_mark(batch | self.role.batch(self._head, block))
         if splits:

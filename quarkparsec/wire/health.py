@@ -117,6 +117,24 @@ class StandbyReport(Struct, frozen=True, tag=True):
     epoch: CountField
 
 
+class BackupStatus(Struct, frozen=True):
+    """How far the continuous backup is (quarkparsec/backups)."""
+
+    timeline: CountField = 0
+    """0 until the repository has been reached."""
+    block: CountField = 0
+    """The last stored block."""
+    lag_s: CountField = 0
+    """The age of the oldest block that isn't stored; 0 if all are."""
+    full_block: CountField | None = None
+    """The block of the timeline's last full backup, if it has one."""
+    full_made_s: CountField = 0
+    gap_end: CountField = 0
+    """The last block that was pruned before it could be stored, until a later full backup is verified; else 0."""
+    fault: str = ""
+    """Why the last attempt to store blocks, or to make a full backup, has failed."""
+
+
 class Upkeep(Struct, frozen=True, tag=True):
     """From every process to the leading master: what an operator must look after. Times are seconds since 1970."""
 
@@ -136,6 +154,8 @@ class Upkeep(Struct, frozen=True, tag=True):
     """Why its log isn't being written."""
     issuer_expiry: tuple[int, str] | None = None
     """For a gateway with TLS: the end and the subject of a certificate in its chain that expires before its own."""
+    backup: BackupStatus | None = None
+    """For the leading master, if the cluster has a continuous backup."""
 
 
 class ReplicaView(Struct, frozen=True, array_like=True, rename={"reason": "words"}):
@@ -211,7 +231,16 @@ class ClusterHealth(BusMessage, frozen=True, tag="Attendance"):
     @property
     def backed_up_s(self) -> int:
         """When the last backup was made on any host; 0 if none was."""
-        return max((each.upkeep.backed_up_s for each in self.processes), default=0)
+        by_hand = max((each.upkeep.backed_up_s for each in self.processes), default=0)
+        return max(by_hand, self.backup.full_made_s if self.backup else 0)
+
+    @property
+    def backup(self) -> BackupStatus | None:
+        """The continuous backup, if the leading master has one."""
+        leaders = (
+            process for process in self.processes if process.kind == "master" and process.leads
+        )
+        return next((leader.upkeep.backup for leader in leaders), None)
 
     def free_bytes(self, process: ProcessView) -> int | None:
         """The free space of a process. For one that is away, others on its host know better."""

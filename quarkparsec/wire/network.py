@@ -86,6 +86,8 @@ class ReadSignedRoots(BusMessage, frozen=True):
 
     first: int
     count: int
+    is_signed: bool = True
+    """If not, they come without a signature, for the cluster's own backup."""
 
 
 class SignedRoots(BusMessage, frozen=True):

@@ -132,6 +132,20 @@ class FilterOfContracts(BusMessage, frozen=True):
     count: int
 
 
+class ReadChainEnds(BusMessage, frozen=True):
+    """From the cluster's continuous backup: read which blocks there are, and where: ChainEnds."""
+
+
+class ChainEnds(BusMessage, frozen=True):
+    """The root block from which all are kept, and the head."""
+
+    oldest: int
+    head: int
+    follows: bool
+    """Whether the cluster has imported its last block."""
+    topology: bytes
+
+
 class ReadRootChain(BusMessage, frozen=True):
     """From a master that doesn't lead: read the root blocks after this epoch, as many as fit: RootChain."""
 
@@ -168,6 +182,8 @@ RootQueryMessage = (
     | Located
     | ReadContractFilter
     | FilterOfContracts
+    | ReadChainEnds
+    | ChainEnds
     | ReadRootChain
     | RootChain
 )

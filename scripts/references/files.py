@@ -12,6 +12,7 @@ import msgspec
 from cluster import ROOT
 from cluster.configuration.cluster_file import (
     Authentication,
+    Backup,
     ClusterConfig,
     EtcdConfig,
     GatewayConfig,
@@ -33,6 +34,7 @@ def cluster_fields() -> str:
         "etcd": EtcdConfig,
         "authentication": Authentication,
         "tls": Tls,
+        "backup": Backup,
     }
     return "\n".join(f"## {title}\n\n{struct_table(kind)}" for title, kind in sections.items())
 

@@ -8,6 +8,8 @@ from __future__ import annotations
 
 import os
 import time
+from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, Final
@@ -17,7 +19,7 @@ import click
 from cluster.access.former_secrets import cluster_mark
 from cluster.bus.identity import Identity, load_identity
 from cluster.command_line.command import Command, NotTried
-from cluster.command_line.options import UserPath, anchor_option, data_dir_option
+from cluster.command_line.options import anchor_option, data_dir_option
 from cluster.command_line.progress import progress_bars
 from cluster.commands.backups.backup_file import (
     SUMMARISED_BYTES_MIN,
@@ -26,6 +28,14 @@ from cluster.commands.backups.backup_file import (
     pieces_of,
     write_backup,
 )
+from cluster.commands.backups.continuous.options import (
+    PathOrBucket,
+    is_repository,
+    key_and_timeline_options,
+    refuse_for_a_file,
+    take_target,
+)
+from cluster.commands.backups.continuous.reading import RepositoryReader
 from cluster.commands.backups.fetching import Fetched, fetched
 from cluster.commands.backups.salvaging import salvaged, what_may_be_missing
 from cluster.commands.backups.unpacking import describe, genesis_of, unpack
@@ -37,9 +47,12 @@ from cluster.local.directory.hosts import other_hosts
 from cluster.local.directory.layout import DataDirectory
 from cluster.runtime.system_errors import explain
 from quarkparsec.audit.salvaging import Salvaged
+from quarkparsec.backups.restore_plan import RestoreTarget
+from quarkparsec.backups.roll_forward import Allowances
+from quarkparsec.chain.header import Header
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import DiskFull, InvalidInput, Unavailable
-from quarkparsec.interfaces.progress import Track
+from quarkparsec.interfaces.progress import Track, untracked
 from quarkparsec.root.following.role import without_urls
 from quarkparsec.root.store import RootStore, portable_rows
 from quarkparsec.types import Hash32
@@ -47,16 +60,19 @@ from quarkparsec.types import Hash32
 BACKUP_RETRY_MS: Final = 2_000
 """The rest before a backup starts again: about as long as it takes to replace a leader."""
 
+RETRIES: Final = 10
+"""How often a backup starts again, unless its user says otherwise."""
+
 UNFINISHED_PREFIX: Final = "unfinished-backup-"
 SUFFIX: Final = ".qpbackup"
 
 
-class _Destination(UserPath):
+class _Destination(PathOrBucket):
     """A path that ends with a slash is meant to be a folder. A Path would forget that."""
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
         path = super().convert(value, param, ctx)
-        if os.fspath(value).endswith("/") and not path.is_dir():
+        if isinstance(path, Path) and os.fspath(value).endswith("/") and not path.is_dir():
             self.fail(f"there is no folder {path}; create it first", param, ctx)
         return path
 
@@ -72,13 +88,13 @@ class _Destination(UserPath):
     "--verify",
     "is_check",
     is_flag=True,
-    help="Make no backup, but verify the one at PATH. This needs no cluster.",
+    help="Make no backup, but verify the one at PATH, which may be a continuous one. This needs no cluster.",
 )
 @anchor_option("With --verify, the backup must have it.")
 @click.option(
     "--retries",
     type=click.IntRange(0),
-    default=10,
+    default=RETRIES,
     help="How often to start again if a process is away, or shards split or move.",
 )
 @click.option(
@@ -86,8 +102,14 @@ class _Destination(UserPath):
     is_flag=True,
     help="A majority of the hosts is lost for good: save what this one has, and say what may be missing.",
 )
+@key_and_timeline_options
 def main(
-    path: Path, data_dir: Path, is_check: bool, anchor: Hash32 | None, retries: int, salvage: bool
+    path: Path | str,
+    data_dir: Path,
+    is_check: bool,
+    anchor: Hash32 | None,
+    salvage: bool,
+    **options: Any,
 ) -> None:
     """Back up a running or stopped cluster, and verify the backup.
 
@@ -99,6 +121,15 @@ def main(
         raise click.UsageError("--anchor belongs to --verify")
     if salvage and is_check:
         raise click.UsageError("name either --salvage or --verify")
+    if is_check and is_repository(path):
+        _verify_repository(str(path), anchor, options["key_files"], take_target(options))
+        return
+    if isinstance(path, str):
+        raise click.UsageError(
+            "PATH can't be a URL; for a bucket, start the cluster with --backup-to"
+        )
+    refuse_for_a_file(click.get_current_context())
+    retries = options["retries"]
     try:
         with interruptible(), progress_bars() as track:
             if is_check:
@@ -109,6 +140,27 @@ def main(
     except OSError as error:  # otherwise the data directory would be blamed
         raise NotTried(explain(error, path)) from error
     click.echo(f"{path} is a verified backup of {description}")
+
+
+def _verify_repository(
+    place: str, anchor: Hash32 | None, key_files: Sequence[Path], target: RestoreTarget
+) -> None:
+    """Restore a continuous backup into a temporary folder."""
+    with (
+        interruptible(),
+        progress_bars() as track,
+        TemporaryDirectory(prefix=UNFINISHED_PREFIX) as name,
+    ):
+        reader, folder = RepositoryReader(place, target, key_files, Allowances()), Path(name)
+        with reader.full_backup(folder) as backup:
+            genesis = genesis_of(backup, track, checks_summary=bool(anchor))
+            go_on = partial(reader.roll_forward, folder=folder, track=track)
+            notes = unpack(
+                backup, genesis, folder, track, trusts_maker=False, anchor=anchor, go_on=go_on
+            )
+    for line in notes:
+        click.echo(line, err=True)
+    click.echo(f"{place} is a verified backup of {reader.reached}")
 
 
 def back_up(
@@ -136,6 +188,16 @@ def back_up(
         rename(draft, path, replace=False)
     note_backup(directory.path)
     return path, made
+
+
+def make_verified(identity: Identity, draft: Path) -> Header:
+    """Write a backup as `draft`, verify it beside that, and return the header of its last block.
+
+    Raises QuarkparsecError, OSError.
+    """
+    header = _write_patiently(identity, draft, RETRIES, untracked)
+    _verify(draft, draft.parent, untracked, is_own=True)
+    return header
 
 
 def _keep_leftovers(found: Salvaged, backup: Path) -> None:
@@ -166,11 +228,12 @@ def _check_is_new(path: Path) -> None:
         raise InvalidInput(f"{path} already exists; choose another name")
 
 
-def _write_patiently(identity: Identity, draft: Path, retries: int, track: Track) -> None:
-    for left in reversed(range(retries + 1)):
+def _write_patiently(identity: Identity, draft: Path, retries: int, track: Track) -> Header:
+    left = retries
+    while True:
         try:
             with fetched(identity, draft.parent, track) as copies:
-                _write(identity, copies, draft, track)
+                return _write(identity, copies, draft, track)
         except DiskFull:
             raise
         except Unavailable as error:
@@ -181,11 +244,10 @@ def _write_patiently(identity: Identity, draft: Path, retries: int, track: Track
                 raise
             click.echo(f"Starting again, because {error}", err=True)
             time.sleep(BACKUP_RETRY_MS / 1000)
-        else:
-            return
+            left -= 1
 
 
-def _write(identity: Identity, copies: Fetched, draft: Path, track: Track) -> None:
+def _write(identity: Identity, copies: Fetched, draft: Path, track: Track) -> Header:
     path = identity.folder / identity.config.genesis
     root, shards = copies
     with path.open("rb") as genesis:
@@ -197,6 +259,7 @@ def _write(identity: Identity, copies: Fetched, draft: Path, track: Track) -> No
         has_summary = head.is_true and path.stat().st_size >= SUMMARISED_BYTES_MIN
         summary = load_summary(path) if has_summary else None
         write_backup(draft, description, pieces_of(genesis), databases, summary)
+    return head.header
 
 
 def _verify(

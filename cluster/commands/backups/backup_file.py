@@ -151,15 +151,17 @@ def open_backup(path: Path) -> Iterator[BackupReader]:
 class BackupReader:
     """Reads the databases of a backup in their order. All methods raise Corrupt."""
 
-    def __init__(self, file: BinaryIO) -> None:
+    def __init__(self, file: BinaryIO, name: str = "") -> None:
+        """`name`: what errors call the file, if it is a copy."""
         self._file: Final = file
+        self._name: Final = name or file.name
         self._end: Final = os.fstat(file.fileno()).st_size - _CHECKSUM_BYTES
         plausible = min(GENESIS_INFLATION_MAX * self._end, GENESIS_LIMITS.bytes_max)
         self._genesis_bytes_max: Final = max(BACKUP_GENESIS_BYTES_MAX, plausible)
         version = self._read_version()
         self._check_sum()
         self.description: Final = self._read_description()
-        check_format(file.name, b"%d" % self.description.data_format)
+        check_format(self._name, b"%d" % self.description.data_format)
         self._genesis_at: Final = file.tell()
         self.skip_databases(1)
         self.summary: Final = self._read_summary() if version == SUMMARY_VERSION else None
@@ -204,10 +206,10 @@ class BackupReader:
         line = self._file.readline(BACKUP_LINE_BYTES_MAX)
         found = re.fullmatch(_TITLE + rb"([0-9]{1,9})\n", line)
         if found is None:
-            raise Corrupt(f"{self._file.name} is not a QuarkParsec backup")
+            raise Corrupt(f"{self._name} is not a QuarkParsec backup")
         if int(found[1]) not in (FORMAT_VERSION, SUMMARY_VERSION):
             raise Incompatible(
-                f"{self._file.name} has format {int(found[1])}, and this release reads formats "
+                f"{self._name} has format {int(found[1])}, and this release reads formats "
                 f"{FORMAT_VERSION} and {SUMMARY_VERSION}; use the release that made the backup"
             )
         return int(found[1])
@@ -262,4 +264,4 @@ class BackupReader:
         return length
 
     def _damage(self, reason: str) -> Corrupt:
-        return Corrupt(f"{self._file.name} is damaged: {reason}")
+        return Corrupt(f"{self._name} is damaged: {reason}")

@@ -18,6 +18,7 @@ from quarkparsec.root.topology import SlavePlace, Topology
 from quarkparsec.types import ShardId
 from quarkparsec.wire.copies import CopyQuery
 from quarkparsec.wire.envelope import Message
+from quarkparsec.wire.queries import QueryRequest
 from quarkparsec.wire.root_queries import ReadRootChain, RootChain
 from quarkparsec.wire.session import Role
 
@@ -33,7 +34,7 @@ class BusClient:
         self._identity: Final = identity
         self._masters: Final = list(identity.config.masters)
         """The one that answered last comes first."""
-        self._connections: Final[dict[str, Connection]] = {}
+        self._connections: Final[dict[tuple[str, Role], Connection]] = {}
         self._runner: Final = asyncio.Runner(loop_factory=asyncio.new_event_loop)
         self._loop: Final = self._runner.get_loop()
         self._is_over: Final = asyncio.Event()
@@ -56,8 +57,12 @@ class BusClient:
                 self._masters.append(self._masters.pop(0))
         raise Unavailable(f"no master answers: {reasons[0]}")
 
+    def request_master(self, name: str, query: Message, kind: type[Response]) -> Response:
+        """Ask one master, as a gateway does. Raises Unavailable, also if it doesn't lead, and its own errors."""
+        return self._ask(self._identity.config.master(name), Role.GATEWAY, query, kind)
+
     def request_leader(
-        self, topology: Topology, query: CopyQuery, kind: type[Response]
+        self, topology: Topology, query: CopyQuery | QueryRequest, kind: type[Response]
     ) -> Response:
         """Ask the slave that leads a shard. Raises Unavailable, Rejected."""
         name = topology.holder(ShardId(query.shard_id))
@@ -95,11 +100,11 @@ class BusClient:
     async def _request(
         self, place: MasterConfig | SlavePlace, role: Role, query: Message
     ) -> Message:
-        connection = self._connections.get(place.name)
+        connection = self._connections.get((place.name, role))
         if connection is None or connection.lost.is_set():
             credentials = self._identity.credentials(role, NAME)
             connection = await connect(place.host, place.port, credentials, self)
-            self._connections[place.name] = connection
+            self._connections[place.name, role] = connection
         return await connection.request(query)
 
     def _run(self) -> None:

@@ -22,10 +22,20 @@ from msgspec.structs import replace
 
 from cluster.access.former_secrets import cluster_mark, former_marks
 from cluster.bus.identity import load_identity
-from cluster.command_line.command import Command
-from cluster.command_line.options import UserPath, anchor_option, data_dir_option
+from cluster.command_line.command import Command, Option
+from cluster.command_line.options import anchor_option, data_dir_option
 from cluster.command_line.progress import progress_bars
 from cluster.commands.backups.backup_file import BackupReader, open_backup
+from cluster.commands.backups.continuous.options import (
+    HEADING,
+    PathOrBucket,
+    is_repository,
+    key_and_timeline_options,
+    refuse_for_a_file,
+    take_target,
+    target_options,
+)
+from cluster.commands.backups.continuous.reading import RepositoryReader, listing
 from cluster.commands.backups.unpacking import genesis_of, unpack
 from cluster.configuration.cluster_file import (
     ClusterConfig,
@@ -47,6 +57,7 @@ from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.ports import PortReservations
 from cluster.local.directory.rollback import Rollback
 from cluster.local.directory.shape import Replicas, RpcPorts, new_config
+from quarkparsec.backups.roll_forward import Allowances
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import InvalidInput, Rejected
 from quarkparsec.interfaces.progress import untracked
@@ -66,10 +77,13 @@ class WantedShape(NamedTuple):
 
 @click.command(
     cls=Command,
-    examples=["restore chain.backup --data-dir restored"],
+    examples=[
+        "restore chain.backup --data-dir restored",
+        "restore s3://backups/chain --identity key.txt --to-block 1200",
+    ],
     usual="--data-dir --replicas --rpc-port",
 )
-@click.argument("path", type=UserPath(), metavar="BACKUP")
+@click.argument("path", type=PathOrBucket(), metavar="BACKUP")
 @data_dir_option
 @click.option(
     "--slaves",
@@ -96,13 +110,31 @@ class WantedShape(NamedTuple):
 @click.option(
     "--force",
     is_flag=True,
-    help="On a chain with members, believe the backup's maker for all that they haven't certified.",
+    help="On a chain with members, believe the backup's maker for all that they haven't certified. "
+    "From a continuous backup, also take blocks that the producer hasn't signed.",
 )
 @click.option(
     "--print-genesis", is_flag=True, help="Restore nothing, but print the backup's genesis file."
 )
+@target_options
+@key_and_timeline_options
+@click.option(
+    "--before-certified",
+    cls=Option,
+    heading=HEADING,
+    is_flag=True,
+    help="End before a block that the members have certified. Such a cluster can only follow.",
+)
+@click.option(
+    "--list",
+    "is_listing",
+    cls=Option,
+    heading=HEADING,
+    is_flag=True,
+    help="Restore nothing, but show the timelines and their full backups.",
+)
 def main(
-    path: Path,
+    path: Path | str,
     data_dir: Path,
     print_genesis: bool,
     anchor: Hash32 | None,
@@ -111,25 +143,39 @@ def main(
 ) -> None:
     """Verify a backup, and make a new cluster that goes on from it.
 
-    A new or empty data directory becomes a cluster on this machine. For several hosts, write a data directory with
-    quarkparsec new-cluster, copy it to all of them, and run this on each. Existing data is never replaced.
+    BACKUP is a file, or the folder or the bucket of a continuous backup. A new or empty data directory becomes a
+    cluster on this machine. For several hosts, write a data directory with quarkparsec new-cluster, copy it to all of
+    them, and run this on each. Existing data is never replaced.
     """
     if anchor and force:
         raise click.UsageError("name either --anchor or --force")
-    directory, shape = DataDirectory(data_dir), WantedShape(**options)
-    with interruptible(), open_backup(path) as backup:
+    directory, shape = DataDirectory(data_dir), WantedShape(*map(options.pop, WantedShape._fields))
+    if not is_repository(path):
+        refuse_for_a_file(click.get_current_context())
+    elif options["is_listing"]:
+        click.echo("\n".join(listing(str(path))))
+        return
+    elif not print_genesis:
+        _check_is_unused(directory)  # before a long download
+    with interruptible(), _opened(path, data_dir, options, force=force) as (backup, reader):
         if print_genesis:
-            if backup.summary:  # a restore would use that in the file's place
-                genesis_of(backup, untracked, checks_summary=True)
-            for piece in backup.genesis_pieces():
-                click.echo(piece, nl=False)
+            _print_genesis(backup)
             return
         with progress_bars() as track:
             genesis = genesis_of(backup, track, checks_summary=bool(anchor))
             is_host = directory.config.exists()
-            fill = partial(unpack, backup, genesis, track=track, trusts_maker=force, anchor=anchor)
+            go_on = partial(reader.roll_forward, folder=data_dir, track=track) if reader else None
+            fill = partial(
+                unpack,
+                backup,
+                genesis,
+                track=track,
+                trusts_maker=force,
+                anchor=anchor,
+                go_on=go_on,
+            )
             vouchers = restore(backup, genesis, directory, shape, fill)
-    click.echo(f"Verified and restored {backup.description}")
+    click.echo(f"Verified and restored {reader.reached if reader else backup.description}")
     for line in vouchers:
         click.echo(line)
     for note in _missing_settings(directory, genesis):
@@ -141,6 +187,32 @@ def main(
     if shape.rpc_port:
         flags += f" --rpc-port {shape.rpc_port} --admin-port {shape.rpc_port + 1}"
     click.echo(f"Start it with: quarkparsec run --data-dir {data_dir}{flags}")
+
+
+def _print_genesis(backup: BackupReader) -> None:
+    if backup.summary:  # a restore would use that in the file's place
+        genesis_of(backup, untracked, checks_summary=True)
+    for piece in backup.genesis_pieces():
+        click.echo(piece, nl=False)
+
+
+@contextmanager
+def _opened(
+    source: Path | str, data_dir: Path, options: dict[str, Any], *, force: bool
+) -> Iterator[tuple[BackupReader, RepositoryReader | None]]:
+    """The file of a backup. From a repository, that is the full backup, and a reader has the later blocks."""
+    if not is_repository(source):
+        with open_backup(Path(source)) as backup:
+            yield backup, None
+        return
+    allowed = Allowances(force, options["before_certified"])
+    reader = RepositoryReader(str(source), take_target(options), options["key_files"], allowed)
+    # The copy goes to the disk that is to have the chain, which is the one known to be large.
+    scratch = next(
+        folder for folder in (data_dir, *data_dir.absolute().parents) if folder.is_dir()
+    )
+    with reader.full_backup(scratch) as backup:
+        yield backup, reader
 
 
 def restore(
@@ -193,6 +265,8 @@ def _missing_settings(directory: DataDirectory, genesis: Genesis) -> Iterator[st
     config = load_config(directory.config)
     if config.retention is None:
         yield "a backup doesn't have --keep-blocks, so nothing is pruned until you set it again"
+    if not config.backup and not genesis.development:
+        yield "a backup doesn't have --backup-to, so there is no continuous backup until you set that"
     if not config.limits:
         yield "a backup doesn't have limits such as --cache.size, so they are the defaults until you set them again"
     if not (directory.path / FAUCET_FILE).exists():

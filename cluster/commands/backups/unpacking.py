@@ -5,6 +5,7 @@ A new backup, an old one and a restore all take this way. So a backup that is ca
 
 from __future__ import annotations
 
+from collections.abc import Callable, Mapping
 from contextlib import ExitStack, closing
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -18,6 +19,7 @@ from cluster.disk.workspace import leave_room, new_databases, put
 from cluster.runtime.engine import start_engine
 from quarkparsec.audit.auditor import Auditor, Databases
 from quarkparsec.audit.backup_proof import prove_backup
+from quarkparsec.backups.block_import import BlockImport
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Alloc, Genesis, parse_accounts, parse_genesis
 from quarkparsec.chain.rules import data_format_of
@@ -68,10 +70,12 @@ def unpack(
     *,
     trusts_maker: bool,
     anchor: Hash32 | None = None,
+    go_on: Callable[[BlockImport], list[str]] | None = None,
 ) -> list[str]:
     """Create all databases in `folder`, and verify them. Raises Corrupt, DiskFull, Rejected.
 
     Returns who vouches for them, in words. If the caller `trusts_maker`, no block is executed again.
+    `go_on` may add later blocks before that is asked, and returns its own notes.
     """
     said = backup.description
     with new_databases(folder, said.shards) as (root, shards), ExitStack() as opened:
@@ -83,27 +87,50 @@ def unpack(
                 closing(LevelDBStore(path / shard_folder(shard_id), Sharers(said.shards)))
             )
 
-        put(root, {FORMAT_ROW: FIRST_MARK})
-        for rows in backup.next_database():
-            put(root, portable_batch(root, rows))
-        chain = RootStore(root)
-        if describe(genesis, chain.head(), said.cluster) != said:
-            raise Corrupt("the backup doesn't hold the chain that its description names")
-        read_record(root)  # a master wouldn't start with malformed ones
-        read_amendments(root, said.block)
-        for shard_id in track("unpacking shards", list(shards)):
-            _fill(backup, shards[ShardId(shard_id)], chain)
-        backup.check_is_over()
-        replicas = {shard_id: {"": store} for shard_id, store in shards.items()}
+        def new_shard(shard_id: ShardId) -> Store:
+            leave_room(folder)
+            store = LevelDBStore(folder / shard_folder(shard_id), Sharers(2 * len(shards)))
+            shards[shard_id] = opened.enter_context(closing(store))
+            return store
+
+        def new_auditor() -> Auditor:
+            replicas = {shard_id: {"": store} for shard_id, store in shards.items()}
+            return Auditor(Databases(genesis, root, replicas, (), True, empty_store), track)
+
+        _fill_all(backup, genesis, root, shards, track)
         start_engine()
-        auditor = Auditor(Databases(genesis, root, replicas, (), True, empty_store), track)
+        auditor, notes = new_auditor(), []
         auditor.check_stored(builds_genesis=backup.summary is None)
         _check_findings(auditor)
+        if go_on is not None:
+            notes = go_on(BlockImport(genesis, root, shards, new_shard))
+            auditor = new_auditor()
         if trusts_maker:
-            return _warnings(genesis, root, auditor)
+            return notes + _warnings(genesis, root, auditor)
         lines = prove_backup(genesis, root, anchor, auditor.replay_after)
         _check_findings(auditor)
-        return lines
+        return notes + lines
+
+
+def _fill_all(
+    backup: BackupReader,
+    genesis: Genesis,
+    root: LevelDBStore,
+    shards: Mapping[ShardId, LevelDBStore],
+    track: Track,
+) -> None:
+    said = backup.description
+    put(root, {FORMAT_ROW: FIRST_MARK})
+    for rows in backup.next_database():
+        put(root, portable_batch(root, rows))
+    chain = RootStore(root)
+    if describe(genesis, chain.head(), said.cluster) != said:
+        raise Corrupt("the backup doesn't hold the chain that its description names")
+    read_record(root)  # a master wouldn't start with malformed ones
+    read_amendments(root, said.block)
+    for shard_id in track("unpacking shards", list(shards)):
+        _fill(backup, shards[ShardId(shard_id)], chain)
+    backup.check_is_over()
 
 
 def _warnings(genesis: Genesis, root: Store, auditor: Auditor) -> list[str]:

@@ -39,6 +39,7 @@ from cluster.local.directory.rollback import Rollback
 from cluster.local.directory.shape import Replicas, RpcPorts
 from cluster.local.joining.chain import begun_chain, check_followable
 from cluster.local.options.access_options import give_token_key
+from cluster.local.options.backup_options import check_recipients
 from cluster.local.options.changes import with_changes
 from cluster.local.options.flags import changes_of, flags
 from cluster.local.sizing.choice import SLAVES_MAX
@@ -97,7 +98,16 @@ from quarkparsec.root.topology import first_topology
     help="Port of the admin JSON-RPC servers, which ask for a token.",
 )
 @password_option
-@flags("keep-blocks", "max-shards", "follow", "trust", "anchor", "Users and TLS", "Limits")
+@flags(
+    "keep-blocks",
+    "max-shards",
+    "follow",
+    "trust",
+    "anchor",
+    "Continuous backup",
+    "Users and TLS",
+    "Limits",
+)
 def main(
     hosts: tuple[str, ...], data_dir: Path, genesis: Path, bundle: Path | None, **options: Any
 ) -> None:
@@ -121,6 +131,7 @@ def main(
     elif options["anchor"]:
         raise InvalidInput("--anchor belongs to --follow")
     check_config(config)
+    check_recipients(config)
     keys = {} if urls else first_keys(chain, genesis, options["password"])
     with Rollback() as rollback:
         rollback.watch_folders(directory.path)

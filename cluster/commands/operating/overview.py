@@ -13,6 +13,7 @@ from rich.text import Text
 from cluster.commands.allow_lists import EVERYBODY, NOBODY, how_many
 from cluster.commands.members.consequences import unapproved
 from cluster.commands.operating.autopilot import autopilot_lines
+from cluster.commands.operating.backup_status import backup_rows
 from cluster.commands.operating.busiest import busiest
 from cluster.commands.operating.diagnosis import View, since, warnings
 from cluster.commands.operating.spread import spreading_lines
@@ -158,7 +159,7 @@ def _processes(view: View, now_s: float) -> Table:
         else:
             table.add_row(Text(f"release {release}"), Text(", ".join(runners)))
     rows = *_rules(view), *_network(view), *_members(view), *_index(view), *_autopilot(view, now_s)
-    for heading, text in rows:
+    for heading, text in (*rows, *backup_rows(view)):
         table.add_row(heading, Text(text))
     return table
 

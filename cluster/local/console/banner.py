@@ -50,8 +50,7 @@ def banner(
     yield from (_network(cluster["network"]) if "network" in cluster else ())
     yield f"block      {int(cluster['epoch'], 16)}"
     yield f"shards     {shard_count}: {_holdings(cluster)}"
-    if config.retention is not None:
-        yield f"history    {config.retention}; earlier blocks are pruned (--keep-blocks {config.keep_blocks})"
+    yield from _history(config)
     where = f"in memory; until the end, the log is in {directory.logs}"
     yield f"data       {where if in_memory else directory.path}"
     if not is_optimised():
@@ -79,6 +78,13 @@ def _network(network: Mapping[str, Any]) -> Iterator[str]:
     elif network["producer"]:
         is_public = network["producer"] == f"0x{recipient_of(DEVNET_KEY).hex()}"
         yield f"producer   {network['producer']}{', whose key is public' if is_public else ''}"
+
+
+def _history(config: ClusterConfig) -> Iterator[str]:
+    if config.retention is not None:
+        yield f"history    {config.retention}; earlier blocks are pruned (--keep-blocks {config.keep_blocks})"
+    if config.backup:
+        yield f"backup     {config.backup.to}{', encrypted' * bool(config.backup.recipients)}"
 
 
 def _holdings(cluster: Mapping[str, Any]) -> str:

@@ -76,6 +76,7 @@ from cluster.local.directory.shape import (
 )
 from cluster.local.joining.chain import Joining, check_followable, followed_chain
 from cluster.local.options.access_options import give_token_key
+from cluster.local.options.backup_options import check_can_back_up
 from cluster.local.options.changes import with_changes
 from cluster.local.options.pace_override import Override, own_pace, record
 from cluster.local.sizing.choice import SMALL_MACHINE_CORES, choose
@@ -267,6 +268,7 @@ class DataDirectory:
             plan = plan._replace(override=Override(options.min_epoch_ms, config.min_epoch_ms))
             config = replace(config, min_epoch_ms=options.min_epoch_ms)
         check_config(config, has_begun=plan.source is None and bool(self.chains))
+        check_can_back_up(config, plan.genesis, self.path, before=plan.config)
         return plan._replace(config=config)
 
     def write(self, plan: Plan, joining: Joining, rollback: Rollback) -> None:

@@ -58,7 +58,8 @@ def _ports_of(number: int, options: Options) -> RpcPorts:
 
 def _is_passed_on(field: str) -> bool:
     """Whether the flag for a field of cluster.json also holds for the followers."""
-    return field not in ("slaves", "replicas", "gateways.processes", "follow", "anchor")
+    own = "slaves", "replicas", "gateways.processes", "follow", "anchor"
+    return field not in own and not field.startswith("backup.")
 
 
 def prepare_followers(

@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from cluster.configuration.cluster_file import ClusterConfig
 from cluster.local.directory.shape import with_gateway_processes
 from cluster.local.options.access_options import with_tls, with_users
+from cluster.local.options.backup_options import with_backup
 from cluster.local.options.client_rules import with_rules
 from quarkparsec.operator_limits import DEFAULT_LIMITS, read_limits
 from quarkparsec.root.retention.window import parse_retention
@@ -31,6 +32,7 @@ def with_changes(config: ClusterConfig, changes: Mapping[str, Any], folder: Path
     config = with_rules(config, take("gateways."))
     config = with_users(config, rest.pop("authentication", None), take("authentication."), folder)
     config = with_tls(config, rest.pop("tls", None), take("tls."), folder)
+    config = with_backup(config, take("backup."))
     if given := take("limits."):
         limits = {**(config.limits or {}), **given}.items()
         changed = {name: it for name, it in limits if read_limits({name: it}) != DEFAULT_LIMITS}

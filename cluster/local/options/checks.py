@@ -48,6 +48,12 @@ def proxies(names: tuple[str, ...]) -> tuple[str, ...]:
 
 
 @given
+def recipients(text: str) -> tuple[str, ...]:
+    """Split public keys. Unlike a name, one of SSH may end with a slash."""
+    return tuple(key.strip() for key in text.split(",") if key.strip())
+
+
+@given
 def methods(names: tuple[str, ...]) -> tuple[str, ...]:
     """Refuse what no method is called."""
     for method in names:

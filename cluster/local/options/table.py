@@ -31,6 +31,7 @@ from cluster.local.directory.shape import ADMIN_PORT, LOOPBACK
 from cluster.local.options import checks
 from cluster.local.sizing.choice import SLAVES_MAX
 from cluster.runtime.logs import LEVELS
+from quarkparsec.backups.settings import KEPT_FULL_BACKUPS_MAX
 from quarkparsec.operator_limits import DEFAULT_LIMITS, SWITCH, TABLE
 
 
@@ -295,6 +296,39 @@ _TABLE: Final = {
             "--members",
             "Also run this many followers, and make them the chain's members. That can't be undone.",
             type=click.IntRange(1, 15),
+        ),
+    ],
+    ("Continuous backup", Lasts.REMEMBERED): [
+        _row(
+            "--backup-to -> backup.to",
+            "Keep full backups and all new blocks in this folder, or at s3://BUCKET/PREFIX. off ends that.",
+            "off",
+            metavar="PLACE",
+        ),
+        _row(
+            "--backup-recipients -> backup.recipients",
+            "Encrypt the files to these public keys of age or SSH, with commas between them. An empty text: none.",
+            metavar="KEYS",
+            callback=checks.recipients,
+        ),
+        _row(
+            "--backup-every -> backup.every",
+            "Time between two full backups.",
+            "1d",
+            metavar="TIME",
+        ),
+        _row(
+            "--backup-keep -> backup.keep",
+            "How many full backups stay, with all blocks since the oldest of them.",
+            "3",
+            type=click.IntRange(1, KEPT_FULL_BACKUPS_MAX),
+            metavar="N",
+        ),
+        _row(
+            "--backup-wait -> backup.wait",
+            "Pruning spares a block that isn't stored yet until the block is this old.",
+            "1d",
+            metavar="TIME",
         ),
     ],
     ("Logs", Lasts.START): [

@@ -6,11 +6,12 @@ import os
 from enum import StrEnum
 from typing import Any, Final
 
-from msgspec import Struct
+from msgspec import Struct, to_builtins
 from msgspec.structs import replace
 
 from cluster.configuration.cluster_file import (
     Authentication,
+    Backup,
     ClusterConfig,
     Endpoint,
     GatewayConfig,
@@ -32,7 +33,9 @@ USUAL_GATEWAY: Final = GatewayConfig(
     Endpoint(LOOPBACK, ADMIN_PORT),
     (LOCALHOST,),
 )
-_USUAL: Final = ClusterConfig("", "", "", [], [], [USUAL_GATEWAY], authentication=Authentication())
+_USUAL: Final = ClusterConfig(
+    "", "", "", [], [], [USUAL_GATEWAY], authentication=Authentication(), backup=Backup("off")
+)
 """What a start without flags writes, and the fields that users begin with."""
 
 VARIABLES: Final = {engine.VARIABLE: "native", "QUARKPARSEC_OPEN_DEV": "0"}
@@ -114,12 +117,15 @@ def _effective(config: ClusterConfig, genesis: Genesis, gateway: GatewayConfig) 
     """The fields whose value in force isn't simply what the file has."""
     limits = config.limits_in_force
     limits = replace(limits, proof_window_ms=limits.proofs_ms(is_archive=genesis.archive))
+    backup = config.backup or Backup("off")
     apis, ws_apis = (gateway.namespaces(is_socket=each) for each in (False, True))
     return {
         **{f"limits.{name}": limits.written(name) for name in TABLE},
         "limits.history.logs.disable": limits.is_index_disabled,
         "slaves": len(config.slaves),
         "keep_blocks": config.keep_blocks or "all",
+        **{f"backup.{name}": value for name, value in to_builtins(backup).items()},
+        "backup.recipients": list(backup.recipients),
         "max_shards": config.max_shards or 0,
         "follow": [shown_url(each) for each in dict.fromkeys(config.follow or ())],
         "authentication": bool(config.authentication),

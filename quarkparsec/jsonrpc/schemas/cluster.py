@@ -204,6 +204,17 @@ _PROGRESS: Final = record(
     }
 )
 
+_BACKUP: Final = record(
+    {
+        "timeline": or_null(QUANTITY),
+        "block": or_null(QUANTITY),
+        "lagSeconds": QUANTITY,
+        "fullBlock": or_null(QUANTITY),
+        "gapEnd": or_null(QUANTITY),
+        "trouble": or_null(TEXT),
+    }
+)
+
 _CLUSTER: Final = record(
     {
         "chainId": QUANTITY,
@@ -214,6 +225,7 @@ _CLUSTER: Final = record(
         "sweptPercent": QUANTITY,
         "trouble": or_null(TEXT),
         "lastBackup": or_null(QUANTITY),
+        "backup": or_null(_BACKUP),
         "clockWarning": or_null(TEXT),
         "master": TEXT,
         "replicaCount": QUANTITY,

@@ -17,7 +17,7 @@ from quarkparsec.jsonrpc.views.block import header_view, transaction_hashes
 from quarkparsec.jsonrpc.views.rules import rules_view
 from quarkparsec.types import Address, ShardId, ShardKey, shard_of
 from quarkparsec.wire.autopilot import AutopilotView, SpreadingView
-from quarkparsec.wire.health import ClusterHealth, ProcessView, ReplicaView, Starving
+from quarkparsec.wire.health import BackupStatus, ClusterHealth, ProcessView, ReplicaView, Starving
 from quarkparsec.wire.members import Certification
 from quarkparsec.wire.network import TenureStatus
 from quarkparsec.wire.operations import ClockStatus, DrainView, Moves, MoveView
@@ -68,8 +68,22 @@ def cluster_view(
         ],
         "processes": processes_view(cluster.cluster_health, cluster.network.signs_as),
         "lastBackup": _moment(cluster.cluster_health.backed_up_s or None),
+        "backup": _backup_view(cluster.cluster_health.backup),
         "rules": rules_view(head, first_rules),
         "network": network_view(head, cluster, first_rules),
+    }
+
+
+def _backup_view(backup: BackupStatus | None) -> dict[str, Any] | None:
+    if backup is None:
+        return None
+    return {
+        "timeline": quantity(backup.timeline) if backup.timeline else None,
+        "block": quantity(backup.block) if backup.timeline else None,
+        "lagSeconds": quantity(backup.lag_s),
+        "fullBlock": None if backup.full_block is None else quantity(backup.full_block),
+        "gapEnd": quantity(backup.gap_end) if backup.gap_end else None,
+        "trouble": backup.fault or None,
     }
 
 

@@ -107,7 +107,7 @@ class Leaps:
 KEPT_BLOCKS_MIN: Final = 32
 """Fee suggestions read twenty blocks, and a wallet needs a moment to fetch its receipt."""
 
-_UNITS_S: Final = {"s": 1, "m": 60, "h": 3_600, "d": 86_400, "w": 7 * 86_400, "y": 365 * 86_400}
+UNITS_S: Final = {"s": 1, "m": 60, "h": 3_600, "d": 86_400, "w": 7 * 86_400, "y": 365 * 86_400}
 _UNIT_NAMES: Final = ("second", "minute", "hour", "day", "week", "year")
 _WINDOW: Final = re.compile(r"([0-9]{1,12}|[0-9]{1,3}(?:[,_][0-9]{3}){1,3})([smhdwy]?)")
 
@@ -121,7 +121,7 @@ class Retention(NamedTuple):
     def __str__(self) -> str:
         if not self.seconds:
             return f"the last {self.blocks:,} blocks"
-        units = zip(_UNITS_S.values(), _UNIT_NAMES, strict=True)
+        units = zip(UNITS_S.values(), _UNIT_NAMES, strict=True)
         size, name = max(unit for unit in units if self.seconds % unit[0] == 0)
         time = name if self.seconds == size else f"{self.seconds // size:,} {name}s"
         return f"the last {time}, and at least {self.blocks} blocks"
@@ -146,21 +146,46 @@ class Retention(NamedTuple):
         )
 
 
+class _Span:
+    """A retention along the chain. One of time grows by the leaps within it."""
+
+    def __init__(self, retention: Retention) -> None:
+        self._retention: Final = retention
+        self._leaps: Leaps | None = None
+
+    def begin(self, now_ms: int, chain: RootStore, heartbeat_ms: int) -> None:
+        if self._retention.seconds:
+            self._leaps = Leaps(self._retention.seconds, heartbeat_ms, chain, now_ms)
+
+    def follow(self, now_ms: int, chain: RootStore, head: RootBlock) -> Retention:
+        """The retention at a new head."""
+        if self._leaps is None:
+            return self._retention
+        self._leaps.follow(now_ms, chain, head)
+        return self._retention._replace(seconds=self._leaps.span_s())
+
+
 class Window:
-    """Moves the first kept block along with the head. A window of time grows by the leaps within it."""
+    """Moves the first kept block along with the head."""
 
     def __init__(self, genesis: Genesis, reader: Reader, retention: Retention | None) -> None:
         self._reader: Final = reader
-        self._retention: Final = retention
+        self._span: Final = None if retention is None else _Span(retention)
         self._first_block: Final = genesis.first_block
         self._heartbeat_ms: Final = genesis.heartbeat_ms
-        self._leaps: Leaps | None = None
+        self._backup_span: _Span | None = None
+        self.needed_from = 0
+        """The first block that a continuous backup still needs. Until that tells, it may need any."""
+
+    def wait_for_backup(self, wait_s: int) -> None:
+        """Keep the blocks from `needed_from` on until they are this old. Call this before `begin`."""
+        self._backup_span = _Span(Retention(KEPT_BLOCKS_MIN, wait_s))
 
     def begin(self, now_ms: int) -> None:
         """The master starts. Raises Corrupt."""
-        if self._retention is not None and self._retention.seconds:
-            chain = RootStore(self._reader)
-            self._leaps = Leaps(self._retention.seconds, self._heartbeat_ms, chain, now_ms)
+        if self._span is not None:
+            for span in filter(None, (self._span, self._backup_span)):
+                span.begin(now_ms, RootStore(self._reader), self._heartbeat_ms)
 
     def batch(
         self,
@@ -177,16 +202,16 @@ class Window:
         window waits for it. It also waits for true blocks: older releases know nothing of pruning. `last`: the
         last block that may be pruned, if there is such a limit.
         """
-        retention = self._retention
-        if retention is None:
+        if self._span is None:
             return {}
         chain = RootStore(Overlay(self._reader, rows or {}))
-        if self._leaps is not None:
-            self._leaps.follow(now_ms, chain, head)
-            retention = retention._replace(seconds=self._leaps.span_s())
+        retention = self._span.follow(now_ms, chain, head)
+        for_backup = self._backup_span and self._backup_span.follow(now_ms, chain, head)
         if not (head.is_true and is_whole):
             return {}
         first = retention.first_kept(chain, head)
+        if for_backup and first > self.needed_from:
+            first = Epoch(min(first, max(self.needed_from, for_backup.first_kept(chain, head))))
         first = first if last is None else Epoch(min(first, last + 1))
         has_moved = first > max(chain.first_kept(), self._first_block + 1)
         return kept_batch(first) if has_moved else {}
@@ -199,7 +224,7 @@ def parse_retention(text: str) -> Retention | None:
     found = _WINDOW.fullmatch(text)
     count = int(found[1].replace(",", "")) if found else 0
     if found and found[2] and count:
-        return Retention(KEPT_BLOCKS_MIN, count * _UNITS_S[found[2]])
+        return Retention(KEPT_BLOCKS_MIN, count * UNITS_S[found[2]])
     if not found or found[2] or count < KEPT_BLOCKS_MIN:
         raise InvalidInput(
             f"keep_blocks is {text[:40]!r}, but must be a number of at least {KEPT_BLOCKS_MIN} blocks, "

@@ -1,0 +1,1 @@
+"""Where a continuous backup's files are kept, and how they are encrypted. quarkparsec/backups/ decides the rest."""

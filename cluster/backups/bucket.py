@@ -1,0 +1,152 @@
+"""A repository at an S3 server, through boto3. That finds the credentials where AWS's tools do.
+
+An error names only the kind of the failure, or the server's code: its text may repeat a credential.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import closing, contextmanager, suppress
+from functools import cached_property
+from typing import Any, BinaryIO, Final
+
+from cluster.backups.extra import load_library
+from cluster.limits import COPIED_ROWS_BYTES
+from quarkparsec.backups.settings import BucketUrl
+from quarkparsec.errors import Corrupt, QuarkparsecError, Rejected, Unavailable
+
+CONNECT_TIMEOUT_S: Final = 5
+READ_TIMEOUT_S: Final = 20
+"""How long a server may be silent within one request."""
+
+ATTEMPTS: Final = 3
+"""How often boto3 sends one request. The writer tries again after that, too."""
+
+UPLOAD_THREADS: Final = 2
+"""Each has one part of a full backup in memory: 8 MB, or a ten-thousandth of the file."""
+
+_PURPOSE: Final = "a backup in S3"
+_REFUSED: Final = (301, 400, 401, 403, 404)
+_SLOW: Final = ("RequestTimeout", "IncompleteBody", "NoSuchUpload")
+"""Codes with one of those statuses that another attempt may avoid."""
+
+
+class _NoSuchFile(Corrupt):
+    """The bucket lacks a file."""
+
+
+class _FileExists(Unavailable):
+    """A write that may only create its file has found one, or another such write."""
+
+
+class Bucket:
+    """Implements `Place`."""
+
+    def __init__(self, url: BucketUrl) -> None:
+        """Raises InvalidInput if boto3 is missing."""
+        self._url: Final = url
+        self._boto3: Final = load_library("boto3", _PURPOSE)
+        self._errors: Final = load_library("botocore.exceptions", _PURPOSE)
+
+    def __str__(self) -> str:
+        return str(self._url)
+
+    def read(self, path: str, bytes_max: int) -> bytes | None:
+        contents = bytearray()
+        with suppress(_NoSuchFile):
+            for piece in self.download(path):
+                contents += piece
+                if len(contents) > bytes_max:
+                    raise Corrupt(f"{self}/{path} has more than {bytes_max:,} bytes")
+            return bytes(contents)
+        return None
+
+    def write(self, path: str, contents: bytes) -> None:
+        with self._asking(path):
+            self._client.put_object(**self._object(path), Body=contents)
+
+    def create(self, path: str, contents: bytes) -> bool:
+        with suppress(_FileExists), self._asking(path):
+            self._client.put_object(**self._object(path), Body=contents, IfNoneMatch="*")
+            return True
+        return False
+
+    def list(self, folder: str) -> Mapping[str, int]:
+        prefix, sizes = f"{self._url.prefix}{folder}/", dict[str, int]()
+        with self._asking(folder):
+            pages = self._client.get_paginator("list_objects_v2")
+            for page in pages.paginate(Bucket=self._url.bucket, Prefix=prefix, Delimiter="/"):
+                sizes |= {inner["Prefix"][:-1]: 0 for inner in page.get("CommonPrefixes", ())}
+                sizes |= {file["Key"]: file["Size"] for file in page.get("Contents", ())}
+        return {key.removeprefix(prefix): size_bytes for key, size_bytes in sizes.items()}
+
+    def delete(self, folder: str, names: Sequence[str]) -> None:
+        # Servers disagree on the checksum that a deletion of many objects needs.
+        for path in (f"{folder}/{name}" for name in names):
+            with suppress(_NoSuchFile), self._asking(path):
+                self._client.delete_object(**self._object(path))
+
+    def upload(self, path: str, file: BinaryIO) -> None:
+        transfer = load_library("boto3.s3.transfer", _PURPOSE)
+        config = transfer.TransferConfig(max_concurrency=UPLOAD_THREADS)
+        config.max_in_memory_upload_chunks = UPLOAD_THREADS
+        with self._asking(path):
+            self._client.upload_fileobj(file, **self._object(path), Config=config)
+
+    def download(self, path: str) -> Iterator[bytes]:
+        with (
+            self._asking(path),
+            closing(self._client.get_object(**self._object(path))["Body"]) as body,
+        ):
+            yield from body.iter_chunks(COPIED_ROWS_BYTES)
+
+    @cached_property
+    def _client(self) -> Any:
+        config = load_library("botocore.config", _PURPOSE).Config(
+            connect_timeout=CONNECT_TIMEOUT_S,
+            read_timeout=READ_TIMEOUT_S,
+            retries={"mode": "standard", "total_max_attempts": ATTEMPTS},
+            # Not every S3 server knows AWS's own checksums. Each file is read back instead.
+            request_checksum_calculation="when_required",
+            response_checksum_validation="when_required",
+        )
+        return self._boto3.Session().client(
+            "s3", endpoint_url=self._url.endpoint, region_name=self._url.region, config=config
+        )
+
+    def _object(self, path: str) -> dict[str, str]:
+        return {"Bucket": self._url.bucket, "Key": f"{self._url.prefix}{path}"}
+
+    @contextmanager
+    def _asking(self, path: str) -> Iterator[None]:
+        errors = self._errors
+        try:
+            yield
+        except errors.ClientError as error:
+            raise self._refusal(error.response, path) from None
+        except (errors.NoCredentialsError, errors.PartialCredentialsError):
+            raise Rejected(
+                f"there are no credentials for {self}; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
+            ) from None
+        except (errors.ConnectionError, errors.HTTPClientError) as error:
+            raise Unavailable(f"{self} can't be reached ({type(error).__name__})") from None
+        except (
+            errors.BotoCoreError,
+            ValueError,
+        ) as error:  # the latter for a malformed AWS_ENDPOINT_URL
+            raise Unavailable(f"{self} can't be used ({type(error).__name__})") from None
+
+    def _refusal(self, response: Mapping[str, Any], path: str) -> QuarkparsecError:
+        status = response.get("ResponseMetadata", {}).get("HTTPStatusCode", 0)
+        code = str(response.get("Error", {}).get("Code", ""))
+        if code == "NoSuchKey":
+            return _NoSuchFile(f"{self}/{path} is missing")
+        if code in ("PreconditionFailed", "ConditionalRequestConflict"):
+            return _FileExists(f"{self}/{path} exists")
+        said = f"{status} {code}" if re.fullmatch(r"[A-Za-z.]{1,64}", code) else str(status)
+        if status in _REFUSED and code not in _SLOW:
+            return Rejected(
+                f"{self} answers {said}; check the bucket, its region, the credentials and their rights"
+            )
+        return Unavailable(f"{self} answers {said}")

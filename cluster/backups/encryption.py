@@ -1,0 +1,130 @@
+"""Encryption to public keys in the format of `age`, through pyrage. No error repeats a key."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import Any, BinaryIO, Final
+
+from cluster.backups.extra import load_library
+from cluster.disk import bounded
+from quarkparsec.codec.text import plain_text
+from quarkparsec.errors import InvalidInput, QuarkparsecError
+
+_PURPOSE: Final = "an encrypted backup"
+_WITH_PASSPHRASE: Final = (b"age-encryption.org/", b"-----BEGIN AGE ENCRYPTED FILE")
+
+
+class Recipients:
+    """The public keys to which files are encrypted."""
+
+    def __init__(self, texts: Sequence[str]) -> None:
+        """Raises InvalidInput."""
+        self._age: Final = load_library("pyrage", _PURPOSE)
+        self._keys: Final = []
+        for number, text in enumerate(texts, 1):
+            kind = self._age.ssh if text.startswith("ssh-") else self._age.x25519
+            try:
+                self._keys.append(kind.Recipient.from_str(text))
+            except self._age.RecipientError:
+                raise InvalidInput(
+                    f"the backup's recipient number {number} is mistyped, or none of these kinds of public keys: "
+                    "age's X25519, ssh-ed25519, ssh-rsa"
+                ) from None
+
+    def encrypt(self, plain: bytes) -> bytes:
+        """A small file, encrypted."""
+        return bytes(self._age.encrypt(plain, self._keys))
+
+    def encrypt_file(self, plain: BinaryIO, write: Callable[[bytes], object]) -> None:
+        """Encrypt the rest of a file, and pass it on in pieces. Raises what `write` raises, and OSError."""
+        with _Sink(write) as sink:
+            self._age.encrypt_io(plain, sink, self._keys)
+
+
+class Identities:
+    """The private keys with which a restore reads encrypted files."""
+
+    def __init__(self, paths: Sequence[Path]) -> None:
+        """`paths`: files of `age-keygen` or `ssh-keygen`, if there are any. Raises InvalidInput, OSError."""
+        self._keys: Final = [key for path in paths for key in _read_identities(path)]
+
+    def decrypt(self, stored: bytes) -> bytes:
+        """A small file, decrypted. Raises InvalidInput."""
+        age = self._library()
+        try:
+            return bytes(age.decrypt(stored, self._keys))
+        except age.DecryptError as error:
+            raise _unreadable(error) from None
+
+    def decrypt_file(self, stored: BinaryIO, write: Callable[[bytes], object]) -> None:
+        """Decrypt the rest of a file, and pass it on in pieces. Raises InvalidInput, and what `write` raises."""
+        age = self._library()
+        with _Sink(write) as sink:
+            try:
+                age.decrypt_io(stored, sink, self._keys)
+            except (age.DecryptError, OSError) as error:
+                raise _unreadable(error) from None
+
+    def check_are_given(self) -> None:
+        """Raise InvalidInput if there is no key at all."""
+        if not self._keys:
+            raise InvalidInput("it is encrypted; name the file of a private key with --identity")
+
+    def _library(self) -> Any:
+        self.check_are_given()
+        return load_library("pyrage", _PURPOSE)
+
+
+class _Sink:
+    """What pyrage writes to, as a context. pyrage would wrap an error, or lose that of its last write."""
+
+    def __init__(self, write: Callable[[bytes], object]) -> None:
+        self._write: Final = write
+        self._error: BaseException | None = None
+
+    def __enter__(self) -> _Sink:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        if self._error is not None:
+            raise self._error
+
+    def write(self, piece: bytes) -> int:
+        try:
+            self._write(piece)
+        except (OSError, QuarkparsecError, KeyboardInterrupt) as error:
+            self._error = self._error or error
+            raise
+        return len(piece)
+
+    def flush(self) -> None:
+        """The pieces are passed on at once."""
+
+
+def _unreadable(error: Exception) -> InvalidInput:
+    return InvalidInput(f"no key of --identity decrypts it ({error})")
+
+
+def _read_identities(path: Path) -> list[Any]:
+    age, text = (
+        load_library("pyrage", _PURPOSE),
+        plain_text(bounded.read_file(path, bounded.SECRET)),
+    )
+    if text.lstrip().startswith(_WITH_PASSPHRASE):
+        raise InvalidInput(
+            f"{path} has a passphrase; pass it as --identity <(age --decrypt {path})"
+        )
+    lines = [line.strip() for line in text.decode(errors="replace").splitlines()]
+    try:
+        if text.lstrip().startswith(b"-----BEGIN"):
+            return [age.ssh.Identity.from_buffer(text.strip() + b"\n")]
+        keys = [age.x25519.Identity.from_str(line) for line in lines if line[:1] not in ("", "#")]
+    except age.IdentityError:
+        keys = []
+    if not keys:
+        raise InvalidInput(
+            f"{path} has no private key as age-keygen writes it (AGE-SECRET-KEY-1…), "
+            "nor one of SSH without a passphrase"
+        )
+    return keys

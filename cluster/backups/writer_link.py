@@ -1,0 +1,53 @@
+"""What the leading master and the process of its continuous backup know of each other.
+
+The writer prints a line of JSON after each attempt. It stores the last blocks and ends when its standard input is
+closed, and ends at once with its master.
+"""
+
+from __future__ import annotations
+
+import shutil
+import sys
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from cluster import ROOT
+from cluster.runtime.lifeline import tied_environment
+from quarkparsec.wire.health import BackupStatus
+
+ROUND_MS: Final = 3_000
+"""How often the writer stores new blocks. A block that has to wait one round for its signature is still stored within
+10 s."""
+
+_PACKAGE: Final = "cluster.commands.backups.continuous"
+
+
+class WriterReport(msgspec.Struct, frozen=True):
+    """One line of the writer."""
+
+    status: BackupStatus
+    """Without the lag, which the master knows even while the writer hangs."""
+    needed_from: int = 0
+    """The first block that pruning should spare."""
+
+
+def command_of(module: str, *arguments: object) -> list[str]:
+    """The command line of one of the backup's processes."""
+    return [sys.executable, "-P", "-m", f"{_PACKAGE}.{module}", *map(str, arguments)]
+
+
+def child_environment() -> dict[str, str]:
+    """The environment of such a process, which ends with its parent."""
+    return {**tied_environment(), "PYTHONPATH": str(ROOT)}
+
+
+def draft_folder(data_dir: Path, master: str) -> Path:
+    """Where the full backups of one master are made and verified."""
+    return data_dir / f"{master}.unfinished-backup"
+
+
+def delete_draft(data_dir: Path, master: str) -> None:
+    """Delete what a killed full backup has left."""
+    shutil.rmtree(draft_folder(data_dir, master), ignore_errors=True)

@@ -1,0 +1,185 @@
+"""The process that keeps a continuous backup: `python -m … CONFIG SETTINGS MASTER`. The leading master starts it.
+
+In each round, it stores the new blocks, starts a full backup if one is due, and reports to its master
+(cluster/backups/writer_link.py).
+"""
+
+from __future__ import annotations
+
+import select
+import subprocess
+import sys
+import time
+from contextlib import closing, suppress
+from functools import partial
+from typing import Final
+
+import msgspec
+from msgspec.structs import replace
+
+from cluster.access.former_secrets import cluster_mark, former_marks
+from cluster.backups.encryption import Recipients
+from cluster.backups.place import open_place
+from cluster.backups.writer_link import ROUND_MS, WriterReport, child_environment, command_of
+from cluster.bus.identity import Identity
+from cluster.commands.backups.bus_client import BusClient
+from cluster.commands.backups.continuous.chain_reader import ChainReader
+from cluster.commands.backups.continuous.child import reason_of, started
+from cluster.configuration.cluster_file import Backup, load_secrets
+from cluster.runtime import exit_status
+from quarkparsec.backups.block_writer import BlockWriter, StoredEnd
+from quarkparsec.backups.layout import Manifest
+from quarkparsec.backups.repository import Repository
+from quarkparsec.backups.retention import FullBackupRetries, is_full_due, reaches_head
+from quarkparsec.backups.settings import parse_period_s
+from quarkparsec.errors import QuarkparsecError
+from quarkparsec.wire.health import BackupStatus
+
+RETRY_MS: Final = 1_000
+"""The rest after a round that has failed."""
+
+QUIET_FAILURES: Final = 2
+"""So many failed rounds in a row aren't reported. Starts, moves and splits cause such."""
+
+DRAFT_DELETION_S: Final = 5
+"""How long a full backup that is told to end may take to delete its draft."""
+
+
+class FullBackups:
+    """The full backups of the timeline that is being written. At most one is being made."""
+
+    def __init__(self, repository: Repository, settings: Backup, command: list[str]) -> None:
+        """`command` makes one, given a timeline."""
+        self._repository: Final = repository
+        self._settings: Final = settings
+        self._command: Final = command
+        self._retries: Final = FullBackupRetries()
+        self._opening = 0
+        """The `StoredEnd.opening` for which the manifests were read; 0 if they must be read again."""
+        self._process: subprocess.Popen[bytes] | None = None
+        self.manifests: list[Manifest] = []
+        self.needed_from: int | None = None
+        """The first block that the one being made may need."""
+        self.fault = ""
+        """Why the last one has failed."""
+
+    def look(self, end: StoredEnd, *, may_start: bool) -> None:
+        """Take the result of a full backup that has ended, and start one that is due. Raises QuarkparsecError,
+        OSError."""
+        is_other_timeline = end.opening != self._opening
+        if self._process is not None and (is_other_timeline or self._process.poll() is not None):
+            self._take_result(self._process)
+        if end.opening != self._opening:
+            self.manifests = self._repository.full_backups(end.timeline)
+            self._opening = end.opening
+        settings, every_s = self._settings, parse_period_s(self._settings.every)
+        if (
+            may_start
+            and self._process is None
+            and self._retries.allows(time.monotonic())
+            and is_full_due(
+                self.manifests, end.head, settings.recipients, every_s, int(time.time())
+            )
+        ):
+            self._process = subprocess.Popen(
+                [*self._command, str(end.timeline)],
+                stdin=subprocess.DEVNULL,
+                stdout=subprocess.PIPE,
+                stderr=subprocess.DEVNULL,
+                env=child_environment(),
+            )
+            self.needed_from = end.head.last.number
+
+    def close(self) -> None:
+        """End a full backup that is being made."""
+        if self._process is not None:
+            self._process.terminate()
+            with suppress(subprocess.TimeoutExpired):
+                self._process.wait(DRAFT_DELETION_S)
+            self._process.kill()
+
+    def _take_result(self, process: subprocess.Popen[bytes]) -> None:
+        if process.poll() is None:
+            self.close()
+        said = process.communicate()[0].decode(errors="replace")
+        self._process, self.needed_from, self._opening, self.fault = None, None, 0, ""
+        if process.returncode:
+            self.fault = f"its full backup: {said or f'the process has exited with status {process.returncode}'}"
+        self._retries.note(time.monotonic(), has_failed=bool(process.returncode))
+
+
+def keep_backup(
+    identity: Identity, settings: Backup, master: str, full_command: list[str]
+) -> None:
+    """Run rounds until the standard input is closed, and then one more. Raises InvalidInput."""
+    repository = Repository(open_place(settings.to, identity.folder))
+    encrypt = Recipients(settings.recipients).encrypt if settings.recipients else None
+    with (
+        closing(BusClient(identity)) as client,
+        closing(FullBackups(repository, settings, full_command)) as fulls,
+    ):
+        chain = ChainReader(identity.genesis, client, master)
+        writer = BlockWriter(
+            identity.genesis, repository, chain, partial(_marks, identity), encrypt
+        )
+        report, failures, is_last = WriterReport(BackupStatus()), 0, False
+        while True:
+            next_s = time.monotonic() + ROUND_MS / 1000
+            try:
+                end = writer.store_next(int(time.time()))
+                fulls.look(end, may_start=not is_last)
+            except (QuarkparsecError, OSError) as error:
+                failures, next_s, is_behind = (
+                    failures + 1,
+                    time.monotonic() + RETRY_MS / 1000,
+                    False,
+                )
+                if failures > QUIET_FAILURES:
+                    report = replace(report, status=replace(report.status, fault=reason_of(error)))
+            else:
+                report, failures, is_behind = _report_of(end, fulls), 0, end.is_behind
+            _tell(report)
+            if is_last and not is_behind:
+                return
+            rest_s = 0 if is_behind else max(0, next_s - time.monotonic())
+            is_last = bool(select.select([sys.stdin], [], [], rest_s)[0])
+
+
+def _marks(identity: Identity) -> list[str]:
+    held = load_secrets(identity.folder / identity.config.secret)
+    return [*map(cluster_mark, held), *former_marks(identity.folder)]
+
+
+def _report_of(end: StoredEnd, fulls: FullBackups) -> WriterReport:
+    last, full = end.head.last.number, next(reversed(fulls.manifests), None)
+    status = BackupStatus(
+        end.timeline,
+        last,
+        full_block=full.block.number if full else None,
+        full_made_s=full.made_s if full else 0,
+        gap_end=0 if reaches_head(fulls.manifests, end.head) else end.head.gap_end,
+        fault=fulls.fault,
+    )
+    return WriterReport(status, last + 1 if fulls.needed_from is None else fulls.needed_from)
+
+
+def _tell(report: WriterReport) -> None:
+    sys.stdout.buffer.write(msgspec.json.encode(report) + b"\n")
+    sys.stdout.flush()
+
+
+def main(config: str, settings: str, master: str) -> None:
+    """Run the process."""
+    try:
+        with started(config, settings) as (identity, backup):
+            full_command = command_of("full_backup", config, settings, master)
+            keep_backup(identity, backup, master, full_command)
+    except BrokenPipeError:
+        sys.exit(exit_status.FAILED)
+    except (QuarkparsecError, OSError) as error:
+        _tell(WriterReport(BackupStatus(fault=reason_of(error))))
+        sys.exit(exit_status.FAILED)
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

@@ -1,0 +1,162 @@
+"""The leading master's part in the continuous backup: it keeps one writer running, and lets pruning wait for it.
+
+The writer is a process of its own (cluster/commands/backups/continuous/). The master never touches the repository, so
+one that hangs only shows as lag.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager, suppress
+from typing import Final
+
+import msgspec
+from msgspec.structs import replace
+
+from cluster.backups.writer_link import WriterReport, child_environment, command_of
+from cluster.bus.identity import Identity
+from cluster.runtime.driver import now_ms
+from cluster.runtime.system_errors import explain
+from quarkparsec.backups.settings import parse_period_s
+from quarkparsec.codec.json_text import read_typed_json
+from quarkparsec.errors import MALFORMED
+from quarkparsec.root.machine import RootMachine
+from quarkparsec.root.store import RootStore
+from quarkparsec.structures.restarts import Restarts
+from quarkparsec.wire.health import BackupStatus
+
+SILENCE_MS: Final = 30_000
+"""A writer that reports nothing for this long is said to hang."""
+
+HANGING_MS: Final = 600_000
+"""A writer that reports nothing for this long is killed. The next one starts once it has gone."""
+
+FINISH_MS: Final = 3_000
+"""How long a master that is stopped lets the writer store the last blocks."""
+
+log = logging.getLogger("backup")
+
+
+class BackupSupervisor:
+    """The continuous backup of one leading master. It does nothing if the cluster has none."""
+
+    def __init__(
+        self, identity: Identity, name: str, machine: RootMachine, chain: RootStore
+    ) -> None:
+        """Call this before the machine starts."""
+        self._settings: Final = None if identity.genesis.development else identity.config.backup
+        self._identity: Final = identity
+        self._name: Final = name
+        self._machine: Final = machine
+        self._chain: Final = chain
+        self._status = BackupStatus()
+        self._began_ms = self._heard_ms = now_ms()
+        self._writer: asyncio.subprocess.Process | None = None
+        self._is_finishing = False
+        if self._settings:
+            machine.window.wait_for_backup(parse_period_s(self._settings.wait))
+
+    def status(self) -> BackupStatus | None:
+        """How far the backup is now; None if there is none."""
+        if not self._settings:
+            return None
+        status = replace(self._status, lag_s=self._lag_s())
+        if not status.fault and now_ms() - self._heard_ms > SILENCE_MS:
+            return replace(status, fault=f"{self._settings.to} is slow, or hangs")
+        return status
+
+    @asynccontextmanager
+    async def running(self) -> AsyncIterator[None]:
+        """Keep a writer running. If the task is cancelled, as by Ctrl-C, that still stores the last blocks."""
+        if not self._settings:
+            yield
+            return
+        keeping = asyncio.create_task(self._keep())
+        try:
+            yield
+        except asyncio.CancelledError:
+            self._is_finishing = True
+            if self._writer is not None and self._writer.stdin is not None:
+                self._writer.stdin.close()
+                await asyncio.wait([keeping], timeout=FINISH_MS / 1000)
+            raise
+        finally:
+            keeping.cancel()
+            self._signal_end()
+
+    def _lag_s(self) -> int:
+        """Until the repository has been reached, its end is unknown, so the lag counts from this term's start."""
+        stored, machine = self._status.block, self._machine
+        if not self._status.timeline:
+            return (now_ms() - self._began_ms) // 1_000
+        if stored >= machine.head.number:
+            return 0
+        oldest = self._chain.header(max(stored + 1, self._chain.oldest()))
+        return max(0, machine.clock.time_ms(now_ms()) // 1_000 - oldest.timestamp)
+
+    async def _keep(self) -> None:
+        restarts = Restarts()
+        while True:
+            started_ms = now_ms()
+            try:
+                reason = f"its process has exited with status {await self._run_writer()}"
+            except OSError as error:
+                reason = f"its process can't be started: {explain(error, None)}"
+            if self._is_finishing:
+                return
+            self._take(replace(self._status, fault=self._status.fault or reason))
+            await asyncio.sleep(restarts.delay_ms(now_ms() - started_ms, is_own_fault=True) / 1000)
+
+    async def _run_writer(self) -> int:
+        """Run the writer until it ends, and return its exit status. Raises OSError."""
+        settings = msgspec.json.encode(self._settings).decode()
+        writer = self._writer = await asyncio.create_subprocess_exec(
+            *command_of("writer", self._identity.file, settings, self._name),
+            stdin=asyncio.subprocess.PIPE,
+            stdout=asyncio.subprocess.PIPE,
+            env=child_environment(),
+        )
+        try:
+            while writer.stdout is not None:
+                async with asyncio.timeout(HANGING_MS / 1000):
+                    line = await writer.stdout.readline()
+                if not line:
+                    break
+                report = read_typed_json(line, WriterReport)
+                self._heard_ms = now_ms()
+                self._machine.window.needed_from = report.needed_from
+                self._take(report.status)
+        except (TimeoutError, ValueError, *MALFORMED):
+            with suppress(ProcessLookupError):
+                writer.kill()
+        return await writer.wait()
+
+    def _signal_end(self) -> None:
+        """The next leading master starts its own writer. This one deletes its draft, unless it hangs."""
+        if self._writer is not None:
+            with suppress(ProcessLookupError):
+                self._writer.terminate()
+
+    def _take(self, status: BackupStatus) -> None:
+        """Log what has changed."""
+        before, self._status = self._status, status
+        if status.timeline != before.timeline and status.timeline:
+            log.info(
+                "the continuous backup is at block %d of timeline %d",
+                status.block,
+                status.timeline,
+            )
+        if status.fault != before.fault and status.fault:
+            log.warning("the continuous backup fails: %s; it is tried again", status.fault)
+        elif status.fault != before.fault:
+            log.info("the continuous backup works again")
+        if status.gap_end > before.gap_end:
+            log.warning(
+                "blocks up to %d were pruned before the continuous backup could store them; a new full backup "
+                "is made, and no restore can end within that gap",
+                status.gap_end,
+            )
+        if status.full_made_s != before.full_made_s and status.full_block is not None:
+            log.info("the last verified full backup is of block %d", status.full_block)

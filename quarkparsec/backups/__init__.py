@@ -1,0 +1,14 @@
+"""Continuous backup: full backups and all blocks between them, in a repository. That is a folder or a bucket.
+
+    settings       where the repository is, and how often full backups are made
+    layout         the names of a repository's files, and its records
+    repository     reads and writes those, through the few operations that folders and buckets share
+    block_file     block ranges and certificates in one file
+    timelines      which timeline a cluster writes to, and which one a restore reads
+    block_writer   stores a cluster's new blocks
+    retention      when a full backup is due, and what may be deleted
+    restore_plan   the full backup and the block files that lead to a block or a time
+    roll_forward   checks and executes those blocks on the databases of the full backup
+
+cluster/backups/ has the folders, the buckets and the encryption. docs/specification/repository.md has the format.
+"""

@@ -1,0 +1,193 @@
+"""The names of a repository's files, and the records among them.
+
+    repository.json                                        the format, and the chain
+    timelines/1/timeline.json                              who has begun this timeline, and from which one it branches
+    timelines/1/head.json                                  its last stored block; the only file that is replaced
+    timelines/1/full/BLOCK-TIME-CHECKSUM.qpbackup          a full backup
+    timelines/1/full/BLOCK-TIME-CHECKSUM.json              its manifest, which is written once it is verified
+    timelines/1/blocks/GROUP/FIRST-LAST-PARENT-HASH-CHECKSUM.qpblocks
+
+An encrypted file also ends with `.age`. The cluster can't read it, so names and records say all that writing and
+retention need. A name has its file's checksum, so two writers never store different bytes under one name.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import re
+from typing import Annotated, Final, NamedTuple
+
+from msgspec import Meta, Struct
+
+from quarkparsec.chain.block import RootBlock
+
+REPOSITORY_FORMAT: Final = 1
+
+GROUP_BLOCKS: Final = 10_000
+"""The block files that begin within so many blocks share a folder, so nobody has to list all files at once. No file
+has this many blocks."""
+
+CERTIFICATES_MAX: Final = 64
+"""The certificates in one head. Members certify checkpoints, boundaries and the last block."""
+
+MARK_FILE: Final = "repository.json"
+TIMELINES_FOLDER: Final = "timelines"
+ENCRYPTED_SUFFIX: Final = ".age"
+
+_HASH_BYTES: Final = 8
+_CHECKSUM_DIGITS: Final = 32
+_BLOCK_FILE: Final = re.compile(
+    r"([0-9]{12,19})-([0-9]{12,19})-([0-9a-f]{16})-([0-9a-f]{16})-([0-9a-f]{32})\.qpblocks(\.age)?"
+)
+_FULL_FILE: Final = re.compile(r"[0-9]{12,19}-([0-9]{1,19})-[0-9a-f]{32}(?=\.)")
+
+_Number = Annotated[int, Meta(ge=0, lt=2**62)]
+_Time = Annotated[int, Meta(ge=0, lt=2**37)]
+_Hex = Annotated[str, Meta(pattern=r"^([0-9a-f]{2})*\Z")]
+
+
+class BlockId(Struct, frozen=True):
+    """A block, by its number and the beginning of its hash. That tells histories apart, and proves nothing."""
+
+    number: _Number
+    hash: _Hex
+
+    @classmethod
+    def of(cls, block: RootBlock) -> BlockId:
+        """The id of a root block."""
+        return cls(block.number, short_hash(block.hash))
+
+
+class RepositoryMark(Struct, frozen=True):
+    """`repository.json`."""
+
+    format: int
+    chain_id: int = 0
+    genesis_hash: str = ""
+
+
+class TimelineRecord(Struct, frozen=True):
+    """`timeline.json`. Whoever creates it owns the timeline."""
+
+    cluster: str
+    begun_s: _Time
+    start: BlockId
+    """The block that the timeline's first block file follows."""
+    parent: _Number = 0
+    """The earlier timeline that has the blocks up to `start`; 0 if there is none."""
+
+
+class TimelineHead(Struct, frozen=True):
+    """`head.json`. It is written after a block file, so a restore notices if that one is missing."""
+
+    cluster: str
+    written_s: _Time
+    last: BlockId
+    last_time_s: _Time
+    """The timestamp of the last block."""
+    gap_end: _Number = 0
+    """The last block that was pruned before it could be stored; 0 if none was."""
+    certified: _Number = 0
+    """The last block whose certificate is in a block file."""
+    certificates: Annotated[tuple[_Hex, ...], Meta(max_length=CERTIFICATES_MAX)] = ()
+    """The members' later certificates, in order; in any case their last one."""
+    signature: _Hex = ""
+    """The producer's signature of the last block, if its block file had to do without."""
+
+
+class Manifest(Struct, frozen=True):
+    """The record of a full backup that has been verified, stored, and read back."""
+
+    block: BlockId
+    block_time_s: _Time
+    made_s: _Time
+    size_bytes: _Number
+    sha256: Annotated[str, Meta(pattern=r"^[0-9a-f]{64}\Z")]
+    """The checksum of the stored file."""
+    recipients: tuple[str, ...] = ()
+    """The public keys to which the file is encrypted."""
+
+    @property
+    def stem(self) -> str:
+        """What the names of the backup's file and of this record begin with."""
+        return f"{self.block.number:012}-{self.made_s}-{self.sha256[:_CHECKSUM_DIGITS]}"
+
+    @property
+    def file_name(self) -> str:
+        """The name of the backup's file."""
+        return f"{self.stem}.qpbackup{ENCRYPTED_SUFFIX * bool(self.recipients)}"
+
+
+class BlockFileName(NamedTuple):
+    """What the name of a block file says."""
+
+    parent: BlockId
+    """The block before its first one."""
+    last: BlockId
+    checksum: str
+    is_encrypted: bool
+
+    @property
+    def first(self) -> int:
+        """The number of the file's first block."""
+        return self.parent.number + 1
+
+    def __str__(self) -> str:
+        return (
+            f"{self.first:012}-{self.last.number:012}-{self.parent.hash}-{self.last.hash}-{self.checksum}"
+            f".qpblocks{ENCRYPTED_SUFFIX * self.is_encrypted}"
+        )
+
+    def path(self, timeline: int) -> str:
+        """The file's path in the repository."""
+        return f"{group_folder(timeline, group_of(self.first))}/{self}"
+
+
+def parse_block_file_name(name: str) -> BlockFileName | None:
+    """Read the name of a block file; None for any other name."""
+    found = _BLOCK_FILE.fullmatch(name)
+    if found is None or not 0 < int(found[1]) <= int(found[2]):
+        return None
+    parent, last = BlockId(int(found[1]) - 1, found[3]), BlockId(int(found[2]), found[4])
+    return BlockFileName(parent, last, found[5], bool(found[6]))
+
+
+def parse_full_name(name: str) -> tuple[str, int] | None:
+    """The stem and the time of a full backup's file, of its manifest or of a draft of either; None for any other."""
+    found = _FULL_FILE.match(name)
+    return None if found is None else (found[0], int(found[1]))
+
+
+def short_hash(block_hash: bytes) -> str:
+    """The part of a block's hash that names and records have."""
+    return block_hash[:_HASH_BYTES].hex()
+
+
+def checksum_of(stored: bytes) -> str:
+    """The checksum in the name of a block file."""
+    return hashlib.sha256(stored).hexdigest()[:_CHECKSUM_DIGITS]
+
+
+def group_of(first_block: int) -> int:
+    """The group of the block files that begin with this block. It is named by its lowest block."""
+    return first_block // GROUP_BLOCKS * GROUP_BLOCKS
+
+
+def timeline_folder(timeline: int) -> str:
+    """The folder with all files of a timeline."""
+    return f"{TIMELINES_FOLDER}/{timeline}"
+
+
+def full_folder(timeline: int) -> str:
+    """The folder of a timeline's full backups."""
+    return f"{timeline_folder(timeline)}/full"
+
+
+def blocks_folder(timeline: int) -> str:
+    """The folder of a timeline's groups of block files."""
+    return f"{timeline_folder(timeline)}/blocks"
+
+
+def group_folder(timeline: int, group: int) -> str:
+    """The folder of one group of block files."""
+    return f"{blocks_folder(timeline)}/{group:012}"
