@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final
 
+from cluster.commands.operating.backup_status import backup_warnings
 from cluster.commands.operating.surveying import topology_of
 from cluster.disk.free_space import DISK_RESERVE_BYTES
 from quarkparsec.following.urls import shown_url
@@ -89,6 +90,7 @@ def warnings(view: View, now_s: float) -> list[str]:
         found.append(f"{_room_left(low)}. {_MAKE_ROOM}")
     if (backup := view.get("lastBackup")) and now_s - int(backup, 16) > BACKUP_AGE_S:
         found.append(f"The last backup is {since(backup, now_s)} old. Run quarkparsec backup.")
+    found += backup_warnings(view)
     return [*_unsigned(view, is_awaited=False), *found, *_unwritten_logs(view)]
 
 

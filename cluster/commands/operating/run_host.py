@@ -27,6 +27,7 @@ from cluster.local.directory.hosts import is_ours, names_here
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.rollback import Rollback
 from cluster.local.options.access_options import check_access
+from cluster.local.options.backup_options import check_backup_settings
 from cluster.local.options.flags import flags, log_options
 from cluster.local.options.table import Lasts
 from cluster.local.settings.starts import record_start
@@ -118,6 +119,7 @@ def main(
             directory.check_is_there()
         config, follower = load_config(directory.config), RosterFollower(directory)
         check_access(directory.path, config)
+        check_backup_settings(config, directory.path)
         is_usual, declines_etcd = bundle is not None or is_new, runs_etcd is False
         runs_etcd = own_etcd.supervises(directory, config, runs_etcd, is_usual=is_usual)
         if is_new and runs_etcd:
