@@ -23,6 +23,7 @@ CPU_AT_START = pytest.StashKey[float]()
 # A shell's background job ignores Ctrl-C, and the processes that tests interrupt would inherit that.
 signal.signal(signal.SIGINT, signal.default_int_handler)
 os.environ["QUARKPARSEC_CORES"] = "2"  # new clusters have the same processes on every machine
+os.environ["AWS_EC2_METADATA_DISABLED"] = "true"  # boto3 would ask that address for credentials
 # The tests start hundreds of processes. Without bytecode, each would compile the whole project again.
 os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
 if find_spec("sha3"):  # py-evm and trie would hash with pycryptodome, which is seven times slower

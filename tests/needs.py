@@ -51,13 +51,23 @@ PYTHONS = Need(
 ROOT_USER = Need(
     "root", "needs mounts and network namespaces: run as root, and give a container --privileged"
 )
-NEEDS = (ETHEREUM_TESTS, EXECUTION_APIS, HISTORY, PYTHONS, ROOT_USER)
+SEAWEEDFS = Need(
+    "seaweedfs",
+    "needs an S3 server: put weed of SeaweedFS on the PATH, or install micromamba for .ci/run",
+)
+NEEDS = (ETHEREUM_TESTS, EXECUTION_APIS, HISTORY, PYTHONS, ROOT_USER, SEAWEEDFS)
 
 
 def skip_without_etcd():
     """`.ci/run` installs etcd, so this is no `Need`."""
     if shutil.which("etcd") is None:
         pytest.skip("needs etcd, which Debian has as etcd-server")
+
+
+def skip_without_age():
+    """`.ci/run` installs age, so this is no `Need`."""
+    if shutil.which("age") is None:
+        pytest.skip("needs the command age, which Debian has under that name")
 
 
 def excuse(reason, file):

@@ -17,7 +17,10 @@ from tests.tiers import ROOT
 pytestmark = pytest.mark.slow
 
 TOOLS = "bash env dirname mktemp rm sort awk sed tail realpath mkdir ln sh od tr wc"
-INSTALLED = "etcd etcdctl npm chromium faketime nginx strace jq promtool zsh fish curl openssl ip nft mkfs.ext4"
+INSTALLED = (
+    "etcd etcdctl npm chromium faketime nginx strace jq age ssh-keygen promtool zsh fish curl openssl ip nft "
+    "mkfs.ext4"
+)
 SKIPPING = "from tests import needs\ndef test_it(): needs.{}.skip()\n"
 
 
@@ -67,7 +70,7 @@ def test_a_bare_clone_passes_and_ends_with_what_was_left_out_and_how_to_get_it(c
     status, said = run(clone)
     tests, _, left_out = said.partition("were left out")
     assert status == 0, said
-    assert "1 passed, 5 skipped" in tests
+    assert "1 passed, 6 skipped" in tests
     assert f"{needs.ETHEREUM_TESTS.reason}\n    test_ethereum_tests.py\n" in left_out
     assert all(need.reason in left_out for need in needs.NEEDS)
     assert "needs actionlint" in left_out
@@ -100,16 +103,16 @@ def test_any_other_skip_fails(clone):
 
 def test_nothing_is_excused_on_a_machine_that_has_everything(clone):
     add_a_test_for_each_need(clone)
-    for name in ("unshare", "git", "actionlint"):
+    for name in ("unshare", "git", "actionlint", "weed"):
         write_program(clone.parent / "bin" / name, "exit 0")
     (clone.parent / "shared/data/execution-apis").mkdir(parents=True)
     status, said = run(clone, QUARKPARSEC_ETHEREUM_TESTS="/", QUARKPARSEC_PYTHONS="python3")
     assert status == 1
-    assert "5 failed, 1 passed" in said
+    assert "6 failed, 1 passed" in said
     assert "left out" not in said
 
 
-@pytest.mark.parametrize(("allowed", "summary"), [("", "5 failed"), ("root", "4 failed")])
+@pytest.mark.parametrize(("allowed", "summary"), [("", "6 failed"), ("root", "5 failed")])
 def test_the_caller_can_say_what_may_be_missing(clone, allowed, summary):
     add_a_test_for_each_need(clone)
     write_program(clone.parent / "bin" / "actionlint", "exit 0")

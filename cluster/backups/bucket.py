@@ -9,6 +9,7 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager, suppress
 from functools import cached_property
+from http import HTTPStatus
 from typing import Any, BinaryIO, Final
 
 from cluster.backups.extra import load_library
@@ -40,6 +41,10 @@ class _FileExists(Unavailable):
     """A write that may only create its file has found one, or another such write."""
 
 
+class _NotImplemented(Unavailable):
+    """The server lacks a feature, such as conditional writes."""
+
+
 class Bucket:
     """Implements `Place`."""
 
@@ -48,6 +53,8 @@ class Bucket:
         self._url: Final = url
         self._boto3: Final = load_library("boto3", _PURPOSE)
         self._errors: Final = load_library("botocore.exceptions", _PURPOSE)
+        self._http_error: Final = load_library("urllib3.exceptions", _PURPOSE).HTTPError
+        """botocore lets some of these through while an answer is being read."""
 
     def __str__(self) -> str:
         return str(self._url)
@@ -66,14 +73,18 @@ class Bucket:
         with self._asking(path):
             self._client.put_object(**self._object(path), Body=contents)
 
-    def create(self, path: str, contents: bytes) -> bool:
-        with suppress(_FileExists), self._asking(path):
-            self._client.put_object(**self._object(path), Body=contents, IfNoneMatch="*")
-            return True
-        return False
+    def create(self, path: str, contents: bytes) -> None:
+        try:
+            with suppress(_FileExists), self._asking(path):
+                self._client.put_object(**self._object(path), Body=contents, IfNoneMatch="*")
+        except _NotImplemented:
+            # Two clusters that begin at the same moment may then share a timeline for one round.
+            folder, _, name = path.rpartition("/")
+            if name not in self.list(folder):
+                self.write(path, contents)
 
     def list(self, folder: str) -> Mapping[str, int]:
-        prefix, sizes = f"{self._url.prefix}{folder}/", dict[str, int]()
+        prefix, sizes = self._url.prefix + (folder and f"{folder}/"), dict[str, int]()
         with self._asking(folder):
             pages = self._client.get_paginator("list_objects_v2")
             for page in pages.paginate(Bucket=self._url.bucket, Prefix=prefix, Delimiter="/"):
@@ -129,7 +140,7 @@ class Bucket:
             raise Rejected(
                 f"there are no credentials for {self}; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
             ) from None
-        except (errors.ConnectionError, errors.HTTPClientError) as error:
+        except (errors.ConnectionError, errors.HTTPClientError, self._http_error) as error:
             raise Unavailable(f"{self} can't be reached ({type(error).__name__})") from None
         except (
             errors.BotoCoreError,
@@ -149,4 +160,5 @@ class Bucket:
             return Rejected(
                 f"{self} answers {said}; check the bucket, its region, the credentials and their rights"
             )
-        return Unavailable(f"{self} answers {said}")
+        kind = _NotImplemented if status == HTTPStatus.NOT_IMPLEMENTED else Unavailable
+        return kind(f"{self} answers {said}")

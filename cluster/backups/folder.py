@@ -38,11 +38,9 @@ class Folder:
         with self._using():
             self._write(path, contents, replace=True)
 
-    def create(self, path: str, contents: bytes) -> bool:
+    def create(self, path: str, contents: bytes) -> None:
         with self._using(), suppress(FileExistsError):
             self._write(path, contents, replace=False)
-            return True
-        return False
 
     def list(self, folder: str) -> Mapping[str, int]:
         sizes = {}

@@ -28,7 +28,7 @@ class WriterReport(msgspec.Struct, frozen=True):
     """One line of the writer."""
 
     status: BackupStatus
-    """Without the lag, which the master knows even while the writer hangs."""
+    """Without the lag, which the master knows even while the writer hangs. After a failure, it has only the fault."""
     needed_from: int = 0
     """The first block that pruning should spare."""
 

@@ -126,8 +126,11 @@ class BackupSupervisor:
                     break
                 report = read_typed_json(line, WriterReport)
                 self._heard_ms = now_ms()
-                self._machine.window.needed_from = report.needed_from
-                self._take(report.status)
+                if report.status.timeline:
+                    self._machine.window.needed_from = report.needed_from
+                    self._take(report.status)
+                else:
+                    self._take(replace(self._status, fault=report.status.fault))
         except (TimeoutError, ValueError, *MALFORMED):
             with suppress(ProcessLookupError):
                 writer.kill()

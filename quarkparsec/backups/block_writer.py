@@ -84,8 +84,6 @@ class BlockWriter:
         """Whether the last file has ended early, for lack of a signature."""
         self._goes_unsigned = False
         """Whether such a wait was in vain, and no signature has come since."""
-        self._lacks_signature = True
-        """Whether the timeline's last block may need a signature that neither its file nor the head has."""
 
     def store_next(self, now_s: int) -> StoredEnd:
         """Store the next block file, if there are new blocks. Raises QuarkparsecError."""
@@ -112,7 +110,7 @@ class BlockWriter:
         copy of this cluster may write another history."""
         repository, chain = self._repository, self._chain
         if self._timeline is not None:
-            head = repository.readable_head(self._timeline)
+            head = repository.head(self._timeline)
             if head is not None and can_go_on(head, chain, marks):
                 return self._timeline, head
         self._timeline = None
@@ -128,7 +126,9 @@ class BlockWriter:
     def _after_gap(self, before: TimelineHead, block: RootBlock) -> TimelineHead:
         """Go on after the chain's head. Earlier blocks are of no use without a full backup before them."""
         last, time_s = BlockId.of(block), block.header.timestamp
-        return replace(before, last=last, last_time_s=time_s, gap_end=last.number, signature="")
+        return TimelineHead(
+            before.cluster, before.written_s, last, time_s, last.number, before.certified
+        )
 
     def _certificates_after(self, certified: int) -> list[Certificate]:
         """The cluster's next certificates, and its last one."""
@@ -151,10 +151,10 @@ class BlockWriter:
         certificates: Sequence[Certificate],
     ) -> TimelineHead:
         last, ranges = self._chain.block(before.last.number), list[bytes]()
-        lacks_signature = False
+        is_unsigned = False
         for packed, block, is_signed in self._ranges_after(last, kept.head):
             ranges.append(packed)
-            last, lacks_signature = block, not is_signed
+            last, is_unsigned = block, not is_signed
             size_bytes = sum(map(len, ranges))
             if size_bytes >= FILE_BYTES or last.number - before.last.number >= FILE_BLOCKS:
                 break
@@ -170,12 +170,12 @@ class BlockWriter:
         encoded = [certificate.encode() for certificate in reached]
         file = BlockFile(self._genesis.hash, ranges, encoded, kept.follows)
         self._write(timeline, before.last, BlockId.of(last), file.encode())
-        self._lacks_signature = lacks_signature
         return replace(
             before,
             last=BlockId.of(last),
             last_time_s=last.header.timestamp,
             certified=reached[-1].number if reached else before.certified,
+            is_unsigned=is_unsigned,
             signature="",
         )
 
@@ -199,7 +199,7 @@ class BlockWriter:
 
     def _with_signature(self, head: TimelineHead, last: RootBlock) -> TimelineHead:
         """The head with the signature of its block, which an idle cluster may be able to give by now."""
-        if head.signature or not self._lacks_signature or last.producer is None:
+        if head.signature or not head.is_unsigned or last.producer is None:
             return head
         with suppress(PrunedHistory):
             found = self._chain.block_range(last.number, 1, is_signed=True)

@@ -91,8 +91,10 @@ class TimelineHead(Struct, frozen=True):
     """The last block whose certificate is in a block file."""
     certificates: Annotated[tuple[_Hex, ...], Meta(max_length=CERTIFICATES_MAX)] = ()
     """The members' later certificates, in order; in any case their last one."""
+    is_unsigned: bool = False
+    """Whether the last block's file lacks a signature of it."""
     signature: _Hex = ""
-    """The producer's signature of the last block, if its block file had to do without."""
+    """The producer's signature of such a block, once there is one."""
 
 
 class Manifest(Struct, frozen=True):

@@ -39,8 +39,8 @@ class Files(Protocol):
     def write(self, path: str, contents: bytes) -> None:
         """Create or replace a file, atomically and durably."""
 
-    def create(self, path: str, contents: bytes) -> bool:
-        """Like `write`, unless the file exists. Returns whether it has been created."""
+    def create(self, path: str, contents: bytes) -> None:
+        """Like `write`, but a file that exists stays as it is."""
 
     def list(self, folder: str) -> Mapping[str, int]:
         """The names and sizes of what a folder has itself. A folder among them has the size 0."""
@@ -50,7 +50,7 @@ class Files(Protocol):
 
 
 class Repository:
-    """One repository. All methods raise the errors of `Files`, and Corrupt for a malformed record."""
+    """One repository. All methods raise the errors of `Files`."""
 
     def __init__(self, files: Files) -> None:
         self.files: Final = files
@@ -59,7 +59,7 @@ class Repository:
         return str(self.files)
 
     def mark(self) -> RepositoryMark | None:
-        """Which chain the repository is for; None if nothing has been written. Raises Incompatible."""
+        """Which chain the repository is for; None if nothing has been written. Raises Corrupt, Incompatible."""
         mark = self._read(layout.MARK_FILE, RepositoryMark)
         if mark is not None and mark.format != layout.REPOSITORY_FORMAT:
             raise Incompatible(
@@ -68,14 +68,13 @@ class Repository:
             )
         return mark
 
-    def require_mark(self) -> RepositoryMark:
-        """Like `mark`, but raises InvalidInput if there is none."""
-        if (mark := self.mark()) is None:
+    def check_exists(self) -> None:
+        """Raise InvalidInput if nothing has been written here, and Incompatible."""
+        if self.mark() is None and not self.timelines():
             raise InvalidInput(
-                f"{self} is not a file, and has no {layout.MARK_FILE}; name the file of one backup, "
+                f"{self} is not a file, and has no continuous backup; name the file of one backup, "
                 "or the place of --backup-to"
             )
-        return mark
 
     def check_chain(self, genesis: Genesis) -> None:
         """Raise Rejected if the repository is for another chain."""
@@ -100,23 +99,17 @@ class Repository:
         return _numbers_in(self.files.list(layout.TIMELINES_FOLDER))
 
     def record(self, timeline: int) -> TimelineRecord | None:
-        """How a timeline has begun; None if that file is missing."""
-        return self._read(f"{layout.timeline_folder(timeline)}/timeline.json", TimelineRecord)
+        """How a timeline has begun; None if that file is missing or malformed."""
+        return self._try(f"{layout.timeline_folder(timeline)}/timeline.json", TimelineRecord)
 
     def claim_timeline(self, timeline: int, record: TimelineRecord) -> bool:
         """Begin a timeline. Returns False if another writer has been quicker."""
-        path = f"{layout.timeline_folder(timeline)}/timeline.json"
-        return self.files.create(path, _encode(record)) and self.record(timeline) == record
+        self.files.create(f"{layout.timeline_folder(timeline)}/timeline.json", _encode(record))
+        return self.record(timeline) == record
 
     def head(self, timeline: int) -> TimelineHead | None:
-        """Where a timeline ends; None if that file is missing."""
-        return self._read(f"{layout.timeline_folder(timeline)}/head.json", TimelineHead)
-
-    def readable_head(self, timeline: int) -> TimelineHead | None:
-        """Like `head`, but a malformed one counts as missing."""
-        with suppress(Corrupt):
-            return self.head(timeline)
-        return None
+        """Where a timeline ends; None if that file is missing or malformed."""
+        return self._try(f"{layout.timeline_folder(timeline)}/head.json", TimelineHead)
 
     def write_head(self, timeline: int, head: TimelineHead) -> None:
         """Replace a timeline's head."""
@@ -127,11 +120,9 @@ class Repository:
     def full_backups(self, timeline: int) -> list[Manifest]:
         """The verified full backups whose files are there in their full size, oldest first."""
         folder = layout.full_folder(timeline)
-        sizes, found = self.files.list(folder), []
-        for name in sizes:
-            if name.endswith(".json") and layout.parse_full_name(name):
-                with suppress(Corrupt):
-                    found.append(self._read(f"{folder}/{name}", Manifest))
+        sizes = self.files.list(folder)
+        names = (name for name in sizes if name.endswith(".json") and layout.parse_full_name(name))
+        found = [self._try(f"{folder}/{name}", Manifest) for name in names]
         whole = (
             manifest
             for manifest in found
@@ -156,6 +147,11 @@ class Repository:
         )
         own = (name for name in names if name and layout.group_of(name.first) == group)
         return sorted(own, key=str)
+
+    def _try(self, path: str, kind: type[_Record]) -> _Record | None:
+        with suppress(Corrupt):
+            return self._read(path, kind)
+        return None
 
     def _read(self, path: str, kind: type[_Record]) -> _Record | None:
         text = self.files.read(path, RECORD_BYTES_MAX)

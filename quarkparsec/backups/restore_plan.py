@@ -59,11 +59,11 @@ class RestorePlan:
 
     def __init__(self, repository: Repository, target: RestoreTarget) -> None:
         """Raises InvalidInput, Rejected or Corrupt if the repository can't lead there."""
-        repository.require_mark()
+        repository.check_exists()
         self.repository: Final = repository
         self.target: Final = target
         self.timeline: Final = choose_timeline(repository, target.timeline)
-        self.head: Final = repository.readable_head(self.timeline)
+        self.head: Final = repository.head(self.timeline)
         self._group: Final = lru_cache(_GROUPS_CACHED)(self._list_group)
         self._parts: Final = [TimelinePart(self.timeline, None)]
         """Oldest first. The first one has the full backup."""
@@ -121,7 +121,7 @@ class RestorePlan:
     def missing_after(self, last_good: int) -> Corrupt:
         """The error for a block that no file has."""
         timeline = self.part_with(last_good + 1).timeline
-        head = self.repository.readable_head(timeline)
+        head = self.repository.head(timeline)
         cause = f"{self.repository}/{layout.blocks_folder(timeline)} lacks the file with block {last_good + 1}"
         if head is not None and last_good < head.gap_end:
             cause += f". Some blocks up to {head.gap_end} were pruned before they could be stored"
@@ -132,7 +132,7 @@ class RestorePlan:
         found = []
         for timeline in timelines:
             is_own = timeline == self.timeline
-            head = self.head if is_own else self.repository.readable_head(timeline)
+            head = self.head if is_own else self.repository.head(timeline)
             for text in head.certificates if head else ():
                 with suppress(InvalidInput):
                     found.append(Certificate.decode(bytes.fromhex(text)))
@@ -185,7 +185,7 @@ class RestorePlan:
         if earliest is None:
             return Rejected(
                 f"{where} has no whole full backup: the first one wasn't finished, "
-                "or its files are missing or cut short"
+                "or its files are missing or cut short. --list shows what there is"
             )
         if self.target.full_block is not None:
             return Rejected(

@@ -14,6 +14,8 @@ from quarkparsec.backups.layout import Manifest, TimelineHead
 from quarkparsec.backups.repository import Repository
 
 RETRY_S_MIN: Final = 5
+"""The rest after the first failed full backup."""
+
 RETRY_S_MAX: Final = 3_600
 """The rest after a failed full backup doubles up to this. Each attempt reads all databases."""
 

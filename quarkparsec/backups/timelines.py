@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections.abc import Collection
-from contextlib import suppress
 from typing import Final, NamedTuple, Protocol
 
 from quarkparsec.backups.layout import (
@@ -20,7 +19,7 @@ from quarkparsec.backups.layout import (
 )
 from quarkparsec.backups.repository import Repository
 from quarkparsec.chain.block import RootBlock
-from quarkparsec.errors import Corrupt, InvalidInput, Rejected, Unavailable
+from quarkparsec.errors import InvalidInput, Rejected, Unavailable
 
 CLAIMS_MAX: Final = 16
 """How many numbers a cluster tries for its new timeline, while others begin theirs."""
@@ -63,7 +62,7 @@ def find_own(repository: Repository, chain: RootBlocks, marks: Collection[str]) 
     Only its latest one counts. An earlier one was left for a reason that pruning may have hidden since.
     """
     for timeline in reversed(repository.timelines()):
-        head = repository.readable_head(timeline)
+        head = repository.head(timeline)
         if head is not None and head.cluster in marks:
             return timeline if can_go_on(head, chain, marks) else None
     return None
@@ -101,7 +100,7 @@ def _last_shared(
     """The last kept block of the chain with which a timeline's full backup or a later block file ends."""
     fulls = [full.block for full in repository.full_backups(timeline)]
     lowest = fulls[0].number if fulls else 0
-    if not fulls and not _has_parent(repository, timeline):
+    if not fulls and not ((record := repository.record(timeline)) and record.parent):
         return None
     numbers = range(max(lowest, kept.oldest), kept.head + 1)
     shared = [full.number for full in fulls if full.number in numbers and _is_on(chain, full)]
@@ -118,18 +117,11 @@ def _last_shared(
     return max(shared, default=None)
 
 
-def _has_parent(repository: Repository, timeline: int) -> bool:
-    with suppress(Corrupt):
-        record = repository.record(timeline)
-        return record is not None and bool(record.parent)
-    return False
-
-
 def choose_timeline(repository: Repository, wanted: int | None) -> int:
     """The timeline that a restore reads: by default the latest one, if all others had ended when it began.
 
     Otherwise the latest may be that of a rehearsal, beside which the real chain has gone on. Raises InvalidInput,
-    Rejected, Corrupt.
+    Rejected.
     """
     timelines = repository.timelines()
     if not timelines:
@@ -141,7 +133,7 @@ def choose_timeline(repository: Repository, wanted: int | None) -> int:
     *earlier, latest = timelines
     record = repository.record(latest) if earlier else None
     for timeline in earlier:
-        head = repository.readable_head(timeline)
+        head = repository.head(timeline)
         if record is None or (head is not None and head.written_s > record.begun_s):
             raise Rejected(
                 f"timeline {timeline} of {repository} may have gone on after timeline {latest} began; "

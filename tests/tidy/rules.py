@@ -55,7 +55,9 @@ OWN_READERS: Final = {
     "cluster/access/trust.py": {"load_cert_chain", "create_default_context"},
     "cluster/bus/tls.py": {"load_cert_chain", "load_verify_locations"},
     # Files that are read in pieces, or not at all.
+    "cluster/backups/folder.py": {"open"},
     "cluster/commands/backups/backup.py": {"open"},
+    "cluster/commands/backups/continuous/full_backup.py": {"open"},
     "cluster/commands/backups/backup_file.py": {"open"},
     "cluster/configuration/genesis_file.py": {"open"},
     "cluster/disk/data_lock.py": {"open"},

@@ -3,7 +3,7 @@
 PARTS = {
     "simulation": ("simulation/",),
     "processes": ("system/processes/",),
-    "faults": ("system/faults/", "system/attacks/", "system/sequences/"),
+    "faults": ("system/faults/", "system/attacks/", "system/sequences/", "system/backups/"),
     "networks": ("system/hosts/", "system/followers/"),
     "clients": ("system/clients/", "conformance/"),
     "releases": ("releases/",),

@@ -69,3 +69,26 @@ def test_the_window_waits_for_a_shard_that_is_away():
 )
 def test_a_window_is_spelled_out(text, words):
     assert str(parse_retention(text)) == words
+
+
+@pytest.mark.parametrize(
+    ("needed_from", "wait_s", "first"),
+    [(0, 999, None), (20, 999, 20), (90, 999, 51), (20, 140, 30), (40, 140, 40), (20, 1, 51)],
+)
+def test_the_window_waits_for_a_backup_until_its_blocks_are_too_old(needed_from, wait_s, first):
+    made = IdleChain(99, heartbeat_ms=2_000)
+    window = Window(made.genesis, made.store, Retention(50))
+    window.wait_for_backup(wait_s)
+    window.begin(0)
+    window.needed_from = needed_from
+    batch = window.batch(2_000, made.following(), is_whole=True)
+    assert batch == (kept_batch(first) if first else {})
+
+
+def test_a_pause_of_the_cluster_does_not_end_the_wait_for_a_backup():
+    made = IdleChain(99, heartbeat_ms=2_000)
+    window = Window(made.genesis, made.store, Retention(50))
+    window.wait_for_backup(999)
+    window.begin(0)
+    window.needed_from = 20
+    assert window.batch(0, made.following(after_s=10**6), is_whole=True) == kept_batch(20)

@@ -7,10 +7,11 @@ are older files deleted. After a failure, the process prints the reason, and exi
 from __future__ import annotations
 
 import hashlib
+import io
 import os
 import sys
 import time
-from contextlib import ExitStack
+from contextlib import ExitStack, redirect_stderr
 from pathlib import Path
 from tempfile import TemporaryFile
 from typing import BinaryIO, Final
@@ -43,7 +44,10 @@ def make_full_backup(identity: Identity, settings: Backup, master: str, timeline
     delete_draft(identity.folder, master)
     try:
         make_folder(folder, private=True)
-        header = make_verified(identity, draft)
+        with redirect_stderr(
+            io.StringIO()
+        ):  # notes for a terminal, which would pass for errors in a log
+            header = make_verified(identity, draft)
         manifest = _store(place, timeline, draft, header, settings.recipients)
     finally:
         delete_draft(identity.folder, master)

@@ -93,10 +93,11 @@ class RepositoryReader:
 def listing(place: str) -> Iterator[str]:
     """What a repository has, in lines for people. Raises QuarkparsecError."""
     repository = Repository(open_place(place))
-    mark = repository.require_mark()
-    yield f"{repository} has backups of chain {mark.chain_id}"
+    repository.check_exists()
+    if mark := repository.mark():
+        yield f"{repository} has backups of chain {mark.chain_id}"
     for timeline in repository.timelines():
-        record, head = repository.record(timeline), repository.readable_head(timeline)
+        record, head = repository.record(timeline), repository.head(timeline)
         begun = f", begun at {utc_text(record.begun_s)}" if record else ""
         if record and record.parent:
             begun += f" from block {record.start.number} of timeline {record.parent}"

@@ -15,7 +15,6 @@ from functools import partial
 from typing import Final
 
 import msgspec
-from msgspec.structs import replace
 
 from cluster.access.former_secrets import cluster_mark, former_marks
 from cluster.backups.encryption import Recipients
@@ -39,7 +38,7 @@ RETRY_MS: Final = 1_000
 """The rest after a round that has failed."""
 
 QUIET_FAILURES: Final = 2
-"""So many failed rounds in a row aren't reported. Starts, moves and splits cause such."""
+"""Failed rounds in a row that aren't reported. Starts, moves and splits cause such."""
 
 DRAFT_DELETION_S: Final = 5
 """How long a full backup that is told to end may take to delete its draft."""
@@ -85,7 +84,6 @@ class FullBackups:
                 [*self._command, str(end.timeline)],
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.PIPE,
-                stderr=subprocess.DEVNULL,
                 env=child_environment(),
             )
             self.needed_from = end.head.last.number
@@ -122,23 +120,20 @@ def keep_backup(
         writer = BlockWriter(
             identity.genesis, repository, chain, partial(_marks, identity), encrypt
         )
-        report, failures, is_last = WriterReport(BackupStatus()), 0, False
+        failures, is_last = 0, False
         while True:
             next_s = time.monotonic() + ROUND_MS / 1000
             try:
                 end = writer.store_next(int(time.time()))
                 fulls.look(end, may_start=not is_last)
             except (QuarkparsecError, OSError) as error:
-                failures, next_s, is_behind = (
-                    failures + 1,
-                    time.monotonic() + RETRY_MS / 1000,
-                    False,
-                )
-                if failures > QUIET_FAILURES:
-                    report = replace(report, status=replace(report.status, fault=reason_of(error)))
+                failures, is_behind = failures + 1, False
+                next_s = time.monotonic() + RETRY_MS / 1000
+                report = WriterReport(BackupStatus(fault=reason_of(error)))
             else:
                 report, failures, is_behind = _report_of(end, fulls), 0, end.is_behind
-            _tell(report)
+            if not 0 < failures <= QUIET_FAILURES:
+                _tell(report)
             if is_last and not is_behind:
                 return
             rest_s = 0 if is_behind else max(0, next_s - time.monotonic())

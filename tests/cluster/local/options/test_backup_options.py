@@ -1,0 +1,65 @@
+"""What a start remembers of the backup's flags, and which it refuses."""
+
+import pytest
+from click.testing import CliRunner
+from msgspec import UNSET
+from msgspec.structs import replace
+
+from cluster.configuration.cluster_file import Backup, ClusterConfig
+from cluster.configuration.genesis_file import DEVNET
+from cluster.local.launcher import main as launcher
+from cluster.local.options.backup_options import check_can_back_up, with_backup
+from quarkparsec.chain.genesis import parse_genesis
+from quarkparsec.errors import Rejected
+
+WITHOUT = ClusterConfig("", "", "", [], [], [])
+
+
+def test_each_flag_changes_one_field_and_off_ends_the_backup(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    config = with_backup(with_backup(WITHOUT, {"to": "folder", "keep": 2}), {"every": "1h"})
+    assert config.backup == Backup(str(tmp_path / "folder"), every="1h", keep=2)
+    assert with_backup(config, {}) == config
+    assert with_backup(config, {"to": "s3://bucket/a"}).backup.to == "s3://bucket/a"
+    assert with_backup(config, {"to": "off"}).backup is UNSET
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("flags", "reason"),
+    [
+        ("--backup-every 1h", "name it with --backup-to"),
+        ("--backup-to missing", "there is no folder"),
+        ("--backup-to data/backups", "would be lost with it"),
+        ("--backup-to link", "would be lost with it"),
+        ("--backup-to other", "the backups of another chain"),
+        ("--backup-to s3://user:hunter2@bucket", "AWS_ACCESS_KEY_ID"),
+        ("--backup-to folder --backup-every often", "isn't a period"),
+        ("--backup-to folder --backup-wait 0s", "isn't a period"),
+        ("--backup-to folder --backup-keep 0", "--backup-keep"),
+        ("--backup-to folder --backup-recipients age1mistyped", "number 1 is mistyped"),
+        ("--backup-to folder --backup-recipients AGE-SECRET-KEY-1hunter2", "age-keygen -y"),
+        ("--backup-to folder --dev", "a development chain"),
+    ],
+)
+def test_a_bad_setting_is_refused_at_the_start(flags, reason, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "folder").mkdir()
+    (tmp_path / "link").symlink_to("data/backups")
+    (tmp_path / "other").mkdir()
+    (tmp_path / "other/repository.json").write_text('{"format": 1, "genesis_hash": "0x01"}')
+    result = CliRunner().invoke(launcher, ["--port", "0", *flags.split()], catch_exceptions=False)
+    assert result.exit_code
+    assert reason in " ".join(result.output.split())
+    assert "hunter2" not in result.output
+    assert not (tmp_path / "data").exists()
+
+
+def test_a_place_that_has_been_set_may_be_away(tmp_path):
+    config, genesis = (
+        replace(WITHOUT, backup=Backup(str(tmp_path / "away"))),
+        parse_genesis(DEVNET.read_bytes()),
+    )
+    check_can_back_up(config, genesis, tmp_path / "data", before=config)
+    with pytest.raises(Rejected, match="there is no folder"):
+        check_can_back_up(config, genesis, tmp_path / "data", before=WITHOUT)

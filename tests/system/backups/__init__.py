@@ -1,0 +1,1 @@
+"""Continuous backups of real clusters, and restores from them."""

@@ -1,0 +1,138 @@
+"""A continuous backup through a cluster's life: stops, restores, pruning, retention and failovers."""
+
+import contextlib
+import hashlib
+
+import psutil
+import pytest
+
+from cluster.commands.backups.restore import main as restore
+from tests.cluster.commands.backups.restoring import run
+from tests.patience import wait_for
+from tests.system.backups.steps import (
+    block_at,
+    metric_of,
+    refused,
+    restored,
+    until_backup,
+    until_stored,
+)
+from tests.system.followers.clusters import (
+    check_kept,
+    cluster_in,
+    devnet_with,
+    head_of,
+    log_of,
+    pay_at,
+    paying,
+    wait_for_more,
+)
+from tests.system.processes.failover import leader, replace_leader
+from tests.system.processes.running_cluster import RunningCluster
+
+pytestmark = pytest.mark.processes
+
+
+@pytest.fixture
+def place(tmp_path):
+    (tmp_path / "repository").mkdir()
+    return tmp_path / "repository"
+
+
+def checksums(folder):
+    files = (path for path in folder.rglob("*") if path.is_file())
+    return {path: hashlib.sha256(path.read_bytes()).digest() for path in files}
+
+
+def writers_of(cluster):
+    """The masters that have a writer."""
+    masters = []
+    for process in psutil.Process(cluster.launcher_pid).children(recursive=True):
+        with contextlib.suppress(psutil.Error):
+            if any(word.endswith("continuous.writer") for word in process.cmdline()):
+                masters.append(process.cmdline()[-1])
+    return masters
+
+
+def test_a_chain_that_is_restored_to_an_earlier_block_leaves_the_old_history_alone(
+    place, tmp_path
+):
+    flags = "--backup-to", str(place)
+    with cluster_in(tmp_path, "old", *devnet_with(tmp_path, producer=None), *flags) as old:
+        until_stored(old)
+        pay_at(old, 2)
+        branch = block_at(old, head_of(old))
+        while (last := block_at(old, head_of(old)))["timestamp"] == branch["timestamp"]:
+            branch = last
+            pay_at(old)
+        until_stored(old)
+    old_files = checksums(place / "timelines/1")
+
+    time_s = int(branch["timestamp"], 16)
+    flags += "--backup-keep", "1", "--backup-every", "1s"
+    new, said = restored(place, tmp_path / "new", "--to-time", time_s, flags=flags)
+    assert branch["hash"] in said
+    with new:
+        pay_at(new, 2, value=2)
+        assert until_stored(new)["timeline"] == 2
+        pay_at(new, value=2)
+        new_last = block_at(new, head_of(new))
+        number = int(new_last["number"], 16)
+        until_backup(new, lambda backup: backup["fullBlock"] == number, "no later full backup")
+        stems = {path.stem for path in (place / "timelines/2/full").iterdir()}
+        assert {int(stem[:12]) for stem in stems} == {number}
+    assert checksums(place / "timelines/1") == old_files
+    assert "timeline 2, begun at" in run(restore, place, "--list")
+    assert new_last["hash"] in restored(place, tmp_path / "latest")[1]
+    assert last["hash"] in restored(place, tmp_path / "first", "--timeline", 1)[1]
+
+
+def test_pruning_waits_for_a_folder_that_is_away_and_then_gives_up(place, tmp_path):
+    genesis, away = devnet_with(tmp_path, heartbeat_ms=50), tmp_path / "away"
+    flags = "--backup-to", str(place), "--keep-blocks", "32"
+    with cluster_in(tmp_path, "chain", *genesis, *flags) as cluster:
+        until_stored(cluster)
+        place.rename(away)
+        stuck = until_backup(cluster, lambda backup: backup["trouble"], "no trouble is shown")
+        assert "there is no folder" in stuck["trouble"]
+        wait_for(lambda: head_of(cluster) > stuck["block"] + 64, "the chain has stopped")
+        assert block_at(cluster, stuck["block"] + 1)
+        assert metric_of(cluster, "backup_failing") == 1
+        assert not place.exists()
+
+    with RunningCluster(cluster.data_dir, "--backup-wait", "1s") as cluster:
+
+        def oldest():
+            return int(cluster.rpc("eth_capabilities")["blocks"]["oldestBlock"], 16)
+
+        wait_for(lambda: oldest() > stuck["block"] + 8, "pruning waits for ever")
+
+    away.rename(place)
+    with RunningCluster(cluster.data_dir, "--backup-wait", "1d") as cluster:
+        healed = until_stored(cluster)
+        assert healed["timeline"] == 1
+        assert healed["fullBlock"] > stuck["block"]
+        wait_for(lambda: "were pruned before the" in log_of(cluster), "the gap isn't told")
+        wait_for(lambda: oldest() > healed["block"], "pruning doesn't go on")
+        pay_at(cluster)
+        paid = until_stored(cluster)["block"]
+    said = refused(place, tmp_path, "--to-block", stuck["block"] + 8)
+    assert "were pruned before they could be stored. The last good block is" in said
+    restored(place, tmp_path / "restored", "--to-block", paid)
+
+
+def test_the_writer_moves_with_the_leading_master(place, tmp_path):
+    flags = "--replicas", "3", "--backup-to", str(place)
+    with RunningCluster(tmp_path / "data", *devnet_with(tmp_path), *flags) as cluster:
+        full_block, first = until_stored(cluster)["fullBlock"], leader(cluster)
+        assert writers_of(cluster) == [first]
+        with paying(cluster) as receipts:
+            wait_for_more(receipts)
+            replace_leader(cluster)
+            wait_for_more(receipts)
+        until_stored(cluster)
+        wait_for(lambda: writers_of(cluster) == [leader(cluster)], "there isn't just one writer")
+        backup = until_stored(cluster)
+        assert (backup["timeline"], backup["fullBlock"]) == (1, full_block)
+    with restored(place, tmp_path / "restored")[0] as cluster:
+        check_kept(receipts, cluster)
