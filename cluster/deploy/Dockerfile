@@ -11,7 +11,7 @@ FROM system AS build
 RUN apt-get update && apt-get install --yes --no-install-recommends python3-venv
 COPY . /source
 RUN python3 -m venv /opt/quarkparsec \
-    && /opt/quarkparsec/bin/pip install --no-cache-dir --constraint /source/scripts/constraints.txt /source
+    && /opt/quarkparsec/bin/pip install --no-cache-dir --constraint /source/scripts/constraints.txt '/source[backup]'
 
 FROM system
 RUN useradd --uid 10001 --user-group --home-dir /var/lib/quarkparsec quarkparsec \
