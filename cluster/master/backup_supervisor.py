@@ -19,7 +19,7 @@ from cluster.backups.writer_link import WriterReport, child_environment, command
 from cluster.bus.identity import Identity
 from cluster.runtime.driver import now_ms
 from cluster.runtime.system_errors import explain
-from quarkparsec.backups.settings import parse_period_s
+from quarkparsec.backups.settings import parse_bucket_url, parse_period_s
 from quarkparsec.codec.json_text import read_typed_json
 from quarkparsec.errors import MALFORMED
 from quarkparsec.root.machine import RootMachine
@@ -64,8 +64,11 @@ class BackupSupervisor:
             return None
         status = replace(self._status, lag_s=self._lag_s())
         if not status.fault and now_ms() - self._heard_ms > SILENCE_MS:
-            return replace(status, fault=f"{self._settings.to} is slow, or hangs")
-        return status
+            return replace(status, fault="its folder or bucket is slow, or hangs")
+        # Every client of JSON-RPC may read this. The log has the names.
+        folder, place = self._identity.folder, self._settings.to
+        fault = status.fault.replace(str(parse_bucket_url(place) or folder / place), "[its place]")
+        return replace(status, fault=fault.replace(str(folder), "[the data directory]"))
 
     @asynccontextmanager
     async def running(self) -> AsyncIterator[None]:

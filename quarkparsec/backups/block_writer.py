@@ -37,6 +37,10 @@ from quarkparsec.errors import PrunedHistory, Unavailable
 from quarkparsec.following.block_range import BlockRange
 from quarkparsec.limits import RANGE_BLOCKS_MAX
 
+COMPRESSED_BODY_BYTES_MAX: Final = 2**17
+"""A range with more in its bodies comes from a chain under load, which needs the processor. Signatures hardly shrink,
+and compressing them would take as long as all else that the writer does."""
+
 Encrypt = Callable[[bytes], bytes]
 
 
@@ -195,7 +199,9 @@ class BlockWriter:
             if found is None:
                 return
             parent = blocks_in(self._genesis, parent, found)[-1].root
-            yield found.pack(), parent, bool(found.signature)
+            size_bytes = sum(len(body) for bodies in found.bodies for body in bodies)
+            packed = found.pack(is_compressed=size_bytes <= COMPRESSED_BODY_BYTES_MAX)
+            yield packed, parent, bool(found.signature)
 
     def _with_signature(self, head: TimelineHead, last: RootBlock) -> TimelineHead:
         """The head with the signature of its block, which an idle cluster may be able to give by now."""

@@ -55,9 +55,10 @@ class BlockRange(msgspec.Struct, frozen=True, array_like=True):
     """The bodies, by block and participant. Where only some blocks matter, those of the later ones are left out."""
     signature: bytes
 
-    def pack(self) -> bytes:
-        """The range as the bytes that travel."""
-        return zlib.compress(msgspec.msgpack.encode(self), _FASTEST)
+    def pack(self, *, is_compressed: bool = True) -> bytes:
+        """The range as the bytes that travel. `unpack` reads them whether they are compressed or not."""
+        level = _FASTEST if is_compressed else zlib.Z_NO_COMPRESSION
+        return zlib.compress(msgspec.msgpack.encode(self), level)
 
     @classmethod
     def unpack(cls, packed: bytes, bytes_max: int = FRAME_BYTES_MAX) -> BlockRange:

@@ -79,6 +79,16 @@ def test_a_writer_that_is_behind_writes_several_files_without_a_rest(limit, monk
     assert len(files.of_timeline(1, "blocks")) == 3
 
 
+def test_large_ranges_are_stored_without_compression(monkeypatch):
+    sizes = []
+    for limit_bytes in (0, -1):
+        monkeypatch.setattr(block_writer, "COMPRESSED_BODY_BYTES_MAX", limit_bytes)
+        files, _ = backed_up(chain := empty_chain(), 3)
+        assert restore(files, chain).head.number == 3
+        sizes += map(len, files.of_timeline(1, "blocks").values())
+    assert 2 * sizes[0] < sizes[1]
+
+
 def test_a_file_that_comes_back_changed_does_not_count():
     chain = empty_chain()
     files, writer = backed_up(chain, 2)

@@ -51,6 +51,7 @@ def writers_of(cluster):
         with contextlib.suppress(psutil.Error):
             if any(word.endswith("continuous.writer") for word in process.cmdline()):
                 masters.append(process.cmdline()[-1])
+                assert not [file for file in process.open_files() if "MANIFEST" in file.path]
     return masters
 
 
@@ -94,7 +95,10 @@ def test_pruning_waits_for_a_folder_that_is_away_and_then_gives_up(place, tmp_pa
         until_stored(cluster)
         place.rename(away)
         stuck = until_backup(cluster, lambda backup: backup["trouble"], "no trouble is shown")
-        assert "there is no folder" in stuck["trouble"]
+        assert "there is no folder [its place];" in stuck["trouble"]
+        wait_for(
+            lambda: f"there is no folder {place};" in log_of(cluster), "the log doesn't say why"
+        )
         wait_for(lambda: head_of(cluster) > stuck["block"] + 64, "the chain has stopped")
         assert block_at(cluster, stuck["block"] + 1)
         assert metric_of(cluster, "backup_failing") == 1

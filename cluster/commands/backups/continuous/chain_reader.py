@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Sequence
+from contextlib import closing
 from typing import Any, Final, cast
 
 from msgspec.structs import replace
@@ -49,7 +50,9 @@ class ChainReader:
 
     def block_range(self, first: int, count: int, *, is_signed: bool) -> BlockRange | None:
         reader = _RangeReader(self._client, self._master, is_signed=is_signed)
-        return asyncio.run(read_range(reader, first, count))
+        # Before Python 3.12, `asyncio.run` would turn the whole result into text, which costs more than reading it.
+        with closing(asyncio.new_event_loop()) as loop:
+            return loop.run_until_complete(read_range(reader, first, count))
 
 
 class _RangeReader:

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import logging
+import os
+import sys
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -26,9 +28,19 @@ def started(config: str, settings: str) -> Iterator[tuple[Identity, Backup]]:
     Nothing is logged here: the master does that, and the libraries' own lines could have credentials.
     """
     logging.disable()
+    _close_inherited_files()
     with suppress(KeyboardInterrupt), interruptible():
         end_with_parent()
         yield load_identity(Path(config)), read_typed_json(settings.encode(), Backup)
+
+
+def _close_inherited_files() -> None:
+    """The master's event loop passes on the files that LevelDB has open. Here they would outlive their deletion."""
+    with suppress(OSError):
+        for descriptor in map(int, os.listdir("/dev/fd")):
+            with suppress(OSError):  # that of the listing itself
+                if descriptor > sys.stderr.fileno() and os.get_inheritable(descriptor):
+                    os.close(descriptor)
 
 
 def reason_of(error: Exception) -> str:
