@@ -11,6 +11,7 @@ from typing import BinaryIO, Final
 
 from cluster.disk import bounded
 from cluster.disk.durable import make_folder, sync_folder, write_file
+from cluster.disk.workspace import leave_room
 from cluster.limits import COPIED_ROWS_BYTES
 from cluster.runtime.system_errors import explain
 from quarkparsec.errors import Corrupt, Rejected, Unavailable
@@ -19,8 +20,9 @@ from quarkparsec.errors import Corrupt, Rejected, Unavailable
 class Folder:
     """Implements `Place`. It never creates the folder itself, which may be missing because its disk isn't mounted."""
 
-    def __init__(self, root: Path) -> None:
+    def __init__(self, root: Path, data_dir: Path) -> None:
         self._root: Final = root
+        self._data_dir: Final = data_dir
 
     def __str__(self) -> str:
         return str(self._root)
@@ -36,11 +38,11 @@ class Folder:
 
     def write(self, path: str, contents: bytes) -> None:
         with self._using():
-            self._write(path, contents, replace=True)
+            self._write(path, [contents], replace=True)
 
     def create(self, path: str, contents: bytes) -> None:
         with self._using(), suppress(FileExistsError):
-            self._write(path, contents, replace=False)
+            self._write(path, [contents], replace=False)
 
     def list(self, folder: str) -> Mapping[str, int]:
         sizes = {}
@@ -75,9 +77,19 @@ class Folder:
             with (self._root / path).open("rb") as file:
                 yield from iter(partial(file.read, COPIED_ROWS_BYTES), b"")
 
-    def _write(self, path: str, contents: bytes | Iterable[bytes], *, replace: bool) -> None:
+    def _write(self, path: str, pieces: Iterable[bytes], *, replace: bool) -> None:
         make_folder((self._root / path).parent)
-        write_file(self._root / path, contents, private=True, replace=replace)
+        write_file(
+            self._root / path, self._sparing_the_chain(pieces), private=True, replace=replace
+        )
+
+    def _sparing_the_chain(self, pieces: Iterable[bytes]) -> Iterator[bytes]:
+        """The pieces, unless they would fill the cluster's own disk. Raises DiskFull."""
+        shares_disk = self._root.stat().st_dev == self._data_dir.stat().st_dev
+        for piece in pieces:
+            if shares_disk:
+                leave_room(self._root)
+            yield piece
 
     @contextmanager
     def _using(self) -> Iterator[None]:

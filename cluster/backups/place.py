@@ -25,4 +25,4 @@ class Place(Files, Protocol):
 def open_place(text: str, data_dir: Path = Path()) -> Place:
     """The place that an operator has named. Nothing is asked there yet. Raises InvalidInput."""
     url = parse_bucket_url(text)
-    return Folder(data_dir / text) if url is None else Bucket(url)
+    return Folder(data_dir / text, data_dir) if url is None else Bucket(url)

@@ -6,6 +6,7 @@ import sys
 import threading
 from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, HTTPServer
+from pathlib import Path
 from urllib.parse import parse_qs, urlsplit
 
 import psutil
@@ -13,7 +14,8 @@ import pytest
 
 from cluster.backups import bucket
 from cluster.backups.place import open_place
-from quarkparsec.errors import Corrupt, InvalidInput, Rejected, Unavailable
+from cluster.disk import workspace
+from quarkparsec.errors import Corrupt, DiskFull, InvalidInput, Rejected, Unavailable
 from tests.cluster.backups.s3_server import ACCESS_KEY, s3_server
 from tests.cluster.free_port import free_port
 
@@ -89,6 +91,14 @@ def test_a_full_disk_is_named_and_leaves_no_part_of_a_file(tmp_path, monkeypatch
     with pytest.raises(Unavailable, match="full"):
         place.write("file", b"contents")
     assert not list(tmp_path.iterdir())
+
+
+def test_a_folder_beside_the_data_directory_leaves_room_for_the_chain(tmp_path, monkeypatch):
+    monkeypatch.setattr(workspace, "BACKUP_RESERVE_BYTES", 2**62)
+    with pytest.raises(DiskFull):
+        open_place(str(tmp_path), data_dir=tmp_path).write("file", b"")
+    assert not list(tmp_path.iterdir())
+    open_place(str(tmp_path), data_dir=Path("/dev")).write("file", b"on another disk")
 
 
 def test_a_server_that_is_away_and_missing_credentials_are_named(server, monkeypatch):

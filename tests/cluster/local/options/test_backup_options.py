@@ -5,7 +5,8 @@ from click.testing import CliRunner
 from msgspec import UNSET
 from msgspec.structs import replace
 
-from cluster.configuration.cluster_file import Backup, ClusterConfig
+from cluster.commands.operating.new_cluster import main as new_cluster
+from cluster.configuration.cluster_file import Backup, ClusterConfig, load_config
 from cluster.configuration.genesis_file import DEVNET
 from cluster.local.launcher import main as launcher
 from cluster.local.options.backup_options import check_can_back_up, with_backup
@@ -53,6 +54,23 @@ def test_a_bad_setting_is_refused_at_the_start(flags, reason, tmp_path, monkeypa
     assert reason in " ".join(result.output.split())
     assert "hunter2" not in result.output
     assert not (tmp_path / "data").exists()
+
+
+@pytest.mark.slow
+def test_all_hosts_of_a_new_cluster_get_the_setting(tmp_path):
+    flags = (
+        "--genesis",
+        "devnet",
+        "--data-dir",
+        str(tmp_path / "data"),
+        "--backup-to",
+        "/mnt/shared",
+    )
+    result = CliRunner().invoke(
+        new_cluster, [*flags, "--backup-keep", "2", "127.0.0.2", "127.0.0.3", "127.0.0.4"]
+    )
+    assert result.exit_code == 0, result.output
+    assert load_config(tmp_path / "data/cluster.json").backup == Backup("/mnt/shared", keep=2)
 
 
 def test_a_place_that_has_been_set_may_be_away(tmp_path):

@@ -1,0 +1,118 @@
+"""The leading master beside writers that report, crash and hang. Each is a real process that does only that."""
+
+import asyncio
+import sys
+from contextlib import asynccontextmanager, suppress
+from types import SimpleNamespace
+
+import pytest
+
+from cluster.bus.identity import Identity
+from cluster.configuration.cluster_file import Backup, ClusterConfig
+from cluster.master import backup_supervisor
+from cluster.master.backup_supervisor import BackupSupervisor
+from quarkparsec.root.retention.window import Window
+from tests.patience import PATIENCE_S
+from tests.root.idle_chain import IdleChain
+
+pytestmark = pytest.mark.slow
+
+REPORTING = """
+import json, sys
+def report(block, **more):
+    status = {"timeline": 1, "block": block, **more} if block else more
+    print(json.dumps({"status": status, "needed_from": block and block + 1}), flush=True)
+"""
+
+
+@pytest.fixture
+def supervising(tmp_path, monkeypatch):
+    """Runs a supervisor whose writer is some code. The chain has 10 blocks, and the last one is 100 s old."""
+    made = IdleChain(10)
+    clock = SimpleNamespace(time_ms=lambda _: 1_000 * (made.blocks[-1].header.timestamp + 100))
+    window = Window(made.genesis, made.store, None)
+    machine = SimpleNamespace(window=window, head=made.blocks[-1], clock=clock)
+    config = ClusterConfig("", "", "", [], [], [], backup=Backup("/mnt/private"))
+
+    @asynccontextmanager
+    async def supervise(code):
+        command = [sys.executable, "-c", REPORTING + code]
+        monkeypatch.setattr(backup_supervisor, "command_of", lambda *_: command)
+        identity = Identity(tmp_path, config, made.genesis, b"")
+        supervisor = BackupSupervisor(identity, "master-0", machine, made.chain)
+        try:
+            async with supervisor.running():
+                yield supervisor
+        finally:
+            await supervisor._writer.communicate()
+
+    supervise.window = window
+    return supervise
+
+
+async def until(holds):
+    async with asyncio.timeout(PATIENCE_S):
+        while not holds():  # noqa: ASYNC110 - nobody tells
+            await asyncio.sleep(0.01)
+
+
+def test_a_failure_keeps_the_last_block_and_names_no_path(supervising):
+    async def scene():
+        code = "report(7); report(0, fault='/mnt/private/head.json: full'); sys.stdin.read()"
+        async with supervising(code) as supervisor:
+            await until(lambda: "full" in supervisor.status().fault)
+            return supervisor.status()
+
+    status = asyncio.run(scene())
+    assert (status.block, status.lag_s, supervising.window.needed_from) == (7, 104, 8)
+    assert status.fault == "[its place]/head.json: full"
+
+
+@pytest.mark.parametrize(
+    "mishap", ["sys.exit(3)", "print('no report', flush=True); sys.stdin.read()"]
+)
+def test_a_writer_that_fails_is_replaced(supervising, tmp_path, mishap):
+    code = f"""
+import os
+if not os.path.exists("{tmp_path}/begun"):
+    os.mkdir("{tmp_path}/begun"); {mishap}
+report(10); sys.stdin.read()
+"""
+
+    async def scene():
+        async with supervising(code) as supervisor:
+            await until(lambda: supervisor.status().block)
+            return supervisor.status()
+
+    status = asyncio.run(scene())
+    assert (status.block, status.lag_s, status.fault) == (10, 0, "")
+
+
+def test_a_silent_writer_is_said_to_hang_and_then_killed(supervising, monkeypatch):
+    monkeypatch.setattr(backup_supervisor, "SILENCE_MS", -1)
+    monkeypatch.setattr(backup_supervisor, "HANGING_MS", 50)
+
+    async def scene():
+        async with supervising("sys.stdin.read()") as supervisor:
+            assert "hangs" in supervisor.status().fault
+            await until(lambda: "exited with status -9" in supervisor.status().fault)
+
+    asyncio.run(scene())
+
+
+def test_a_master_that_is_stopped_lets_the_writer_store_the_last_blocks(supervising, monkeypatch):
+    monkeypatch.setattr(backup_supervisor, "FINISH_MS", 1_000 * PATIENCE_S)
+
+    async def lead():
+        async with supervising("report(7); sys.stdin.read(); report(10)"):
+            await asyncio.Event().wait()
+
+    async def scene():
+        leading = asyncio.create_task(lead())
+        await until(lambda: supervising.window.needed_from)
+        leading.cancel()
+        with suppress(asyncio.CancelledError):
+            await leading
+
+    asyncio.run(scene())
+    assert supervising.window.needed_from == 11
