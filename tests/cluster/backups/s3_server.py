@@ -68,7 +68,7 @@ def s3_server(folder):
     command += [
         "-filer.localSocket=filer.sock",
         "-s3.localSocket=s3.sock",
-        "-master.raftHashicorp",
+        "-master.peers=none",
     ]
     command += ["-master.volumeSizeLimitMB=64", "-volume.max=32", "-volume.minFreeSpace=10MiB"]
     command += [f"-{flag}={port}" for flag, port in ports.items()]
