@@ -62,14 +62,14 @@ def test_a_chain_that_is_restored_to_an_earlier_block_leaves_the_old_history_alo
     with cluster_in(tmp_path, "old", *devnet_with(tmp_path, producer=None), *flags) as old:
         until_stored(old)
         pay_at(old, 2)
-        branch = block_at(old, head_of(old))
-        while (last := block_at(old, head_of(old)))["timestamp"] == branch["timestamp"]:
-            branch = last
+        time_s = int(block_at(old, head_of(old))["timestamp"], 16)
+        while int(block_at(old, head_of(old))["timestamp"], 16) == time_s:
             pay_at(old)
+        *_, last = blocks = [block_at(old, number) for number in range(head_of(old) + 1)]
+        *_, branch = (block for block in blocks if int(block["timestamp"], 16) <= time_s)
         until_stored(old)
     old_files = checksums(place / "timelines/1")
 
-    time_s = int(branch["timestamp"], 16)
     flags += "--backup-keep", "1", "--backup-every", "1s"
     new, said = restored(place, tmp_path / "new", "--to-time", time_s, flags=flags)
     assert branch["hash"] in said
@@ -103,13 +103,15 @@ def test_pruning_waits_for_a_folder_that_is_away_and_then_gives_up(place, tmp_pa
         assert block_at(cluster, stuck["block"] + 1)
         assert metric_of(cluster, "backup_failing") == 1
         assert not place.exists()
+    # The folder may have gone between a file and its head.
+    stored = max(int(path.name.split("-")[1]) for path in away.rglob("*.qpblocks"))
 
     with RunningCluster(cluster.data_dir, "--backup-wait", "1s") as cluster:
 
         def oldest():
             return int(cluster.rpc("eth_capabilities")["blocks"]["oldestBlock"], 16)
 
-        wait_for(lambda: oldest() > stuck["block"] + 8, "pruning waits for ever")
+        wait_for(lambda: oldest() > stored + 8, "pruning waits for ever")
 
     away.rename(place)
     with RunningCluster(cluster.data_dir, "--backup-wait", "1d") as cluster:
@@ -120,8 +122,8 @@ def test_pruning_waits_for_a_folder_that_is_away_and_then_gives_up(place, tmp_pa
         wait_for(lambda: oldest() > healed["block"], "pruning doesn't go on")
         pay_at(cluster)
         paid = until_stored(cluster)["block"]
-    said = refused(place, tmp_path, "--to-block", stuck["block"] + 8)
-    assert "were pruned before they could be stored. The last good block is" in said
+    said = refused(place, tmp_path, "--to-block", stored + 1)
+    assert f"were pruned before they could be stored. The last good block is {stored};" in said
     restored(place, tmp_path / "restored", "--to-block", paid)
 
 

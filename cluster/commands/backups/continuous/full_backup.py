@@ -33,8 +33,8 @@ from quarkparsec.backups.retention import expire
 from quarkparsec.chain.header import Header
 from quarkparsec.errors import QuarkparsecError, Unavailable
 
-NICENESS: Final = 10
-"""The chain's processes come first. At the lowest priority, a busy machine would never finish a backup."""
+NICENESS: Final = 5
+"""A third of the share that each of the chain's processes gets. With less, a busy machine would hardly finish."""
 
 
 def make_full_backup(identity: Identity, settings: Backup, master: str, timeline: int) -> None:
