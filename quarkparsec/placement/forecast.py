@@ -141,7 +141,9 @@ def of_retirement(cluster: Cluster, replicas: int, host: str, names: tuple[str, 
             cluster.idle,
         )
         after, obstacle = _granted(before, replicas)
-        if not after.control.wishes.leaving:
+        # If no zone may be lost in the end, a move that parts the zones meanwhile mustn't block the wish.
+        is_free = not zones and after.recovered(gone=frozenset()).survival.zones == 0
+        if not (after.control.wishes.leaving or is_free):
             return Forecast(before, after)
     cause, _, remedy = obstacle.partition("; ")
     if (

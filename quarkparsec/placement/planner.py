@@ -92,6 +92,11 @@ def why_unreplaced(survey: Survey) -> str:
 
 def why_undrained(survey: Survey) -> str:
     """Why rule 2 finds no move for a replica on a retiring host; "" if there is none."""
+    if step := drain(replace(survey, concessions=Concessions(zones=True, hosts=True, disks=True))):
+        return (
+            f"moving the replicas of {step.source} would lower what the cluster survives, or fill a disk; "
+            "add a host, or run retire-host again to accept that"
+        )
     return _obstacle(survey, survey.to_drain)
 
 

@@ -132,3 +132,13 @@ def test_without_a_concession_the_planner_waits_instead_of_surviving_less():
     assert world.etcd.voters == ["a", "b", "c"]
     assert "c" in world.roster.wishes.leaving
     assert "add one" in world.view.waiting
+
+
+def test_a_move_that_parts_the_zones_meanwhile_does_not_block_a_retirement():
+    world = Hosts("xyy")
+    world.add_host("d", "z")
+    while not world.mover.moves:
+        world.run(world.tick_s)
+    assert not world.retire("a").lowers_survival
+    world.run(300)
+    assert not world.roster.wishes.leaving

@@ -23,7 +23,9 @@ NEW_GENESIS: Final = re.compile(r"^quarkparsec new-genesis .*$", re.MULTILINE)
 class RunningHosts:
     """Three running hosts, as a context."""
 
-    def __init__(self, folder: Path, spare: int = 0) -> None:
+    def __init__(self, folder: Path, spare: int = 0, flags: str = "") -> None:
+        """`flags`: further ones of `new-cluster`."""
+        self._flags: Final = flags
         self.network: Final = Network(len(HOSTS) + spare)
         self._folder: Final = folder
         self._guide: Guide | None = None
@@ -31,7 +33,7 @@ class RunningHosts:
     def __enter__(self) -> Self:
         self.network.__enter__()
         try:
-            self._guide = Guide(self.network, self._folder, _with_development_chain)
+            self._guide = Guide(self.network, self._folder, self._edited)
             self._guide.follow(MAIN_PART)
             self.until_whole()
         except BaseException:
@@ -46,6 +48,11 @@ class RunningHosts:
         trace: TracebackType | None,
     ) -> None:
         self.network.__exit__(kind, error, trace)
+
+    def _edited(self, commands: str) -> str:
+        return _with_development_chain(commands).replace(
+            "new-cluster", f"new-cluster {self._flags}"
+        )
 
     def web3(self) -> Web3:
         """web3.py at the first host's gateway."""

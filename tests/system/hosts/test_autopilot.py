@@ -53,6 +53,11 @@ def survives(host):
     return ((view(host) or {}).get("survives") or {}).get("hosts")
 
 
+def backed_up_block(host):
+    backup = (view(host) or {}).get("backup") or {}
+    return int(backup["block"], 16) if backup.get("fullBlock") and backup["block"] else -1
+
+
 def join(guide, host):
     guide.enter(1, f"scp cluster.tgz {address(host)}:quarkparsec/")
     guide.enter(host, f"{RUN} --join --slaves 1", keeps_running=True)
@@ -97,7 +102,8 @@ def load(own):
 
 def test_five_hosts_lose_three_and_the_chain_goes_on_without_a_person(tmp_path):
     skip_without_etcd()
-    with RunningHosts(tmp_path, spare=2) as hosts:
+    (place := tmp_path / "backup").mkdir()
+    with RunningHosts(tmp_path, spare=2, flags=f"--backup-to {place}") as hosts:
         guide = hosts.guide
         join(guide, 4), join(guide, 5)
         first = hosts.master()
@@ -113,6 +119,10 @@ def test_five_hosts_lose_three_and_the_chain_goes_on_without_a_person(tmp_path):
                 wait_for_receipts()
         guide.enter(5, "quarkparsec autopilot; ! quarkparsec status")
         assert "No host may be lost now" in guide.said(5)
+        head = int(wait_for(lambda: view(4), "the gateway doesn't answer")["epoch"], 16)
+        wait_for(lambda: backed_up_block(4) >= head, "the backup hasn't moved with the masters")
+        guide.interrupt()
+        guide.enter(5, f"quarkparsec restore {place} --data-dir restored --to-block {head}")
 
 
 def test_a_host_that_starts_from_a_snapshot_of_its_disk_rebuilds_its_etcd_member(tmp_path):
