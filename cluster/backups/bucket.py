@@ -5,6 +5,7 @@ An error names only the kind of the failure, or the server's code: its text may 
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager, suppress
@@ -28,6 +29,9 @@ UPLOAD_THREADS: Final = 2
 """Each has one part of a full backup in memory: 8 MB, or a ten-thousandth of the file."""
 
 _PURPOSE: Final = "a backup in S3"
+_CREDENTIALS: Final = frozenset(
+    ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN")
+)
 _REFUSED: Final = (301, 400, 401, 403, 404)
 _SLOW: Final = ("RequestTimeout", "IncompleteBody", "NoSuchUpload")
 """Codes with one of those statuses that another attempt may avoid."""
@@ -114,6 +118,9 @@ class Bucket:
 
     @cached_property
     def _client(self) -> Any:
+        # A file of variables with Windows' line ends leaves a CR in each, which no header may have.
+        for name in _CREDENTIALS & os.environ.keys():
+            os.environ[name] = os.environ[name].strip()
         config = load_library("botocore.config", _PURPOSE).Config(
             connect_timeout=CONNECT_TIMEOUT_S,
             read_timeout=READ_TIMEOUT_S,

@@ -107,6 +107,8 @@ def _unreadable(error: Exception) -> InvalidInput:
 
 
 def _read_identities(path: Path) -> list[Any]:
+    if any(mark in str(path) for mark in ("AGE-SECRET-KEY-", "PRIVATE KEY-----")):
+        raise InvalidInput("--identity takes the name of a file, and not the private key itself")
     age, text = (
         load_library("pyrage", _PURPOSE),
         plain_text(bounded.read_file(path, bounded.SECRET)),

@@ -10,6 +10,7 @@ import asyncio
 import logging
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
+from hashlib import sha256
 from typing import Final
 
 import msgspec
@@ -17,15 +18,18 @@ from msgspec.structs import replace
 
 from cluster.backups.writer_link import WriterReport, child_environment, command_of
 from cluster.bus.identity import Identity
+from cluster.disk import bounded
+from cluster.disk.durable import write_file
 from cluster.runtime.driver import now_ms
 from cluster.runtime.system_errors import explain
 from quarkparsec.backups.settings import parse_bucket_url, parse_period_s
 from quarkparsec.codec.json_text import read_typed_json
-from quarkparsec.errors import MALFORMED
+from quarkparsec.errors import MALFORMED, InvalidInput
+from quarkparsec.root.health import NOBODY
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.store import RootStore
 from quarkparsec.structures.restarts import Restarts
-from quarkparsec.wire.health import BackupStatus
+from quarkparsec.wire.health import BackupStatus, ClusterHealth
 
 SILENCE_MS: Final = 30_000
 """A writer that reports nothing for this long is said to hang."""
@@ -36,6 +40,12 @@ HANGING_MS: Final = 600_000
 FINISH_MS: Final = 3_000
 """How long a master that is stopped lets the writer store the last blocks."""
 
+WARNING_REST_MS: Final = 60_000
+"""While the backup fails, a further reason is logged after this time. Each attempt may name another file."""
+
+USED_PLACE_FILE: Final = "backup-place.txt"
+"""Has a hash of the place to which this data directory's cluster has written."""
+
 log = logging.getLogger("backup")
 
 
@@ -43,9 +53,14 @@ class BackupSupervisor:
     """The continuous backup of one leading master. It does nothing if the cluster has none."""
 
     def __init__(
-        self, identity: Identity, name: str, machine: RootMachine, chain: RootStore
+        self,
+        identity: Identity,
+        name: str,
+        machine: RootMachine,
+        chain: RootStore,
+        before: ClusterHealth = NOBODY,
     ) -> None:
-        """Call this before the machine starts."""
+        """Call this before the machine starts. `before`: what the last leading master has told."""
         self._settings: Final = None if identity.genesis.development else identity.config.backup
         self._identity: Final = identity
         self._name: Final = name
@@ -55,6 +70,16 @@ class BackupSupervisor:
         self._began_ms = self._heard_ms = now_ms()
         self._writer: asyncio.subprocess.Process | None = None
         self._is_finishing = False
+        self._place: Final = (
+            sha256(self._settings.to.encode()).hexdigest()[:16] if self._settings else ""
+        )
+        self._note: Final = identity.folder / USED_PLACE_FILE
+        told = (process.upkeep.backup for process in before.processes)
+        self._has_begun = any(
+            status is not None and status.place == self._place for status in told
+        )
+        """Whether the cluster is known to have written to the place."""
+        self._warned_ms = -WARNING_REST_MS
         if self._settings:
             machine.window.wait_for_backup(parse_period_s(self._settings.wait))
 
@@ -62,18 +87,24 @@ class BackupSupervisor:
         """How far the backup is now; None if there is none."""
         if not self._settings:
             return None
-        status = replace(self._status, lag_s=self._lag_s())
+        status = replace(
+            self._status, lag_s=self._lag_s(), place=self._place if self._has_begun else ""
+        )
         if not status.fault and now_ms() - self._heard_ms > SILENCE_MS:
             return replace(status, fault="its folder or bucket is slow, or hangs")
         # Every client of JSON-RPC may read this. The log has the names.
         folder, place = self._identity.folder, self._settings.to
-        fault = status.fault.replace(str(parse_bucket_url(place) or folder / place), "[its place]")
-        return replace(status, fault=fault.replace(str(folder), "[the data directory]"))
+        fault = status.fault.replace(
+            str(parse_bucket_url(place) or folder / place), "(the backup's place)"
+        )
+        return replace(status, fault=fault.replace(str(folder), "(the data directory)"))
 
     @asynccontextmanager
     async def running(self) -> AsyncIterator[None]:
         """Keep a writer running. If the task is cancelled, as by Ctrl-C, that still stores the last blocks."""
         if not self._settings:
+            with suppress(OSError):  # so that a later backup may begin anew in the same place
+                self._note.unlink(missing_ok=True)
             yield
             return
         keeping = asyncio.create_task(self._keep())
@@ -101,6 +132,8 @@ class BackupSupervisor:
 
     async def _keep(self) -> None:
         restarts = Restarts()
+        with suppress(OSError, InvalidInput):
+            self._has_begun |= bounded.read_file(self._note, bounded.NOTE) == self._place.encode()
         while True:
             started_ms = now_ms()
             try:
@@ -116,11 +149,12 @@ class BackupSupervisor:
         """Run the writer until it ends, and return its exit status. Raises OSError."""
         settings = msgspec.json.encode(self._settings).decode()
         writer = self._writer = await asyncio.create_subprocess_exec(
-            *command_of("writer", self._identity.file, settings, self._name),
+            *command_of("writer", self._identity.file, settings, self._name, int(self._has_begun)),
             stdin=asyncio.subprocess.PIPE,
             stdout=asyncio.subprocess.PIPE,
             env=child_environment(),
         )
+        is_noted = False
         try:
             while writer.stdout is not None:
                 async with asyncio.timeout(HANGING_MS / 1000):
@@ -129,6 +163,10 @@ class BackupSupervisor:
                     break
                 report = read_typed_json(line, WriterReport)
                 self._heard_ms = now_ms()
+                if report.status.timeline and not is_noted:
+                    self._has_begun = is_noted = True
+                    with suppress(OSError):
+                        await asyncio.to_thread(write_file, self._note, self._place.encode())
                 if report.status.timeline:
                     self._machine.window.needed_from = report.needed_from
                     self._take(report.status)
@@ -154,9 +192,11 @@ class BackupSupervisor:
                 status.block,
                 status.timeline,
             )
-        if status.fault != before.fault and status.fault:
+        is_rested = not before.fault or now_ms() >= self._warned_ms + WARNING_REST_MS
+        if status.fault != before.fault and status.fault and is_rested:
+            self._warned_ms = now_ms()
             log.warning("the continuous backup fails: %s; it is tried again", status.fault)
-        elif status.fault != before.fault:
+        elif before.fault and not status.fault:
             log.info("the continuous backup works again")
         if status.gap_end > before.gap_end:
             log.warning(

@@ -186,7 +186,8 @@ class Master:
         self._autopilot: Final = MasterAutopilot(
             identity, machine, driver, self.moves, self._splits, self._health, left_ms
         )
-        self.backup: Final = BackupSupervisor(identity, name, machine, self._chain)
+        before = self._health.latest
+        self.backup: Final = BackupSupervisor(identity, name, machine, self._chain, before)
         self._addresses: Final = SlaveAddresses(machine, driver, asking)
         self._eligibility: Final = Eligibility(REPORT_MS)
         self._failover: Final = ShardFailover(

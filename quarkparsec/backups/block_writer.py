@@ -16,6 +16,7 @@ from msgspec.structs import replace
 from quarkparsec.backups.block_file import FILE_BLOCKS, FILE_BYTES, BlockFile, blocks_in
 from quarkparsec.backups.layout import (
     CERTIFICATES_MAX,
+    MARK_FILE,
     BlockFileName,
     BlockId,
     TimelineHead,
@@ -62,7 +63,7 @@ class StoredEnd(NamedTuple):
     is_behind: bool
     """Whether the next file should follow at once."""
     opening: int
-    """How often the writer has looked for its timeline. An emptied repository gives the same number to a new one."""
+    """How often the writer has looked for its timeline. A deleted timeline's number is given to a new one."""
 
 
 class BlockWriter:
@@ -75,8 +76,14 @@ class BlockWriter:
         chain: BlockSource,
         marks: Callable[[], Sequence[str]],
         encrypt: Encrypt | None = None,
+        *,
+        has_begun: bool = False,
     ) -> None:
-        """`marks`: those of the cluster's present secret, and then of its other ones."""
+        """`marks`: those of the cluster's present secret, and then of its other ones.
+
+        `has_begun`: whether the cluster has written to this place before.
+        """
+        self._has_begun: Final = has_begun
         self._genesis: Final = genesis
         self._repository: Final = repository
         self._chain: Final = chain
@@ -110,9 +117,14 @@ class BlockWriter:
         return StoredEnd(timeline, head, is_behind, self._openings)
 
     def _open(self, marks: Sequence[str], now_s: int) -> tuple[int, TimelineHead]:
-        """The cluster's timeline and its head. That is read each time: the repository may have been emptied, or a
+        """The cluster's timeline and its head. That is read each time: the timeline may have been deleted, or a
         copy of this cluster may write another history."""
         repository, chain = self._repository, self._chain
+        if (self._has_begun or self._openings) and repository.mark() is None:
+            # An empty mount point would take a new backup, on the very disk that it should outlive.
+            raise Unavailable(
+                f"{repository} had this backup, and has no {MARK_FILE} now; mount its disk, or name another place"
+            )
         if self._timeline is not None:
             head = repository.head(self._timeline)
             if head is not None and can_go_on(head, chain, marks):

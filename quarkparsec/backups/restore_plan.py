@@ -125,6 +125,12 @@ class RestorePlan:
         cause = f"{self.repository}/{layout.blocks_folder(timeline)} lacks the file with block {last_good + 1}"
         if head is not None and last_good < head.gap_end:
             cause += f". Some blocks up to {head.gap_end} were pruned before they could be stored"
+        fulls = self.repository.full_backups(timeline)
+        if fulls and last_good < fulls[0].block.number:
+            cause += (
+                f". That timeline's blocks before its earliest full backup, of block {fulls[0].block.number}, "
+                "have expired. Another timeline may have them: see --list, and choose one with --timeline"
+            )
         return stopped_at(last_good, cause)
 
     def head_certificates(self, timelines: Iterable[int]) -> list[Certificate]:
@@ -214,6 +220,7 @@ class RestorePlan:
         if wanted is not None and wanted > stored:
             raise Rejected(
                 f"timeline {self.timeline} of {self.repository} ends with block {stored}, before block {wanted}"
+                + ("; --list shows the other timelines" if self.timeline > 1 else "")
             )
         return stored if wanted is None else wanted
 

@@ -133,6 +133,8 @@ class BackupStatus(Struct, frozen=True):
     """The last block that was pruned before it could be stored, until a later full backup is verified; else 0."""
     fault: str = ""
     """Why the last attempt to store blocks, or to make a full backup, has failed."""
+    place: str = ""
+    """A hash of the place's name, once the cluster has written there. The next leading master expects it."""
 
 
 class Upkeep(Struct, frozen=True, tag=True):

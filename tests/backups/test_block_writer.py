@@ -145,11 +145,24 @@ def test_after_a_gap_a_full_backup_is_due_and_both_sides_can_be_restored():
     assert [restore(files, chain, block=block).head.number for block in (4, None)] == [4, 18]
 
 
-def test_an_emptied_repository_is_begun_again():
+def test_an_empty_mount_point_gets_no_backup_and_the_disk_that_returns_catches_up():
+    chain = empty_chain()
+    files, writer = backed_up(chain, 4)
+    disk, files.contents = files.contents, {}
+    chain.grow(2)
+    for attempt in (writer, chain.writer(files, has_begun=True)):
+        with pytest.raises(Unavailable, match="mount its disk"):
+            attempt.store_next(0)
+    assert not files.contents
+    files.contents = disk
+    assert writer.store_next(0).head.last.number == 6
+
+
+def test_a_deleted_timeline_is_begun_again():
     chain = empty_chain()
     files, writer = backed_up(chain, 4)
     before = writer.store_next(0)
-    files.contents.clear()
+    files.contents = {"repository.json": files.contents["repository.json"]}
     after = writer.store_next(0)
     assert (after.timeline, after.head.last.number) == (1, 4)
     assert after.opening != before.opening

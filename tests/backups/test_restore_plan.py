@@ -8,6 +8,7 @@ from quarkparsec.backups import layout
 from quarkparsec.backups.layout import BlockFileName, BlockId, TimelineHead
 from quarkparsec.backups.repository import Repository
 from quarkparsec.backups.restore_plan import RestorePlan, RestoreTarget
+from quarkparsec.backups.retention import expire
 from quarkparsec.errors import Corrupt, Incompatible, InvalidInput, Rejected
 from tests.backups.worlds import MemoryFiles, add_full, backed_up, empty_chain, restore, store_all
 
@@ -68,6 +69,20 @@ def test_the_latest_full_backup_before_the_target_is_taken_unless_another_is_nam
 
 
 @pytest.mark.slow
+def test_blocks_that_have_expired_in_a_branch_point_to_the_other_timelines():
+    chain = empty_chain()
+    files, _ = backed_up(chain, 3, 3)
+    branch = chain.copy(3, "restored")
+    writer = branch.writer(files)
+    for _ in range(3):
+        branch.grow(2)
+        store_all(writer)
+    add_full(files, 2, branch)
+    expire(Repository(files), 2, 1)
+    with pytest.raises(Corrupt, match=r"have expired\. Another timeline may have them"):
+        RestorePlan(Repository(files), RestoreTarget(block=5, timeline=2)).check_is_complete()
+
+
 def test_of_thousands_of_files_only_the_groups_on_the_way_are_listed_and_each_once():
     chain = empty_chain()
     files, _ = backed_up(chain)

@@ -134,8 +134,8 @@ class ListedChain:
         other.head = head
         return other
 
-    def writer(self, files):
-        return BlockWriter(self.genesis, Repository(files), self, lambda: [self.mark])
+    def writer(self, files, **options):
+        return BlockWriter(self.genesis, Repository(files), self, lambda: [self.mark], **options)
 
 
 _CHILDREN = {}

@@ -5,6 +5,7 @@ import os
 import shutil
 import subprocess
 import sys
+from pathlib import Path
 
 import pyrage
 import pytest
@@ -107,3 +108,10 @@ def test_only_encryption_needs_the_extra(monkeypatch):
         Identities([]).decrypt(b"")
     with pytest.raises(InvalidInput, match="-m pip install boto3 pyrage"):
         Recipients(["age1"])
+
+
+def test_a_key_in_place_of_its_file_is_not_repeated():
+    key = str(pyrage.x25519.Identity.generate())
+    with pytest.raises(InvalidInput, match="takes the name of a file") as refusal:
+        Identities([Path(key)])
+    assert key not in str(refusal.value)

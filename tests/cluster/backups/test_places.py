@@ -110,6 +110,12 @@ def test_a_server_that_is_away_and_missing_credentials_are_named(server, monkeyp
         open_place(server.url("chain")).read("file", 9)
 
 
+def test_credentials_may_have_the_line_ends_of_windows(server, monkeypatch):
+    for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"):
+        monkeypatch.setenv(name, os.environ[name] + "\r")
+    assert open_place(server.url("chain")).read("file", 9) is None
+
+
 @contextmanager
 def answering(answer):
     """A bucket at a server for which `answer` turns a request into a status and a body."""

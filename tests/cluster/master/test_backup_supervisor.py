@@ -11,7 +11,9 @@ from cluster.bus.identity import Identity
 from cluster.configuration.cluster_file import Backup, ClusterConfig
 from cluster.master import backup_supervisor
 from cluster.master.backup_supervisor import BackupSupervisor
+from quarkparsec.root.health import NOBODY
 from quarkparsec.root.retention.window import Window
+from quarkparsec.wire.health import BackupStatus, ClusterHealth, ProcessView, Upkeep
 from tests.patience import PATIENCE_S
 from tests.root.idle_chain import IdleChain
 
@@ -35,11 +37,11 @@ def supervising(tmp_path, monkeypatch):
     config = ClusterConfig("", "", "", [], [], [], backup=Backup("/mnt/private"))
 
     @asynccontextmanager
-    async def supervise(code):
+    async def supervise(code, before=NOBODY):
         command = [sys.executable, "-c", REPORTING + code]
         monkeypatch.setattr(backup_supervisor, "command_of", lambda *_: command)
         identity = Identity(tmp_path, config, made.genesis, b"")
-        supervisor = BackupSupervisor(identity, "master-0", machine, made.chain)
+        supervisor = BackupSupervisor(identity, "master-0", machine, made.chain, before)
         try:
             async with supervisor.running():
                 yield supervisor
@@ -65,7 +67,7 @@ def test_a_failure_keeps_the_last_block_and_names_no_path(supervising):
 
     status = asyncio.run(scene())
     assert (status.block, status.lag_s, supervising.window.needed_from) == (7, 104, 8)
-    assert status.fault == "[its place]/head.json: full"
+    assert status.fault == "(the backup's place)/head.json: full"
 
 
 @pytest.mark.parametrize(
@@ -116,3 +118,20 @@ def test_a_master_that_is_stopped_lets_the_writer_store_the_last_blocks(supervis
 
     asyncio.run(scene())
     assert supervising.window.needed_from == 11
+
+
+def test_the_next_leading_master_expects_a_backup_only_in_the_same_place(supervising):
+    async def scene(before):
+        async with supervising("report(7); sys.stdin.read()", before) as supervisor:
+            at_first = supervisor.status().place
+            await until(lambda: supervisor.status().timeline)
+            return at_first, supervisor.status()
+
+    def told(status):
+        master = ProcessView("master", "master-1", True, 0, None, upkeep=Upkeep(backup=status))
+        return ClusterHealth([master], [])
+
+    at_first, status = asyncio.run(scene(NOBODY))
+    assert (at_first, bool(status.place)) == ("", True)
+    assert asyncio.run(scene(told(status)))[0] == status.place
+    assert asyncio.run(scene(told(BackupStatus(place="another"))))[0] == ""

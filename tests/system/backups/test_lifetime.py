@@ -88,6 +88,17 @@ def test_a_chain_that_is_restored_to_an_earlier_block_leaves_the_old_history_alo
     assert last["hash"] in restored(place, tmp_path / "first", "--timeline", 1)[1]
 
 
+def test_a_full_backup_that_is_deleted_is_made_anew(place, tmp_path):
+    with cluster_in(
+        tmp_path, "chain", *devnet_with(tmp_path), "--backup-to", str(place)
+    ) as cluster:
+        until_stored(cluster)
+        for path in place.glob("timelines/1/full/*"):
+            path.unlink()
+        wait_for(lambda: any(place.glob("timelines/1/full/*.json")), "the loss isn't noticed")
+    restored(place, tmp_path / "restored")
+
+
 def test_pruning_waits_for_a_folder_that_is_away_and_then_gives_up(place, tmp_path):
     genesis, away = devnet_with(tmp_path, heartbeat_ms=50), tmp_path / "away"
     flags = "--backup-to", str(place), "--keep-blocks", "32"
@@ -95,7 +106,7 @@ def test_pruning_waits_for_a_folder_that_is_away_and_then_gives_up(place, tmp_pa
         until_stored(cluster)
         place.rename(away)
         stuck = until_backup(cluster, lambda backup: backup["trouble"], "no trouble is shown")
-        assert "there is no folder [its place];" in stuck["trouble"]
+        assert "there is no folder (the backup's place);" in stuck["trouble"]
         wait_for(
             lambda: f"there is no folder {place};" in log_of(cluster), "the log doesn't say why"
         )
@@ -106,13 +117,16 @@ def test_pruning_waits_for_a_folder_that_is_away_and_then_gives_up(place, tmp_pa
     # The folder may have gone between a file and its head.
     stored = max(int(path.name.split("-")[1]) for path in away.rglob("*.qpblocks"))
 
+    place.mkdir()  # as a mount point without its disk
     with RunningCluster(cluster.data_dir, "--backup-wait", "1s") as cluster:
+        wait_for(lambda: "had this backup" in log_of(cluster), "the empty folder is taken")
 
         def oldest():
             return int(cluster.rpc("eth_capabilities")["blocks"]["oldestBlock"], 16)
 
         wait_for(lambda: oldest() > stored + 8, "pruning waits for ever")
 
+    place.rmdir()
     away.rename(place)
     with RunningCluster(cluster.data_dir, "--backup-wait", "1d") as cluster:
         healed = until_stored(cluster)

@@ -11,7 +11,7 @@ import io
 import os
 import sys
 import time
-from contextlib import ExitStack, redirect_stderr
+from contextlib import ExitStack, redirect_stderr, suppress
 from pathlib import Path
 from tempfile import TemporaryFile
 from typing import BinaryIO, Final
@@ -88,7 +88,8 @@ def main(config: str, settings: str, master: str, timeline: str) -> None:
         with started(config, settings) as (identity, backup):
             make_full_backup(identity, backup, master, int(timeline))
     except (QuarkparsecError, OSError) as error:
-        sys.stdout.write(reason_of(error))
+        with suppress(BrokenPipeError):  # the writer has ended with its master
+            os.write(sys.stdout.fileno(), reason_of(error).encode())
         sys.exit(exit_status.FAILED)
 
 

@@ -1,6 +1,6 @@
-"""The process that keeps a continuous backup: `python -m … CONFIG SETTINGS MASTER`. The leading master starts it.
+"""The process that keeps a continuous backup: `python -m … CONFIG SETTINGS MASTER HAS_BEGUN`.
 
-In each round, it stores the new blocks, starts a full backup if one is due, and reports to its master
+The leading master starts it. In each round, it stores the new blocks, starts a full backup if one is due, and reports
 (cluster/backups/writer_link.py).
 """
 
@@ -40,6 +40,9 @@ RETRY_MS: Final = 1_000
 QUIET_FAILURES: Final = 2
 """Failed rounds in a row that aren't reported. Starts, moves and splits cause such."""
 
+LISTING_S: Final = 30
+"""How often the full backups are listed. A lifecycle rule or a clean-up job may have deleted them."""
+
 DRAFT_DELETION_S: Final = 5
 """How long a full backup that is told to end may take to delete its draft."""
 
@@ -57,6 +60,7 @@ class FullBackups:
         """The `StoredEnd.opening` for which the manifests were read; 0 if they must be read again."""
         self._process: subprocess.Popen[bytes] | None = None
         self.manifests: list[Manifest] = []
+        self._listed_s = 0.0
         self.needed_from: int | None = None
         """The first block that the one being made may need."""
         self.fault = ""
@@ -68,9 +72,9 @@ class FullBackups:
         is_other_timeline = end.opening != self._opening
         if self._process is not None and (is_other_timeline or self._process.poll() is not None):
             self._take_result(self._process)
-        if end.opening != self._opening:
+        if end.opening != self._opening or time.monotonic() >= self._listed_s + LISTING_S:
             self.manifests = self._repository.full_backups(end.timeline)
-            self._opening = end.opening
+            self._opening, self._listed_s = end.opening, time.monotonic()
         settings, every_s = self._settings, parse_period_s(self._settings.every)
         if (
             may_start
@@ -107,7 +111,7 @@ class FullBackups:
 
 
 def keep_backup(
-    identity: Identity, settings: Backup, master: str, full_command: list[str]
+    identity: Identity, settings: Backup, master: str, full_command: list[str], *, has_begun: bool
 ) -> None:
     """Run rounds until the standard input is closed, and then one more. Raises InvalidInput."""
     repository = Repository(open_place(settings.to, identity.folder))
@@ -118,7 +122,12 @@ def keep_backup(
     ):
         chain = ChainReader(identity.genesis, client, master)
         writer = BlockWriter(
-            identity.genesis, repository, chain, partial(_marks, identity), encrypt
+            identity.genesis,
+            repository,
+            chain,
+            partial(_marks, identity),
+            encrypt,
+            has_begun=has_begun,
         )
         failures, is_last = 0, False
         while True:
@@ -163,12 +172,12 @@ def _tell(report: WriterReport) -> None:
     sys.stdout.flush()
 
 
-def main(config: str, settings: str, master: str) -> None:
+def main(config: str, settings: str, master: str, has_begun: str) -> None:
     """Run the process."""
     try:
         with started(config, settings) as (identity, backup):
             full_command = command_of("full_backup", config, settings, master)
-            keep_backup(identity, backup, master, full_command)
+            keep_backup(identity, backup, master, full_command, has_begun=has_begun == "1")
     except BrokenPipeError:
         sys.exit(exit_status.FAILED)
     except (QuarkparsecError, OSError) as error:
