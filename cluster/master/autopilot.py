@@ -239,8 +239,7 @@ class MasterAutopilot:
         error = ""
         try:
             if isinstance(change, DismissSlave):
-                self._moves.dismiss(change.name, host_leaves=True)
-                await self._until(lambda: not self._moves.movers.is_draining)
+                await self._dismiss(change.name)
             else:
                 await self._control_plane.make(change)
         except PortBlocked as refusal:
@@ -252,6 +251,14 @@ class MasterAutopilot:
         else:
             log.info("the autopilot will %s, because %s", *words)
         self._autopilot.changed_control_plane(now_ms(), int(time.time()), change, words, error)
+
+    async def _dismiss(self, slave: str) -> None:
+        """Raises Rejected if the slave stays."""
+        movers = self._moves.movers
+        self._moves.dismiss(slave, host_leaves=True)
+        await self._until(lambda: not movers.is_draining)
+        if (drain := movers.view().drain) and drain.reason:
+            raise Rejected(f"{slave} can't be removed: {drain.reason}")
 
     # --- within
 
