@@ -47,9 +47,9 @@ def measured(reports):
     seconds = Counter()
     for report in reports:
         for each in ElementTree.parse(report).iter("property"):  # noqa: S314 - pytest has written it
-            seconds[each.get("name").removeprefix("CPU seconds in tests/")] += float(
-                each.get("value")
-            )
+            before, _, name = each.get("name").partition("CPU seconds in tests/")
+            if name and not before:  # Hypothesis adds properties of its own
+                seconds[name] += float(each.get("value"))
     return seconds
 
 

@@ -50,7 +50,7 @@ def writers_of(cluster):
     for process in psutil.Process(cluster.launcher_pid).children(recursive=True):
         with contextlib.suppress(psutil.Error):
             if any(word.endswith("continuous.writer") for word in process.cmdline()):
-                masters.append(process.cmdline()[-1])
+                masters.append(process.cmdline()[-2])
                 assert not [file for file in process.open_files() if "MANIFEST" in file.path]
     return masters
 
