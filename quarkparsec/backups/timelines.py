@@ -83,11 +83,33 @@ def begin_timeline(repository: Repository, chain: RootBlocks, mark: str, now_s: 
     record = TimelineRecord(mark, now_s, BlockId.of(start), parent)
     first = max(earlier, default=0) + 1
     for timeline in range(first, first + CLAIMS_MAX):
+        if timeline > 1 and _can_join(repository, timeline - 1, chain, mark):
+            return timeline - 1
         if repository.claim_timeline(timeline, record):
             head = TimelineHead(mark, now_s, record.start, start.header.timestamp)
             repository.write_head(timeline, head)
             return timeline
     raise Unavailable(f"other clusters keep beginning timelines in {repository}")
+
+
+def _can_join(repository: Repository, timeline: int, chain: RootBlocks, mark: str) -> bool:
+    """Whether another writer of the same cluster has just begun a timeline. Writes its head if that is missing.
+
+    A further timeline would hide that one's full backup from a restore.
+    """
+    record = repository.record(timeline)
+    if record is None or record.cluster != mark:
+        return False
+    if (head := repository.head(timeline)) is not None:
+        return can_go_on(head, chain, [mark])
+    kept, start = chain.kept(), record.start
+    if repository.groups(timeline) or not (
+        kept.oldest <= start.number <= kept.head and _is_on(chain, start)
+    ):
+        return False
+    time_s = chain.block(start.number).header.timestamp
+    repository.write_head(timeline, TimelineHead(mark, record.begun_s, start, time_s))
+    return True
 
 
 def _is_on(chain: RootBlocks, block: BlockId) -> bool:
