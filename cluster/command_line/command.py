@@ -114,6 +114,10 @@ class Command(click.Command):
         for option in self.params:
             args = option.with_values(args) if isinstance(option, Switch) else args
         if not ctx.resilient_parsing:
+            if any("AGE-SECRET-KEY-" in word for word in args):  # another error would repeat it
+                raise click.UsageError(
+                    "a private key of age is on the command line; give --identity its file", ctx
+                )
             return super().parse_args(ctx, args)
         # While it completes a line, click still runs callbacks and converters. Some read files, which may be pipes.
         inert = copy(self)

@@ -76,6 +76,11 @@ class TimelineRecord(Struct, frozen=True):
     parent: _Number = 0
     """The earlier timeline that has the blocks up to `start`; 0 if there is none."""
 
+    @property
+    def fingerprint(self) -> str:
+        """What tells this timeline from one with the same number in another repository."""
+        return checksum_of(f"{self.cluster} {self.begun_s} {self.start.hash}".encode())
+
 
 class TimelineHead(Struct, frozen=True):
     """`head.json`. It is written after a block file, so a restore notices if that one is missing."""
@@ -108,6 +113,8 @@ class Manifest(Struct, frozen=True):
     """The checksum of the stored file."""
     recipients: tuple[str, ...] = ()
     """The public keys to which the file is encrypted."""
+    origin: str = ""
+    """The `TimelineRecord.fingerprint` of the timeline for which the backup was made."""
 
     @property
     def stem(self) -> str:

@@ -118,7 +118,17 @@ class Repository:
     # --- full backups
 
     def full_backups(self, timeline: int) -> list[Manifest]:
-        """The verified full backups whose files are there in their full size, oldest first."""
+        """The timeline's own verified full backups whose files are there in their full size, oldest first."""
+        found = self._whole_full_backups(timeline)
+        record = self.record(timeline) if found else None
+        return [full for full in found if record is None or full.origin == record.fingerprint]
+
+    def foreign_full_backups(self, timeline: int) -> list[Manifest]:
+        """The full backups that were copied into a timeline's folder from another history or chain."""
+        own = self.full_backups(timeline)
+        return [full for full in self._whole_full_backups(timeline) if full not in own]
+
+    def _whole_full_backups(self, timeline: int) -> list[Manifest]:
         folder = layout.full_folder(timeline)
         sizes = self.files.list(folder)
         names = (name for name in sizes if name.endswith(".json") and layout.parse_full_name(name))
@@ -130,9 +140,12 @@ class Repository:
         )
         return sorted(whole, key=lambda manifest: (manifest.block.number, manifest.made_s))
 
-    def write_manifest(self, timeline: int, manifest: Manifest) -> None:
-        """Let a stored full backup count."""
+    def write_manifest(self, timeline: int, manifest: Manifest) -> Manifest:
+        """Let a stored full backup count for a timeline. Returns the manifest with that origin."""
+        record = self.record(timeline)
+        manifest = msgspec.structs.replace(manifest, origin=record.fingerprint if record else "")
         self.files.write(f"{layout.full_folder(timeline)}/{manifest.stem}.json", _encode(manifest))
+        return manifest
 
     # --- block files
 

@@ -188,6 +188,11 @@ class RestorePlan:
 
     def _lack_of_full(self, earliest: Manifest | None) -> Rejected:
         where = f"timeline {self.timeline} of {self.repository}"
+        if earliest is None and (foreign := self.repository.foreign_full_backups(self.timeline)):
+            return Rejected(
+                f"{where} has no full backup of its own: {foreign[-1].file_name} was made for another "
+                "history or chain"
+            )
         if earliest is None:
             return Rejected(
                 f"{where} has no whole full backup: the first one wasn't finished, "

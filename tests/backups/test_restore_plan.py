@@ -83,6 +83,23 @@ def test_blocks_that_have_expired_in_a_branch_point_to_the_other_timelines():
         RestorePlan(Repository(files), RestoreTarget(block=5, timeline=2)).check_is_complete()
 
 
+@pytest.mark.parametrize("further", [1, 9])
+def test_a_full_backup_that_is_copied_in_from_another_history_never_counts(further):
+    chain = empty_chain()
+    files, _ = backed_up(chain, 3, 3)
+    other, elsewhere = chain.copy(2, "restored"), MemoryFiles()
+    other.grow(further)
+    store_all(other.writer(elsewhere))
+    foreign = add_full(elsewhere, 1, other)
+    own = [*files.of_timeline(1, "full")]
+    files.contents |= elsewhere.of_timeline(1, "full")
+    plan = RestorePlan(Repository(files), RestoreTarget())
+    assert (plan.full.block.number, plan.last) == (0, 6)
+    files.contents = {path: stored for path, stored in files.contents.items() if path not in own}
+    with pytest.raises(Rejected, match=f"{foreign.file_name} was made for another history"):
+        RestorePlan(Repository(files), RestoreTarget())
+
+
 def test_of_thousands_of_files_only_the_groups_on_the_way_are_listed_and_each_once():
     chain = empty_chain()
     files, _ = backed_up(chain)

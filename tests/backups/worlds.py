@@ -166,8 +166,7 @@ def add_full(files, timeline, chain, made_s=0, recipients=()):
     root = chain.block(chain.head)
     manifest = Manifest(BlockId.of(root), root.header.timestamp, made_s, 1, "ab" * 32, recipients)
     files.write(f"{layout.full_folder(timeline)}/{manifest.file_name}", b"?")
-    Repository(files).write_manifest(timeline, manifest)
-    return manifest
+    return Repository(files).write_manifest(timeline, manifest)
 
 
 def backed_up(chain, *counts):

@@ -94,3 +94,11 @@ def test_a_changed_full_backup_and_a_wrong_key_are_named(answers, tmp_path):
 def test_mistakes_on_the_command_line_are_named(answers, tmp_path, arguments, reason):
     place, *options = arguments.split()
     assert reason in refused(place, tmp_path, *options, status=2)
+
+
+def test_the_contents_of_a_key_file_on_the_command_line_are_not_repeated(answers, tmp_path):
+    said = refused(
+        "repository", tmp_path, "--identity", *(tmp_path / "key.txt").read_text().split(), status=2
+    )
+    assert "give --identity its file" in said
+    assert "AGE-SECRET" not in said
