@@ -116,7 +116,9 @@ class Command(click.Command):
         if not ctx.resilient_parsing:
             if any("AGE-SECRET-KEY-" in word for word in args):  # another error would repeat it
                 raise click.UsageError(
-                    "a private key of age is on the command line; give --identity its file", ctx
+                    "a private key of age is on the command line; give --identity its file, "
+                    "and --backup-recipients the public key that `age-keygen -y` prints",
+                    ctx,
                 )
             return super().parse_args(ctx, args)
         # While it completes a line, click still runs callbacks and converters. Some read files, which may be pipes.

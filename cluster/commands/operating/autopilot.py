@@ -57,7 +57,7 @@ def _seconds(_: click.Context, __: click.Parameter, text: str | None) -> int | N
     "copy_mb_per_s",
     metavar="MB",
     type=click.IntRange(*COPY_RATE_RANGE_MB_PER_S),
-    help="Let a slave fetch copies of shards with at most so many megabytes a second.",
+    help="Limit the megabytes that a slave fetches in each second for copies of shards.",
     show_default=str(COPY_MB_PER_S),
     cls=Option,
     lasts=Lasts.REMEMBERED,

@@ -138,7 +138,7 @@ def test_every_script_of_the_node_is_a_subcommand() -> None:
     }
     without_script = "log", "pause", "rewind", "confirm-clock"  # scripts/quarkparsec runs these
     without_script += "new-token", "withdraw-token", "replace-secrets", "add-key", "autopilot"
-    without_script += "completion", "settings", "spread"
+    without_script += "completion", "settings", "spread", "change-replicas"
     assert rpc_ports == {
         name: it for name, it in SUBCOMMANDS.items() if name not in without_script
     }
