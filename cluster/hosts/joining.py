@@ -92,7 +92,7 @@ def _record(directory: DataDirectory, follower: RosterFollower, new: NewHost) ->
     own = own_address(config, new.address)
     if there := [each["name"] for each in view["processes"] if host_of(view, each) == own]:
         raise Rejected(f"{own} has {there[0]} already; run quarkparsec retire-host {own} first")
-    used = [each["name"] for each in view["processes"]] + follower.used_names
+    used = [process["name"] for process in view["processes"]] + follower.used_names
     change = new_processes(config, own, new, len(view["shards"]), used)
     for process in (*change.slaves, *change.gateways):
         check_can_listen(process)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
-from typing import Any
+from typing import Any, Final
 
 from cluster.configuration.cluster_file import ClusterConfig
 from cluster.hosts.presence import addressed_topology
@@ -15,7 +15,8 @@ from quarkparsec.placement.survey import Survey
 from quarkparsec.root.survival import survival_text
 from quarkparsec.types import ShardId
 
-_WORKING = ("leading", "following")
+ATTACHED: Final = ("leading", "following")
+"""The states of a replica that counts for its quorum."""
 
 
 def cluster_of(config: ClusterConfig, roster: Roster, view: Any, loads: Any) -> Cluster:
@@ -40,7 +41,7 @@ def cluster_of(config: ClusterConfig, roster: Roster, view: Any, loads: Any) -> 
             (ShardId(index), replica["name"])
             for index, shard in enumerate(view["shards"])
             for replica in shard["replicas"]
-            if replica["state"] not in _WORKING
+            if replica["state"] not in ATTACHED
         },
         leaving={slave.name for slave in topology.slaves if slave.host in roster.wishes.leaving},
     )

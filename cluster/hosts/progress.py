@@ -20,7 +20,7 @@ STANDSTILL_MS: Final = 2 * HOST_CHANGE_MS
 COPY_LINE_MS: Final = 10_000
 """How often the progress of a long copy is shown."""
 
-_OVER: Final = (MoveStage.DONE.value, MoveStage.FAILED.value)
+OVER: Final = (MoveStage.DONE.value, MoveStage.FAILED.value)
 
 
 class Progress:
@@ -60,7 +60,7 @@ class Progress:
         self.waiting = reason
 
     def _show_copies(self, moves: Any) -> None:
-        copies = [move for move in moves if move["stage"] not in _OVER]
+        copies = [move for move in moves if move["stage"] not in OVER]
         if copies and moves != self._moves:
             self.advanced_ms = now_ms()
         self._moves = moves

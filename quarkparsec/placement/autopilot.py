@@ -391,7 +391,7 @@ class Autopilot:
             for each in views
             if each.stage.is_working
         }
-        fit = {it for it in situation.able if now_ms >= fit_from_ms.get(it, now_ms + 1)}
+        fit = {name for name in situation.able if now_ms >= fit_from_ms.get(name, now_ms + 1)}
         names = {each.name for each in topology.slaves}
         return Survey(
             topology,

@@ -163,7 +163,7 @@ class HealthTracker:
         if now_ms >= self._began_ms + RESPONSE_TIMEOUT_MS:
             while self._awaited:
                 self.lose(self._awaited.pop())
-        before = {ProcessId(each.kind, each.name): each for each in self.latest.processes}
+        before = {ProcessId(view.kind, view.name): view for view in self.latest.processes}
         for process, site in processes.items():
             if process in before and before[process].host not in ("", site.host):
                 del before[process]  # its absence and its disk were those of its old host

@@ -233,7 +233,7 @@ class ClusterHealth(BusMessage, frozen=True, tag="Attendance"):
     @property
     def backed_up_s(self) -> int:
         """When the last backup was made on any host; 0 if none was."""
-        by_hand = max((each.upkeep.backed_up_s for each in self.processes), default=0)
+        by_hand = max((process.upkeep.backed_up_s for process in self.processes), default=0)
         return max(by_hand, self.backup.full_made_s if self.backup else 0)
 
     @property

@@ -39,6 +39,7 @@ from cluster.commands.backups.continuous.reading import RepositoryReader, listin
 from cluster.commands.backups.unpacking import genesis_of, unpack
 from cluster.configuration.cluster_file import (
     ClusterConfig,
+    ReplicaCount,
     load_config,
     load_secrets,
     save_config,
@@ -56,7 +57,7 @@ from cluster.local.directory.hosts import names_here
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.ports import PortReservations
 from cluster.local.directory.rollback import Rollback
-from cluster.local.directory.shape import Replicas, RpcPorts, new_config
+from cluster.local.directory.shape import RpcPorts, new_config
 from quarkparsec.backups.roll_forward import Allowances
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import InvalidInput, Rejected
@@ -71,7 +72,7 @@ class WantedShape(NamedTuple):
     """The options for a new cluster on this machine; None for those that weren't given."""
 
     slaves: int | None = None
-    replicas: Replicas | None = None
+    replicas: ReplicaCount | None = None
     rpc_port: int | None = None
 
 

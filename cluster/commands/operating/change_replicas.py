@@ -15,7 +15,7 @@ from cluster.command_line.options import data_dir_option
 from cluster.commands.operating import wishing
 from cluster.commands.operating.wishing import Proposal
 from cluster.configuration.cluster_file import ClusterConfig, load_config
-from cluster.hosts.outlook import cluster_of
+from cluster.hosts.outlook import ATTACHED, cluster_of
 from cluster.hosts.presence import check_all_upgraded, check_releases, check_runs
 from cluster.hosts.roster_follower import RosterFollower
 from cluster.local.directory.admin_port import admin_client
@@ -100,7 +100,5 @@ def _has_five(config: ClusterConfig, view: Any) -> bool:
     kinds = [process["kind"] for process in view["processes"] if wishing.is_ready(process)]
     counts = [kinds.count("master"), *[kinds.count("etcd")] * is_placed_by_planner(config)]
     for shard in view["shards"]:
-        counts.append(
-            sum(replica["state"] in ("leading", "following") for replica in shard["replicas"])
-        )
+        counts.append(sum(replica["state"] in ATTACHED for replica in shard["replicas"]))
     return min(counts) >= FIVE

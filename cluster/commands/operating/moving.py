@@ -10,6 +10,7 @@ from rich.progress import BarColumn, DownloadColumn, Progress, TextColumn, TimeE
 
 from cluster.access.rpc_client import RpcClient
 from cluster.commands.operating.surveying import Surveyed, topology_of
+from cluster.hosts.progress import OVER
 from quarkparsec.errors import Rejected
 from quarkparsec.placement.planner import next_step
 from quarkparsec.root.topology import Move, Topology
@@ -18,7 +19,6 @@ from quarkparsec.wire.moves import MoveStage
 POLL_S: Final = 0.1
 SETTLING_S: Final = 5.0
 """A leader transfer takes less, unless its slave is unable to lead."""
-OVER: Final = (MoveStage.DONE.value, MoveStage.FAILED.value)
 
 
 async def level(admin: RpcClient, surveyed: Surveyed, console: Console) -> None:

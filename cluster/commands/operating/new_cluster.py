@@ -24,6 +24,7 @@ from cluster.command_line.progress import progress_bars
 from cluster.configuration.cluster_file import (
     ClusterConfig,
     EtcdConfig,
+    ReplicaCount,
     check_config,
     save_config,
 )
@@ -36,7 +37,7 @@ from cluster.local.directory.first_keys import first_keys
 from cluster.local.directory.hosts import config_of_hosts
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.rollback import Rollback
-from cluster.local.directory.shape import Replicas, RpcPorts
+from cluster.local.directory.shape import RpcPorts
 from cluster.local.joining.chain import begun_chain, check_followable
 from cluster.local.options.access_options import give_token_key
 from cluster.local.options.backup_options import check_recipients
@@ -171,7 +172,7 @@ def _shape(words: Sequence[str], options: dict[str, Any]) -> ClusterConfig:
 def _survival_line(config: ClusterConfig, shards: int) -> str:
     survey = Survey(first_topology(config.places(), shards, config.replicas))
     survives = Cluster(survey, Roster().control_plane(config)).survival
-    most = max(each for each in get_args(Replicas) if each <= len(config.hosts))
+    most = max(each for each in get_args(ReplicaCount) if each <= len(config.hosts))
     advice = f" With --replicas {most}, these hosts would survive the loss of {most // 2}."
     return f"{survival_text(survives.hosts, survives.zones)}.{advice * (most > config.replicas)}"
 

@@ -21,11 +21,12 @@ from cluster.configuration.cluster_file import (
     GatewayConfig,
     MasterConfig,
     ProcessConfig,
+    ReplicaCount,
     SlaveConfig,
 )
 from cluster.configuration.hosts_etcd import etcd_of_hosts
 from cluster.disk import bounded
-from cluster.local.directory.shape import BUS_PORT_OFFSET, Replicas, RpcPorts
+from cluster.local.directory.shape import BUS_PORT_OFFSET, RpcPorts
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.policy import is_loopback
 
@@ -36,7 +37,7 @@ PROBE_TIMEOUT_S: Final = 1.0
 
 
 def config_of_hosts(
-    hosts: Sequence[str], replicas: Replicas, rpc_ports: RpcPorts, slaves: int = 1
+    hosts: Sequence[str], replicas: ReplicaCount, rpc_ports: RpcPorts, slaves: int = 1
 ) -> ClusterConfig:
     """The configuration of a new cluster on these hosts, with so many slaves on each. Raises InvalidInput."""
     if len(set(hosts)) != len(hosts):

@@ -43,6 +43,7 @@ from cluster.command_line.private_keys import PROMPT, Password
 from cluster.configuration.cluster_file import (
     CONFIG_FILE,
     ClusterConfig,
+    ReplicaCount,
     SlaveConfig,
     check_config,
     create_secret,
@@ -66,7 +67,6 @@ from cluster.local.directory.ports import PortReservations, check_can_listen
 from cluster.local.directory.rollback import Rollback
 from cluster.local.directory.shape import (
     LOOPBACK,
-    Replicas,
     RpcPorts,
     chosen_rpc_ports,
     new_config,
@@ -104,7 +104,7 @@ class Options(NamedTuple):
     admin_port: int
     min_epoch_ms: int | None
     """The least time between two blocks. None means as before, or else as in the genesis file."""
-    replicas: Replicas | None = None
+    replicas: ReplicaCount | None = None
     """The replicas of each shard. None means as many as before, or else one."""
     dev: bool = False
     """Whether it is a development chain."""

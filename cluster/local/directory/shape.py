@@ -12,7 +12,7 @@ from __future__ import annotations
 import itertools
 import secrets
 from collections.abc import Iterable, Iterator
-from typing import Final, Literal, NamedTuple
+from typing import Final, NamedTuple
 
 import msgspec
 
@@ -22,6 +22,7 @@ from cluster.configuration.cluster_file import (
     EtcdConfig,
     GatewayConfig,
     MasterConfig,
+    ReplicaCount,
     SlaveConfig,
 )
 from cluster.local.directory.ports import PortReservations
@@ -42,8 +43,6 @@ ADMIN_PORT: Final = 8546
 _ANY_PORT: Final = range(10_000, 18_000)
 """Where the search for any free port begins, at random. So a new cluster rarely takes the ports of one that is
 stopped. The ports between the processes, which follow from it, are clear of those of the usual port 8545."""
-
-Replicas = Literal[1, 3, 5]
 
 
 class RpcPorts(NamedTuple):
@@ -67,7 +66,7 @@ def chosen_rpc_ports(
 
 def new_config(
     genesis: Genesis,
-    replicas: Replicas,
+    replicas: ReplicaCount,
     slaves: int | None,
     rpc_ports: RpcPorts,
     ports: PortReservations,
@@ -97,7 +96,7 @@ def new_config(
 
 def with_replicas(
     config: ClusterConfig,
-    replicas: Replicas,
+    replicas: ReplicaCount,
     rpc_ports: RpcPorts,
     ports: PortReservations,
     used: Iterable[str] = (),

@@ -64,6 +64,7 @@ def _store(
             plain, stored = stored, files.enter_context(TemporaryFile(dir=draft.parent))
             Recipients(recipients).encrypt_file(plain, careful_writer(stored, draft.parent))
             stored.seek(0)
+        # typing's BinaryIO lacks the readinto that both of these files have.
         checksum = hashlib.file_digest(stored, "sha256").hexdigest()  # type: ignore[arg-type]
         block = BlockId(header.number, layout.short_hash(header.hash))
         manifest = Manifest(

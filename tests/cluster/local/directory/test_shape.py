@@ -5,11 +5,10 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from cluster.configuration.cluster_file import ClusterConfig
+from cluster.configuration.cluster_file import ClusterConfig, ReplicaCount
 from cluster.local.directory.etcd_member import etcd_member_names
 from cluster.local.directory.ports import PortReservations, reserve_ports
 from cluster.local.directory.shape import (
-    Replicas,
     RpcPorts,
     chosen_rpc_ports,
     new_config,
@@ -37,7 +36,7 @@ def ports(config: ClusterConfig) -> list[int]:
 
 @pytest.mark.parametrize(("replicas", "slaves"), [(1, 2), (3, 3)])
 def test_there_are_as_many_masters_gateways_and_members_of_etcd_as_replicas(
-    replicas: Replicas, slaves: int, reserved: PortReservations
+    replicas: ReplicaCount, slaves: int, reserved: PortReservations
 ) -> None:
     config = new_config(GENESIS, replicas, None, rpc_ports(), reserved)
     assert [len(config.masters), len(config.gateways)] == [replicas, replicas]
@@ -85,7 +84,7 @@ def test_a_later_start_moves_only_the_ports_for_clients(reserved: PortReservatio
     ("shards", "replicas", "slaves"), [(1, 1, 1), (2, 1, 2), (1, 3, 3), (4, 5, 5)]
 )
 def test_the_usual_number_of_slaves_fits_the_shards(
-    shards: int, replicas: Replicas, slaves: int, reserved: PortReservations
+    shards: int, replicas: ReplicaCount, slaves: int, reserved: PortReservations
 ) -> None:
     genesis = msgspec.structs.replace(GENESIS, shard_count=shards)
     assert len(new_config(genesis, replicas, None, rpc_ports(), reserved).slaves) == slaves
