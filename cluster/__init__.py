@@ -9,7 +9,7 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import Final
 
-from quarkparsec.interfaces.libraries import OptionalLibrary
+from quarkparsec.primitives.libraries import OptionalLibrary
 
 ROOT: Final = Path(__file__).parent.parent
 """Where the project is: processes that are started from here import it from there. They run with `python -P`, or

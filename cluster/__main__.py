@@ -34,12 +34,10 @@ from cluster.local.options.flags import log_options
 from cluster.local.sizing.huge_pages import use_huge_pages
 from cluster.migration.directory import migrate
 from cluster.runtime import exit_status
-from cluster.runtime.exit_status import Removed
+from cluster.runtime.exit_status import Removed, explain
 from cluster.runtime.freed_memory import collect_regularly
-from cluster.runtime.lifeline import end_with_parent
 from cluster.runtime.logs import LogOptions, start_logging
-from cluster.runtime.stop_signal import stop_signal
-from cluster.runtime.system_errors import explain
+from cluster.runtime.signals import end_with_parent, stop_signal
 from quarkparsec.errors import Incompatible, InvalidInput, QuarkparsecError
 
 SWITCH_INTERVAL_S: Final = 0.0005
@@ -168,7 +166,7 @@ def log() -> None:
 @name_option
 def refill(config: Path, logs: LogOptions, name: str) -> None:
     """Continue the log in an etcd that has lost it. Name the master with the newest data."""
-    from cluster.master.log_tools import refill_log
+    from cluster.master.consensus.log_tools import refill_log
 
     _run(
         config,
@@ -190,7 +188,7 @@ def refill(config: Path, logs: LogOptions, name: str) -> None:
 @name_option
 def leave(config: Path, logs: LogOptions, name: str) -> None:
     """Let one master go on without etcd. Afterwards, remove etcd and the others from the configuration."""
-    from cluster.master.log_tools import leave_log
+    from cluster.master.consensus.log_tools import leave_log
 
     _run(
         config,

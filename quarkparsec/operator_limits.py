@@ -16,7 +16,7 @@ import msgspec
 
 from quarkparsec.codec.durations import duration_text, parse_duration_ms
 from quarkparsec.errors import InvalidInput
-from quarkparsec.structures.cache import CACHES_BYTES, SHARDS_AT_EASE
+from quarkparsec.primitives.cache import CACHES_BYTES, SHARDS_AT_EASE
 
 Written = bool | int | float | str
 """A value as a flag or cluster.json has it."""

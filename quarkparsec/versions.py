@@ -4,7 +4,8 @@ Two processes work together if neither is too old for the other, and both write 
 other's rows as they are. Data format 6 is format 5 with true blocks (`chain.rules`), shorter rows and pruning.
 Formats 7 to 12 add revisions 1 to 6 of the rules. A database keeps its mark until it gets such a block,
 and a chain makes none while a process is too old for them. From then on, its master refuses such processes. Data of
-format 2 is migrated (`quarkparsec.migration`). Any other format is refused and left alone. It isn't damaged.
+format 2 is migrated (`quarkparsec.maintenance.migration`). Any other format is refused and left alone. It isn't
+damaged.
 
 What a change means for these numbers:
 

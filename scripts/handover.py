@@ -5,7 +5,7 @@ from environment import ensure
 
 ensure()
 
-from cluster.commands.following.handover import main  # noqa: E402 - the environment comes first
+from cluster.commands.producer.handover import main  # noqa: E402 - the environment comes first
 
 if __name__ == "__main__":
     main()

@@ -5,7 +5,7 @@ from environment import ensure
 
 ensure()
 
-from cluster.commands.following.verify import main  # noqa: E402 - the environment comes first
+from cluster.commands.verifying.verify import main  # noqa: E402 - the environment comes first
 
 if __name__ == "__main__":
     main()

@@ -14,7 +14,7 @@ from quarkparsec.operator_limits import (
     Written,
     read_limits,
 )
-from quarkparsec.structures.cache import CACHES_BYTES, SHARDS_AT_EASE, share_of_room
+from quarkparsec.primitives.cache import CACHES_BYTES, SHARDS_AT_EASE, share_of_room
 
 
 @pytest.mark.parametrize(

@@ -11,7 +11,7 @@ from cluster.commands.operating.repair import repair
 from cluster.configuration.cluster_file import load_config
 from cluster.disk.leveldb import LevelDBStore
 from quarkparsec.errors import Incompatible
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.root.genesis import open_root_chain
 from quarkparsec.shard.failure import judge
 from quarkparsec.types import ShardId

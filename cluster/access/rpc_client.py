@@ -1,7 +1,7 @@
 """The client's side of JSON-RPC over HTTP: single calls and batches, over connections that stay open.
 
 The commands use `RpcClient`, which takes no proxy from the environment. A follower sends the same requests with the
-same `post`, but holds its sources to tighter limits (cluster/following/source_client.py).
+same `post`, but holds its sources to tighter limits (cluster/network/source_client.py).
 
 The URL of a cluster's own gateway may have a fragment that says how to recognise its certificate
 (cluster/local/directory/own_urls.py).
@@ -22,7 +22,7 @@ from urllib.parse import urlsplit
 import aiohttp
 import msgspec
 
-from cluster.access.trust import usual_trust
+from cluster.access.certificates import usual_trust
 from quarkparsec.codec.json_text import (
     USUAL_LIMITS,
     JsonLimits,
@@ -32,10 +32,10 @@ from quarkparsec.codec.json_text import (
 )
 from quarkparsec.crypto.json_web_token import make_token
 from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
-from quarkparsec.following.urls import shown_url, without_secrets
 from quarkparsec.jsonrpc.plain_http import SPEAKS_TLS
 from quarkparsec.jsonrpc.rpc_error import UNAUTHORIZED, UNAVAILABLE
 from quarkparsec.jsonrpc.users import is_unauthorized
+from quarkparsec.network.urls import shown_url, without_secrets
 
 CONNECT_TIMEOUT_MS: Final = 2_000
 """A gateway whose host doesn't accept a connection by then is off or cut off. Commands then ask another one."""

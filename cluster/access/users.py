@@ -15,7 +15,7 @@ from cluster.configuration.cluster_file import Authentication
 from cluster.disk.watched import Watched
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.users import TOKEN_PATH, Caller, Grant
-from quarkparsec.structures.cache import Cache
+from quarkparsec.primitives.cache import Cache
 
 RECHECK_MS: Final = 500
 """How often a gateway looks for withdrawals and new keys, and an open WebSocket at its token."""

@@ -1,1 +1,2 @@
-"""Where a continuous backup's files are kept, and how they are encrypted. quarkparsec/backups/ decides the rest."""
+"""Where a continuous backup's files are kept, and how they are encrypted. quarkparsec/maintenance/backups/ decides
+the rest."""

@@ -15,8 +15,8 @@ from typing import Any, BinaryIO, Final
 
 from cluster.backups.extra import load_library
 from cluster.limits import COPIED_ROWS_BYTES
-from quarkparsec.backups.settings import BucketUrl
 from quarkparsec.errors import Corrupt, QuarkparsecError, Rejected, Unavailable
+from quarkparsec.maintenance.backups.settings import BucketUrl
 
 CONNECT_TIMEOUT_S: Final = 5
 READ_TIMEOUT_S: Final = 20

@@ -13,7 +13,7 @@ from cluster.disk import bounded
 from cluster.disk.durable import make_folder, sync_folder, write_file
 from cluster.disk.workspace import leave_room
 from cluster.limits import COPIED_ROWS_BYTES
-from cluster.runtime.system_errors import explain
+from cluster.runtime.exit_status import explain
 from quarkparsec.errors import Corrupt, Rejected, Unavailable
 
 

@@ -8,8 +8,8 @@ from typing import BinaryIO, Protocol
 
 from cluster.backups.bucket import Bucket
 from cluster.backups.folder import Folder
-from quarkparsec.backups.repository import Files
-from quarkparsec.backups.settings import parse_bucket_url
+from quarkparsec.maintenance.backups.repository import Files
+from quarkparsec.maintenance.backups.settings import parse_bucket_url
 
 
 class Place(Files, Protocol):

@@ -14,7 +14,7 @@ from typing import Final
 import msgspec
 
 from cluster import ROOT
-from cluster.runtime.lifeline import tied_environment
+from cluster.runtime.signals import tied_environment
 from quarkparsec.wire.health import BackupStatus
 
 ROUND_MS: Final = 3_000

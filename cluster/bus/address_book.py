@@ -1,7 +1,7 @@
 """The masters, gateways and etcd members, as cluster.json has them now.
 
-Hosts come and go, and the launchers write that into their cluster.json (cluster/master/roster.py). Running processes
-take only from the changed file which of these there are, and where. Slaves are in the topology.
+Hosts come and go, and the launchers write that into their cluster.json (cluster/master/consensus/roster.py). Running
+processes take only from the changed file which of these there are, and where. Slaves are in the topology.
 """
 
 from __future__ import annotations

@@ -26,15 +26,14 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
+import math
+import time
 from collections.abc import Callable, Coroutine
 from functools import partial
 from typing import Any, Final, Protocol, cast
 
-from cluster.bus.complaints import Complaints
 from cluster.bus.credentials import Credentials as Credentials
-from cluster.bus.open_requests import OpenRequests
-from cluster.bus.port_probe import FarEnd, far_end
-from cluster.bus.tcp_counters import TcpCounters
+from cluster.bus.tcp import FarEnd, TcpCounters, far_end
 from cluster.bus.tls import Tunnel
 from cluster.limits import (
     BEAT_MS,
@@ -66,6 +65,38 @@ from quarkparsec.wire.envelope import (
     to_failure,
 )
 from quarkparsec.wire.session import Peer, Phase
+
+PAUSE_S: Final = 1.0
+
+_REST_S: Final = 0.000_002
+"""The least time between two looks at all requests, for each of them. Thousands may expire one after the other."""
+
+
+# Log throttle: warnings about peers that haven't said who they are, at most one a second.
+#
+# Anybody who reaches a port can cause such a warning, again and again. Without a limit, that would fill the disk.
+
+
+class Complaints:
+    """The warnings of one process."""
+
+    def __init__(self, log: logging.Logger) -> None:
+        self._log: Final = log
+        self._next_s = 0.0
+        """When the next one may be written."""
+        self._left_out = 0
+
+    def warn(self, message: str) -> None:
+        """Write a warning, or count it."""
+        now_s = time.monotonic()
+        if now_s < self._next_s:
+            self._left_out += 1
+            return
+        self._next_s = now_s + PAUSE_S
+        more = f" ({self._left_out} similar warnings were left out)" if self._left_out else ""
+        self._left_out = 0
+        self._log.warning("%s%s", message, more)
+
 
 log = logging.getLogger("bus")
 complaints: Final = Complaints(log)
@@ -575,3 +606,63 @@ async def stay_connected(
             finally:
                 connection.close()
         await asyncio.sleep(RECONNECT_DELAY_MS / 1000)
+
+
+# The requests of one connection that wait for their answers, and their deadlines.
+#
+# Nearly all are answered long before their deadline, and a timer for each would cost as much as encoding it. So they
+# share one timer, which is only moved if it would be late.
+
+
+class OpenRequests:
+    """Numbers the requests, and says which have waited too long."""
+
+    def __init__(self, give_up: Callable[[int, int], None]) -> None:
+        """`give_up` gets the id and the timeout of each request that isn't answered in time."""
+        self.waiting: Final[dict[int, tuple[asyncio.Future[Message], float, int]]] = {}
+        """By id: the answer, the deadline by the loop's clock, and the timeout. A requester removes its own."""
+        self._loop: Final = asyncio.get_running_loop()
+        self._give_up: Callable[[int, int], None] | None = give_up
+        self._next_id = 1
+        self._timer: asyncio.TimerHandle | None = None
+        self._timer_s = math.inf
+
+    def add(self, timeout_ms: int) -> tuple[int, asyncio.Future[Message]]:
+        """The id and the answer of a new request. Raises Unavailable."""
+        if len(self.waiting) >= CONNECTION_REQUESTS_MAX:
+            raise Unavailable("too many requests in flight, try again in a moment")
+        request_id, self._next_id = self._next_id, self._next_id + 2
+        answer, end_s = self._loop.create_future(), self._loop.time() + timeout_ms / 1000
+        self.waiting[request_id] = answer, end_s, timeout_ms
+        if end_s < self._timer_s:
+            self._wake_at(end_s)
+        return request_id, answer
+
+    def answer(self, request_id: int, message: Message) -> None:
+        """Hand an answer to its requester, if that still waits."""
+        found = self.waiting.get(request_id)
+        if found is not None and not found[0].done():
+            found[0].set_result(message)
+
+    def close(self, peer: str) -> None:
+        """Fail all requests: the connection to `peer` was lost."""
+        self._wake_at(math.inf)
+        self._give_up = None  # or a cycle keeps the connection and its buffers
+        for answer, _, _ in self.waiting.values():
+            if not answer.done():
+                answer.set_exception(Unavailable(f"the connection to {peer} was lost"))
+
+    def _wake_at(self, time_s: float) -> None:
+        if self._timer is not None:
+            self._timer.cancel()
+        self._timer_s = time_s
+        self._timer = None if time_s == math.inf else self._loop.call_at(time_s, self._expire)
+
+    def _expire(self) -> None:
+        now_s, next_s = max(self._timer_s, self._loop.time()), math.inf
+        for request_id, (answer, end_s, timeout_ms) in self.waiting.items():
+            if end_s > now_s:
+                next_s = min(next_s, end_s)
+            elif self._give_up is not None and not answer.done():
+                self._give_up(request_id, timeout_ms)
+        self._wake_at(max(next_s, now_s + _REST_S * len(self.waiting)))

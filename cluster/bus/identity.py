@@ -20,7 +20,7 @@ from cluster.configuration.cluster_file import (
 from cluster.configuration.genesis_file import load_genesis
 from cluster.disk.watched import Watched
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.interfaces.progress import Track, untracked
+from quarkparsec.primitives.progress import Track, untracked
 from quarkparsec.wire.session import Peer, Role
 
 

@@ -22,7 +22,7 @@ import contextlib
 from typing import Final
 
 from cluster.bus.connection import Connection
-from cluster.bus.port_probe import FarEnd, is_refused
+from cluster.bus.tcp import FarEnd, is_refused
 from cluster.limits import LEASE_RENEWAL_MS, MASTER_RESTART_MS, SILENCE_MS
 from cluster.runtime.driver import awake_or_asleep_ms
 from quarkparsec.errors import Unavailable

@@ -14,11 +14,11 @@ from typing import Any, Final, NamedTuple
 from cluster.bus.connection import Connection, Credentials, stay_connected
 from cluster.limits import CALL_TIMEOUT_MS, REQUEST_TIMEOUT_MS
 from cluster.runtime.driver import now_ms
-from quarkparsec.calls.messages import SandboxQuery
 from quarkparsec.errors import InvalidInput, Unavailable
 from quarkparsec.operator_limits import Limits
 from quarkparsec.root.failover.packet_loss import PacketLoss, Packets
 from quarkparsec.root.topology import SlavePlace, Topology
+from quarkparsec.shard.calls.messages import SandboxQuery
 from quarkparsec.wire.envelope import Beat, Message
 from quarkparsec.wire.session import Peer, Role
 

@@ -9,7 +9,7 @@ from typing import Final
 
 from cluster.bus.connection import Connection, stay_connected
 from cluster.bus.identity import Identity
-from cluster.disk.free_space import DISK_RESERVE_BYTES, free_bytes
+from cluster.disk.faults import DISK_RESERVE_BYTES, free_bytes
 from cluster.disk.last_backup import last_backup_s
 from cluster.disk.monitor import disk_monitor
 from cluster.limits import REPORT_MS

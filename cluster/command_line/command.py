@@ -17,8 +17,7 @@ from typing import Any, Final
 
 import click
 
-from cluster.runtime.exit_status import INCOMPATIBLE, NOT_TRIED
-from cluster.runtime.system_errors import explain
+from cluster.runtime.exit_status import INCOMPATIBLE, NOT_TRIED, explain
 from quarkparsec.errors import Corrupt, Incompatible, QuarkparsecError, Rejected
 
 CONTEXT_SETTINGS: Final = {

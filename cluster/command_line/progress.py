@@ -15,7 +15,7 @@ from collections.abc import Callable, Collection, Iterator
 from contextlib import closing, contextmanager
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from quarkparsec.interfaces.progress import Step, Track, untracked
+from quarkparsec.primitives.progress import Step, Track, untracked
 
 if TYPE_CHECKING:  # rich loads slowly, and masters, slaves and gateways draw nothing
     from rich.console import Console

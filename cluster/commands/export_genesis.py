@@ -19,10 +19,10 @@ from cluster.configuration.genesis_file import read_genesis
 from cluster.disk.durable import write_file
 from cluster.disk.workspace import interruptible
 from cluster.local.directory.layout import DataDirectory
-from quarkparsec.audit.exporting import Export
 from quarkparsec.chain.genesis.file import encode_file, plain_fields
 from quarkparsec.development.copies import commit_amendments
 from quarkparsec.errors import InvalidInput
+from quarkparsec.maintenance.audit.exporting import Export
 from quarkparsec.root.store import RootStore
 
 UNFINISHED_PREFIX: Final = "unfinished-export-"

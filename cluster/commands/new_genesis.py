@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import secrets
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Mapping
 from fractions import Fraction
 from pathlib import Path
 from typing import Any, Final
@@ -21,6 +21,7 @@ from cluster.command_line.options import (
 )
 from cluster.commands.allow_lists import (
     EVERYBODY,
+    Accounts,
     deployer_notes,
     edited,
     edited_denials,
@@ -32,15 +33,10 @@ from cluster.commands.members.options import (
     threshold_option,
     with_approvers,
 )
-from cluster.commands.role_contracts import (
-    add_role_contracts,
-    admin_option,
-    circulating,
-    with_sender_role,
-)
 from cluster.commands.rule_options import (
     block_option,
     key_option,
+    permission_option,
     rule_options,
     shown_fee_rule,
 )
@@ -52,14 +48,14 @@ from cluster.configuration.genesis_file import (
     usual_template,
 )
 from cluster.disk.durable import write_file
-from cluster.following.keys import add_key, key_beside
 from cluster.gateway.page.faucet_key import faucet_key_beside
 from cluster.local.directory.rollback import Rollback
 from cluster.local.sizing.choice import small_machine_notes
+from cluster.network.keys import add_key, key_beside
 from cluster.runtime.cores import usable_cores
 from quarkparsec.chain.fees import TRANSACTION_GAS, lowest_base_fee
 from quarkparsec.chain.genesis import Genesis, parse_genesis
-from quarkparsec.chain.genesis.accounts import read_long_address
+from quarkparsec.chain.genesis.accounts import read_long_address, write_contract
 from quarkparsec.chain.genesis.file import encode_file, plain_fields
 from quarkparsec.chain.genesis.translation import gas_limit_max
 from quarkparsec.chain.genesis.values import (
@@ -70,13 +66,14 @@ from quarkparsec.chain.genesis.values import (
     read_number,
 )
 from quarkparsec.chain.members.quorum import usual_threshold
-from quarkparsec.chain.permissions.roles import MINTER
+from quarkparsec.chain.permissions.roles import MINTER, ListRole, first_entry, roles_in
 from quarkparsec.chain.rules import USUAL_DOUBLING_S
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.checksum import with_checksum
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import InvalidInput
 from quarkparsec.limits import POLLED_EPOCH_MS
+from quarkparsec.state.spreading import DEPLOYER_LIST, SENDER_LIST
 from quarkparsec.types import Address, Recipient, home_key
 
 WEI_PER_ETHER: Final = 10**18
@@ -91,6 +88,57 @@ _PLACEHOLDERS: Final = (0, 0xFEE00)
 _ETHER: Final = re.compile(r"\d{1,60}(?:\.\d{1,18})?", re.ASCII)
 
 Gift = tuple[Recipient, int]
+
+_CONTRACTS: Final = {"sender": SENDER_LIST, "deployer": DEPLOYER_LIST, "minter": MINTER}
+
+
+# The options of `new-genesis` that give a chain subnet-evm's allow-lists and its minter.
+
+
+def admin_option(role: str, effect: str) -> Callable[[Callable[..., None]], Callable[..., None]]:
+    """The option `--sender-admin`, `--deployer-admin` or `--minter-admin`."""
+    return permission_option(
+        f"--{role}-admin",
+        type=Accounts(for_none=None),
+        multiple=True,
+        help=f"{effect} accounts give and take those roles, by transactions. Can be repeated.",
+    )
+
+
+def add_role_contracts(
+    fields: dict[str, Any], options: Mapping[str, Any], faucet: Recipient | None
+) -> None:
+    """Put the contracts that have admins into the fields of a file. The other admins and the faucet may send. Raises
+    InvalidInput."""
+    admins = {
+        role: [read_address(each) for some in options[f"{role}_admin"] for each in some]
+        for role in _CONTRACTS
+    }
+    for role, contract in _CONTRACTS.items():
+        if not admins[role]:
+            continue
+        if data(contract) in fields["alloc"]:
+            raise InvalidInput(
+                f"--{role}-admin: the file has an account at {data(contract)} already"
+            )
+        others = [faucet, *admins["deployer"], *admins["minter"]] if role == "sender" else []
+        roles = dict.fromkeys(filter(None, others), ListRole.ENABLED)
+        roles |= dict.fromkeys(admins[role], ListRole.ADMIN)
+        fields["alloc"][data(contract)] = write_contract(first_entry(contract, roles))
+        if contract != MINTER:
+            fields[f"{role}_roles"] = True
+
+
+def with_sender_role(genesis: Genesis) -> set[Recipient]:
+    """The accounts with a role in the first list of senders."""
+    entries = genesis.alloc.entries
+    return set(roles_in(entries[SENDER_LIST].storage if SENDER_LIST in entries else {}))
+
+
+def circulating(genesis: Genesis) -> int:
+    """The first supply without the minter's reserve."""
+    minter = genesis.alloc.entries.get(MINTER)
+    return genesis.supply - (minter.balance if minter and minter.code else 0)
 
 
 class _Gift(ValueType[Gift]):

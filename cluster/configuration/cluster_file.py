@@ -25,20 +25,19 @@ import msgspec
 from cluster.disk import bounded
 from cluster.disk.checkpoint import is_database
 from cluster.disk.durable import write_file
-from quarkparsec.backups.settings import check_backup
 from quarkparsec.chain.genesis.values import read_checked_address
 from quarkparsec.codec.json_text import read_typed_json
 from quarkparsec.codec.quantities import parse_data
 from quarkparsec.codec.text import plain_json, with_line
 from quarkparsec.errors import MALFORMED, InvalidInput
-from quarkparsec.following.urls import check_url, may_have_secret
 from quarkparsec.jsonrpc.limits import RPC_BUDGET_PER_SECOND
-from quarkparsec.jsonrpc.policy import LOCALHOST, AccessPolicy, is_loopback
-from quarkparsec.jsonrpc.proxies import parse_proxies
-from quarkparsec.migration.files import current_config
+from quarkparsec.jsonrpc.policy import LOCALHOST, AccessPolicy, is_loopback, parse_proxies
+from quarkparsec.maintenance.backups.settings import check_backup
+from quarkparsec.maintenance.migration.files import current_config
+from quarkparsec.network.urls import check_url, may_have_secret
 from quarkparsec.operator_limits import Limits, Written, read_limits
-from quarkparsec.placement.control_plane import Learner
-from quarkparsec.root.retention.window import Retention, parse_retention
+from quarkparsec.replication.placement.control_plane import Learner
+from quarkparsec.root.retention import Retention, parse_retention
 from quarkparsec.root.topology import SlavePlace
 from quarkparsec.types import Hash32, Recipient
 from quarkparsec.versions import FIRST_FORMAT, check_format

@@ -39,8 +39,8 @@ from quarkparsec.chain.genesis.file import (
 from quarkparsec.chain.genesis.importing import Imported, import_genesis
 from quarkparsec.codec.json_text import GENESIS_LIMITS, read_typed_json
 from quarkparsec.errors import MALFORMED, InvalidInput
-from quarkparsec.interfaces.progress import Track, untracked
 from quarkparsec.limits import MINED_BLOCKS_MAX, START_BLOCK_MAX
+from quarkparsec.primitives.progress import Track, untracked
 
 DEVNET: Final = GENESIS_FILES / "devnet.json"
 TESTNET: Final = GENESIS_FILES / "testnet.json"

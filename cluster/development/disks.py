@@ -6,16 +6,14 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from cluster.disk.checkpoint import copy_database
+from cluster.disk.checkpoint import DRAFT_SUFFIX, copy_database, open_database
 from cluster.disk.durable import rename
 from cluster.disk.leveldb import LevelDBStore, Sharers
-from cluster.disk.locating import candidates
 from cluster.disk.monitor import disk_monitor
-from cluster.disk.shard_folders import ShardFolders, shard_folder
-from cluster.disk.splitting import DRAFT_SUFFIX, open_database
+from cluster.disk.shard_folders import ShardFolders, candidates, shard_folder
 from cluster.disk.topology_file import TOPOLOGY_FILE, save_topology
 from quarkparsec.errors import Corrupt
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.root.store import RootStore
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import ShardId

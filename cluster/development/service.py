@@ -9,49 +9,85 @@ from __future__ import annotations
 import asyncio
 import logging
 import time
-from collections import defaultdict
+from collections import defaultdict, deque
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Final
 
 from cluster.bus.identity import Identity
 from cluster.development.disks import FolderDisks, MemoryDisks
-from cluster.development.indexing import DevIndexing
-from cluster.development.placing import Placing
-from cluster.development.status import Status
 from cluster.limits import DISK_LOOK_MS
 from cluster.master.root_reads import read_root
+from cluster.metrics.master_meter import MasterMeter
+from cluster.metrics.slave_meter import SlaveMeter
 from cluster.runtime.driver import now_ms
 from cluster.slave.crash_file import CrashFile
 from cluster.slave.journal_file import JournalFile
+from quarkparsec.broker.broker import TicketCounts
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.rules import RuleChange
 from quarkparsec.codec import rlp
 from quarkparsec.development.chain import DevChain
 from quarkparsec.development.console import line_of
+from quarkparsec.development.databases import DevDatabases
 from quarkparsec.development.reading import Reading, ShardMessage
 from quarkparsec.development.reorg import reorganize
 from quarkparsec.development.sequencer import Sealed
-from quarkparsec.errors import DiskFault, Rejected, Unavailable
-from quarkparsec.gateway.filter_store import FilterStore
+from quarkparsec.errors import (
+    DiskFault,
+    PrunedHistory,
+    QuarkparsecError,
+    Rejected,
+    Unavailable,
+    answer_of,
+)
+from quarkparsec.jsonrpc.gateway.filter_store import FilterStore
+from quarkparsec.limits import INDEX_LOOK_MS
+from quarkparsec.primitives.cache import Cache
+from quarkparsec.primitives.store import Store
+from quarkparsec.replication.txpools.crash_guard import (
+    RETURNING_SUSPECT_MS,
+    CrashGuard,
+    calls_among,
+)
 from quarkparsec.root.genesis import open_root_chain
 from quarkparsec.root.store import RootStore
+from quarkparsec.root.topology import Move, SlavePlace
+from quarkparsec.shard.blocks.building import Callees
+from quarkparsec.shard.events import BlockCommitted, RunsUndone
+from quarkparsec.shard.index.indexer import Indexer
+from quarkparsec.shard.index.steps import finish
+from quarkparsec.shard.index.tracing import callees_in, query_for, untraced_blocks
 from quarkparsec.shard.txpool.arrivals import Arrivals
 from quarkparsec.shard.txpool.stranded import in_nonce_order
-from quarkparsec.structures.cache import Cache
-from quarkparsec.types import Epoch, Hash32, Stage
-from quarkparsec.waiting.crash_guard import RETURNING_SUSPECT_MS, CrashGuard, calls_among
+from quarkparsec.types import Epoch, Hash32, ShardId, Stage
+from quarkparsec.versions import RELEASE
 from quarkparsec.wire import development as wire
 from quarkparsec.wire import queries
 from quarkparsec.wire.envelope import Message
-from quarkparsec.wire.health import ReadMeasurements
+from quarkparsec.wire.health import (
+    ClusterHealth,
+    Measurements,
+    ProcessView,
+    ReadMeasurements,
+    ReplicaStage,
+    ReplicaView,
+)
+from quarkparsec.wire.moves import MoveStage
 from quarkparsec.wire.network import NetworkOrder, NetworkQuery, ShowSuccession
 from quarkparsec.wire.operations import (
+    AddSlave,
     ChangeRules,
     Cleared,
     ClearPools,
     ClockOrder,
+    DrainView,
+    Moves,
+    MoveShard,
+    MoveView,
     Operation,
     PoolsCleared,
+    RemoveSlave,
     Reshard,
     Resharded,
     RulesChanged,
@@ -63,6 +99,7 @@ from quarkparsec.wire.root_queries import (
     TroubleChanged,
     WentBack,
 )
+from quarkparsec.wire.traces import Traces, TraceTransactions
 
 FAILURES_KEPT: Final = 4_096
 """The failed transactions whose reasons are remembered. A sender asks for one at once."""
@@ -71,6 +108,12 @@ log = logging.getLogger("master")
 
 Subscriber = Callable[[Message], None]
 _Change = queries.Admit | wire.Order | wire.Drop | Reshard | ChangeRules | Operation
+
+REST_S: Final = 0.02
+"""The pause between two batches while there is more to do. Requests are answered meanwhile."""
+
+MOVES_SHOWN: Final = 16
+"""The latest moves, of which an operator is told."""
 
 
 class ChainService:
@@ -386,3 +429,150 @@ def _start_timer(time_ms: int) -> Callable[[], bool]:
     """Begin to count CPU time: this thread's alone, because the others may be a test's."""
     end_s = time.thread_time() + time_ms / 1000
     return lambda: time.thread_time() > end_s
+
+
+# Keeps the history index of a development chain up to date, one batch between two requests.
+
+
+class DevIndexing:
+    """The indexing of all shards. It begins at once."""
+
+    def __init__(
+        self,
+        databases: DevDatabases,
+        trace: Callable[[TraceTransactions], Message],
+        *,
+        is_enabled: bool,
+    ) -> None:
+        self._databases: Final = databases
+        self._trace: Final = trace
+        self._is_enabled: Final = is_enabled
+        self._indexers: dict[Store, Indexer] = {}
+        self._timer = asyncio.get_running_loop().call_later(INDEX_LOOK_MS / 1000, self._look)
+
+    def close(self) -> None:
+        self._timer.cancel()
+
+    def _look(self) -> None:
+        self._indexers = {
+            each: self._indexers.get(each) or Indexer(is_enabled=self._is_enabled)
+            for each in self._databases.stores
+        }
+        has_worked = False
+        with suppress(QuarkparsecError):  # the next block reports a full or damaged disk
+            has_worked = any(self._work(*each) for each in self._indexers.items())
+        pause_s = REST_S if has_worked else INDEX_LOOK_MS / 1000
+        self._timer = asyncio.get_running_loop().call_later(pause_s, self._look)
+
+    def _work(self, store: Store, indexer: Indexer) -> bool:
+        if batch := finish(indexer.next_batch(store)):
+            store.write(batch, sync=False)
+            return True
+        tried: dict[int, Callees | None] = dict.fromkeys(untraced_blocks(store))
+        for epoch in tried:
+            with suppress(PrunedHistory, Rejected):
+                shard_count = self._databases.chain.require(Epoch(epoch - 1)).shard_count
+                answer = self._trace(query_for(store, epoch, shard_count))
+                tried[epoch] = callees_in(answer_of("the chain", answer, Traces))
+        if tried:
+            store.write(finish(indexer.add_callees(store, tried)), sync=False)
+        return bool(tried)
+
+
+# Moves of shards, and slaves that join and leave, on a development chain. Each is done at once.
+
+
+class Placing:
+    """Which slave's folder has which shard."""
+
+    def __init__(self, databases: DevDatabases) -> None:
+        self._databases: Final = databases
+        self._moves: Final = deque[MoveView](maxlen=MOVES_SHOWN)
+        self._drain: DrainView | None = None
+
+    def apply(self, operation: Operation) -> Moves:
+        """Carry out an operation. Raises Rejected."""
+        databases = self._databases
+        match operation:
+            case MoveShard():
+                self._move(operation.shard_id, operation.slave)
+            case AddSlave():
+                place = SlavePlace(operation.name, operation.host, operation.port)
+                databases.rearrange(databases.topology.joined(place))
+            case RemoveSlave():
+                self._remove(operation.name)
+        return Moves(list(self._moves), self._drain)
+
+    def _move(self, shard_id: ShardId, target: str) -> None:
+        before = self._databases.topology
+        self._databases.rearrange(before.moved(Move(shard_id, target)))
+        size, now = self._databases.stores[shard_id].size_bytes(), now_ms()
+        source = before.holder(shard_id)
+        self._moves.append(
+            MoveView(shard_id, source, target, MoveStage.DONE, "", 0, size, size, now, now)
+        )
+
+    def _remove(self, name: str) -> None:
+        databases = self._databases
+        others = [each.name for each in databases.topology.slaves if each.name != name]
+        if not others:
+            raise Rejected(f"{name} is the only slave")
+        for shard_id in databases.topology.held_by(name):
+            self._move(
+                shard_id, min(others, key=lambda each: len(databases.topology.held_by(each)))
+            )
+        databases.rearrange(databases.topology.left(name))
+        self._drain = DrainView(name, True, "")
+
+
+# What operators see of a development chain: its processes and its metrics.
+
+
+class Status:
+    """Everybody is always there, because one process answers for all."""
+
+    def __init__(self, identity: Identity, chain: DevChain) -> None:
+        self._identity: Final = identity
+        self._chain: Final = chain
+        self._meters: Final[dict[str, SlaveMeter]] = {}
+
+    def health(self) -> ClusterHealth:
+        config, topology = self._identity.config, self._chain.databases.topology
+        processes = [
+            *(ProcessView("master", each.name, True, 0, None, RELEASE) for each in config.masters),
+            *(
+                ProcessView("gateway", each.name, False, 0, None, RELEASE)
+                for each in config.gateways
+            ),
+            *(
+                ProcessView("slave", each.name, False, 0, None, RELEASE)
+                for each in topology.slaves
+            ),
+        ]
+        replicas = [
+            [ReplicaView(each, ReplicaStage.LEADING, 0, None, "")] for each in topology.holders
+        ]
+        return ClusterHealth(processes, replicas)
+
+    def count(self, sealed: Sealed) -> None:
+        """Count a committed block."""
+        for shard_id, built in sealed.shards.items():
+            meter = self._meter(self._chain.databases.topology.holder(shard_id))
+            meter.count(shard_id, BlockCommitted(built.block, (), (), TicketCounts()), 0)
+            meter.count_faults(shard_id, RunsUndone(built.faults))
+
+    def measure(self, name: str) -> Measurements:
+        """The metrics of a slave's shards. The master has those of the process."""
+        databases = self._chain.databases
+        if databases.topology.slave(name) is None:
+            master = self._identity.folder / self._identity.config.masters[0].name
+            return Measurements(list(MasterMeter(master).measure()))
+        held = databases.topology.held_by(name)
+        sizes_bytes = {each: databases.stores[each].size_bytes() for each in held}
+        pools = {each: self._chain.pools.of_shard[each] for each in held}
+        return Measurements(list(self._meter(name).measure_shards(sizes_bytes, pools)))
+
+    def _meter(self, slave: str) -> SlaveMeter:
+        if slave not in self._meters:
+            self._meters[slave] = SlaveMeter(self._identity.folder / slave)
+        return self._meters[slave]

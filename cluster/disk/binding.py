@@ -2,7 +2,7 @@
 
 from importlib.util import find_spec
 
-from quarkparsec.interfaces.libraries import OptionalLibrary
+from quarkparsec.primitives.libraries import OptionalLibrary
 
 with OptionalLibrary("plyvel") as _library:
     import plyvel

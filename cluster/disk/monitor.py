@@ -15,8 +15,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
-from cluster.disk.faults import probe
-from cluster.disk.free_space import check_room, shortage
+from cluster.disk.faults import check_room, probe, shortage
 from cluster.limits import DISK_LOOK_MS
 from quarkparsec.errors import DiskFault
 from quarkparsec.root.failover.stalls import PROBE_MS, DiskWatch

@@ -13,8 +13,8 @@ from typing import Final, Protocol
 
 from cluster.disk.leveldb import LevelDBStore
 from cluster.limits import DISK_LOOK_MS
-from quarkparsec.interfaces.store import WriteBatch
-from quarkparsec.structures.duty_cycle import rest_s
+from quarkparsec.primitives.duty_cycle import rest_s
+from quarkparsec.primitives.store import WriteBatch
 
 REST_FACTOR: Final = 2
 """After each piece, the pruner rests this many times as long: blocks need the same interpreter."""

@@ -18,7 +18,8 @@ from pathlib import Path
 from typing import Final
 
 from cluster.disk.durable import make_folder, rename
-from quarkparsec.moving.arrival import Whole
+from quarkparsec.replication.moves.arrival import Whole
+from quarkparsec.root.topology import Topology
 from quarkparsec.types import ShardId
 from quarkparsec.wire.moves import MoveId
 
@@ -108,3 +109,21 @@ class ShardFolders:
             gone = self.path / f"{path.name.partition('.')[0]}.gone"
             rename(path, gone)
             shutil.rmtree(gone)
+
+
+# Where the databases of each shard are.
+#
+# The topology of the root chain says which slaves have a replica of a shard. After a move, the folder there may still
+# have the name of a finished copy, if the slave stopped before it could rename it. A shard that was just split off
+# may have no folder yet; then the folder of its parent, which has not split yet, holds the entries of both.
+
+
+def candidates(topology: Topology, shard_id: ShardId, name: str, data_dir: Path) -> Iterator[Path]:
+    """Folders that may hold a slave's replica of a shard, relative to the data directory, the most likely first."""
+    slave = Path(name)
+    yield slave / shard_folder(shard_id)
+    copies = (data_dir / slave).glob(f"{shard_folder(shard_id)}.whole-*")
+    yield from (path.relative_to(data_dir) for path in sorted(copies))
+    before = topology.shard_count // 2
+    if shard_id >= before > 0:
+        yield slave / shard_folder(ShardId(shard_id - before))

@@ -16,7 +16,7 @@ from cluster.disk.leveldb import LevelDBStore, Sharers
 from cluster.disk.open_files import allow_open_files
 from cluster.disk.shard_folders import shard_folder
 from quarkparsec.errors import DiskFull
-from quarkparsec.interfaces.store import WriteBatch
+from quarkparsec.primitives.store import WriteBatch
 from quarkparsec.types import ShardId
 
 BACKUP_RESERVE_BYTES: Final = 256 * 2**20

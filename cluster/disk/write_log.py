@@ -1,4 +1,4 @@
-"""Makes LevelDB's logs keep the promise of `quarkparsec.interfaces.store`: a power cut leaves a prefix of the writes.
+"""Makes LevelDB's logs keep the promise of `quarkparsec.primitives.store`: a power cut leaves a prefix of the writes.
 
 LevelDB appends each batch to a log. When its write buffer is full, it begins a new log, and doesn't sync the old one.
 A power cut could then keep later writes and lose earlier ones. Syncing the old log afterwards is too late, because

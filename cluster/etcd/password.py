@@ -6,7 +6,7 @@ from contextlib import closing, suppress
 from typing import Any
 
 from cluster.limits import ETCD_TIMEOUT_MS
-from cluster.master.etcd import Access, Etcd
+from cluster.master.consensus.etcd_client import Access, Etcd
 from quarkparsec.errors import Rejected, Unavailable
 
 

@@ -17,11 +17,9 @@ from typing import Any, Final, cast
 from msgspec.structs import replace
 
 from cluster.bus.identity import Identity
-from cluster.following.forwarding import Forwarder
 from cluster.gateway.admission import Admission
 from cluster.gateway.block_waits import BlockWaits
-from cluster.gateway.load import recent_transactions
-from cluster.gateway.load_cache import LoadCache
+from cluster.gateway.load import LoadCache, recent_transactions
 from cluster.gateway.pending import next_plan, pending_block
 from cluster.gateway.range_server import RangeServer
 from cluster.gateway.read_cache import AccountCache, CallCache
@@ -34,6 +32,7 @@ from cluster.gateway.tracing.revert_data import RevertData
 from cluster.gateway.transaction_search import TransactionSearch
 from cluster.gateway.workbench import Workbench
 from cluster.limits import LARGE_PIECE_BYTES, LARGE_VIEW_ITEMS
+from cluster.network.forwarding import Forwarder
 from cluster.runtime.driver import now_ms
 from quarkparsec.chain.block import BodyEntry, RootBlock
 from quarkparsec.chain.rules import ChainRules, RuleChange
@@ -43,8 +42,8 @@ from quarkparsec.errors import (
     Unavailable,
     answer_of,
 )
-from quarkparsec.gateway.history_account import with_history
 from quarkparsec.jsonrpc.arguments.block import is_committed
+from quarkparsec.jsonrpc.gateway.history_account import with_history
 from quarkparsec.jsonrpc.next_block import rules_after
 from quarkparsec.jsonrpc.node import (
     ClusterView,
@@ -57,12 +56,12 @@ from quarkparsec.jsonrpc.node import (
 )
 from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPositions
 from quarkparsec.jsonrpc.pubsub.lost_arrivals import with_lost_arrivals
-from quarkparsec.queries.accounts import ReadPendingNonce
-from quarkparsec.queries.blocks import MinedTransaction, ReadSize
-from quarkparsec.queries.query import Query, Result
-from quarkparsec.queries.table import read_response
 from quarkparsec.root.blocks import swept_percent
 from quarkparsec.root.epoch_plan import EpochPlan
+from quarkparsec.shard.queries.accounts import ReadPendingNonce
+from quarkparsec.shard.queries.blocks import MinedTransaction, ReadSize
+from quarkparsec.shard.queries.query import Query, Result
+from quarkparsec.shard.queries.table import read_response
 from quarkparsec.types import (
     Address,
     Epoch,

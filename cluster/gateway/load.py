@@ -2,17 +2,29 @@
 
 from __future__ import annotations
 
+import asyncio
+from collections.abc import Awaitable, Callable
 from typing import Final
 
 from quarkparsec.chain.block import RootBlock
+from quarkparsec.errors import QuarkparsecError, answer_of
 from quarkparsec.jsonrpc.node import Node
+from quarkparsec.root.load.advice import unknown
 from quarkparsec.types import Epoch
+from quarkparsec.wire.envelope import Message
+from quarkparsec.wire.load import Limit, LoadReport, ReadLoad
 
 LOAD_S: Final = 600
 """The time before the head that counts. A burst of seconds is no reason to move a shard, nor is an old one."""
 
 SAMPLED_BLOCKS_MAX: Final = 1_024
 """Blocks that are read. Ten minutes may have 30,000, so these are spread evenly over them."""
+
+KEPT_S: Final = 1.0
+"""Clients get the same answer for this long, even if it says that the master gave none."""
+
+PATIENCE_S: Final = 1.5
+"""The time for the master to answer. `status` waits a little longer than this."""
 
 
 async def recent_transactions(node: Node, head: RootBlock) -> list[int]:
@@ -38,3 +50,34 @@ async def _first_since(node: Node, head: RootBlock, time_s: int) -> int:
             (block.number + 1, high) if block.header.timestamp < time_s else (low, block.number)
         )
     return low
+
+
+# A cache of the master's report on the load. All clients share one query, so no number of them loads the master.
+
+
+class LoadCache:
+    """The last report that one gateway process has got."""
+
+    def __init__(self, request: Callable[[Message], Awaitable[Message]]) -> None:
+        """`request` asks the leading master."""
+        self._request: Final = request
+        self._asking: asyncio.Task[LoadReport] | None = None
+        self._kept_until_s = 0.0
+
+    async def report(self) -> LoadReport:
+        """A recent report, or one that says why there is none."""
+        is_old = asyncio.get_running_loop().time() >= self._kept_until_s
+        if self._asking is None or (self._asking.done() and is_old):
+            self._asking = asyncio.create_task(self._ask())
+        return await asyncio.shield(self._asking)  # a client that leaves doesn't end it
+
+    async def _ask(self) -> LoadReport:
+        try:
+            async with asyncio.timeout(PATIENCE_S):
+                return answer_of("the master", await self._request(ReadLoad()), LoadReport)
+        except TimeoutError:
+            return LoadReport(Limit.UNKNOWN, unknown("the master doesn't answer"))
+        except QuarkparsecError as error:  # that of an earlier release says to finish the upgrade
+            return LoadReport(Limit.UNKNOWN, unknown(str(error)))
+        finally:
+            self._kept_until_s = asyncio.get_running_loop().time() + KEPT_S

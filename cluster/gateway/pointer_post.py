@@ -1,4 +1,4 @@
-"""Brings pointers to transactions (quarkparsec/gateway/pointers.py) to the slaves that keep them.
+"""Brings pointers to transactions (quarkparsec/jsonrpc/gateway/pointers.py) to the slaves that keep them.
 
 Under load, they travel with the transactions that go to the same slave. The others leave in messages of their own: at
 once if the gateway is idle, and otherwise every `POINTER_WAIT_MS`. Nobody waits for those.
@@ -15,7 +15,7 @@ from typing import Final
 from cluster.gateway.slaves import Slaves
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.errors import QuarkparsecError
-from quarkparsec.gateway.pointers import encode_pointer, has_pointers, keeper_of
+from quarkparsec.jsonrpc.gateway.pointers import encode_pointer, has_pointers, keeper_of
 from quarkparsec.wire.queries import KeepPointers, Nothing, Submission
 
 POINTER_WAIT_MS: Final = 100

@@ -18,9 +18,9 @@ from cluster.gateway.workbench import Workbench
 from cluster.limits import LARGE_PIECE_BYTES
 from cluster.runtime.driver import now_ms
 from quarkparsec.errors import Unavailable
-from quarkparsec.following.range_assembly import read_range
 from quarkparsec.jsonrpc.quotas import Shares
-from quarkparsec.queries.query import Query, Result
+from quarkparsec.network.range_assembly import read_range
+from quarkparsec.shard.queries.query import Query, Result
 from quarkparsec.types import Epoch, Hash32
 from quarkparsec.wire.connection_limiter import network_of
 from quarkparsec.wire.envelope import Message

@@ -1,7 +1,7 @@
 """Calls and gas estimates of a gateway. They run on the shard of their target, as the transaction would.
 
-That shard finds all other accounts itself (quarkparsec/calls/cluster_state.py). While its slave is busy,
-others take its calls (quarkparsec/gateway/call_balancing.py).
+That shard finds all other accounts itself (quarkparsec/shard/calls/cluster_state.py). While its slave is busy,
+others take its calls (quarkparsec/jsonrpc/gateway/call_balancing.py).
 """
 
 from __future__ import annotations
@@ -18,13 +18,13 @@ from cluster.gateway.router import Router
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.rules import ChainRules, encode_rules
 from quarkparsec.errors import Rejected, Unavailable
-from quarkparsec.gateway.call_balancing import CallBalancer
 from quarkparsec.jsonrpc.call_errors import (
     CallFailed,
     ContractElsewhere,
     ExecutionReverted,
     SimulationRefused,
 )
+from quarkparsec.jsonrpc.gateway.call_balancing import CallBalancer
 from quarkparsec.jsonrpc.node import Accesses, CallOutcome, Simulation, SimulationBlock
 from quarkparsec.root.blocks import still_upcoming
 from quarkparsec.runners.call_message import CallMessage, encode_call

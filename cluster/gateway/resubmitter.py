@@ -1,8 +1,8 @@
 """Offers accepted transactions again when their pool may be gone.
 
 A shard that was away is offered the gateway's latest transactions
-(quarkparsec/gateway/resubmission.py). After a handover, the new producer is offered those, and all that the pools
-have, until it has accepted or refused them.
+(quarkparsec/jsonrpc/gateway/resubmission.py). After a handover, the new producer is offered those, and all that the
+pools have, until it has accepted or refused them.
 """
 
 from __future__ import annotations
@@ -17,12 +17,12 @@ from cluster.gateway.router import Router
 from cluster.limits import ADMISSION_BATCH_MAX
 from cluster.runtime.driver import now_ms
 from quarkparsec.errors import QuarkparsecError, TooManyResults, Unavailable
-from quarkparsec.gateway.resubmission import LocalTransactions
+from quarkparsec.jsonrpc.gateway.resubmission import LocalTransactions
 from quarkparsec.jsonrpc.node import Acknowledged
 from quarkparsec.jsonrpc.rpc_error import LIMIT_EXCEEDED, UNAVAILABLE, RpcError
 from quarkparsec.limits import FRAME_BYTES_MAX, RESEND_MS, SHARDS_MAX
-from quarkparsec.queries.pool import ReadWaiting
-from quarkparsec.queries.table import read_response
+from quarkparsec.shard.queries.pool import ReadWaiting
+from quarkparsec.shard.queries.table import read_response
 from quarkparsec.types import ShardId
 from quarkparsec.wire.operations import PoolsCleared
 

@@ -31,11 +31,11 @@ from cluster.limits import MASTER_RESTART_MS, ROOT_BLOCK_CACHE_MAX
 from cluster.runtime.driver import awake_or_asleep_ms, now_ms
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.errors import InvalidInput, Unavailable, answer_of
-from quarkparsec.gateway.resubmission import that_returned
+from quarkparsec.jsonrpc.gateway.resubmission import that_returned
 from quarkparsec.limits import SUCCESSOR_POLL_MS
+from quarkparsec.primitives.cache import Cache
 from quarkparsec.root.health import NOBODY
 from quarkparsec.root.topology import Topology
-from quarkparsec.structures.cache import Cache
 from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.wire.copies import ReadRootHashes, RootHashes
 from quarkparsec.wire.envelope import Message

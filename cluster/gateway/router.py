@@ -1,8 +1,8 @@
 """Sends a gateway's queries to the right shard, and so to the right slave.
 
 Each gateway has one router. It keeps a connection to the master, which sends every root block and the topology, and
-one to each slave. It asks the master's directory for the locations that `quarkparsec/gateway/placement.py` needs,
-and for the filter that spares most of those questions.
+one to each slave. It asks the master's directory for the locations that `quarkparsec/jsonrpc/gateway/routing.py`
+needs, and for the filter that spares most of those questions.
 
 Shards may be split or moved while a query is on its way. Then the slave answers Elsewhere. The master will soon
 tell the gateway about the change, and the router asks again. It may also be the slave that hasn't heard of a change
@@ -29,19 +29,19 @@ from cluster.limits import CONTRACT_FILTER_RETRY_MS
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.errors import Elsewhere, QuarkparsecError, Unavailable, answer_of
-from quarkparsec.gateway.placement import Placement
+from quarkparsec.jsonrpc.gateway.routing import Placement
 from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPositions
 from quarkparsec.limits import (
     CATCH_UP_TIMEOUT_MS,
     MENTIONED_CODE_TIMEOUT_MS,
     REARRANGED_POLL_MS,
 )
-from quarkparsec.queries.accounts import ReadAccount, ReadCode
-from quarkparsec.queries.query import Query
-from quarkparsec.queries.table import encode_query, read_response
 from quarkparsec.root.contract_filter import ContractFilter
 from quarkparsec.root.topology import Topology
 from quarkparsec.runners.call_message import CallMessage
+from quarkparsec.shard.queries.accounts import ReadAccount, ReadCode
+from quarkparsec.shard.queries.query import Query
+from quarkparsec.shard.queries.table import encode_query, read_response
 from quarkparsec.state.account import delegate_of
 from quarkparsec.types import Address, Epoch, Recipient, ShardId, ShardKey, home_key, shard_of
 from quarkparsec.wire.health import Measurement

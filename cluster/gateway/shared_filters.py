@@ -1,4 +1,4 @@
-"""A gateway's access to the filters that all gateways share (quarkparsec/gateway/filter_store.py).
+"""A gateway's access to the filters that all gateways share (quarkparsec/jsonrpc/gateway/filter_store.py).
 
 Each filter is kept by two slaves, so it survives the restart of one. The name of the filter decides which.
 """

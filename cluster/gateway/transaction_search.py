@@ -1,4 +1,4 @@
-"""Carries out the search for a transaction that quarkparsec/gateway/search.py decides."""
+"""Carries out the search for a transaction that quarkparsec/jsonrpc/gateway/search.py decides."""
 
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ from msgspec.structs import replace
 
 from cluster.gateway.router import Router
 from quarkparsec.errors import QuarkparsecError
-from quarkparsec.gateway.pointers import has_pointers, keeper_of
-from quarkparsec.gateway.search import (
+from quarkparsec.jsonrpc.gateway.pointers import has_pointers, keeper_of
+from quarkparsec.jsonrpc.gateway.search import (
     HOW_FAR,
     WHERE,
     Answered,

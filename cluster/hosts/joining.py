@@ -17,9 +17,16 @@ from typing import Final, NamedTuple
 from msgspec import UNSET
 from msgspec.structs import replace
 
-from cluster.configuration.cluster_file import ClusterConfig, Endpoint, SlaveConfig, load_config
+from cluster.bus.address_book import hosts_of
+from cluster.configuration.cluster_file import (
+    ALL_ADDRESSES,
+    ClusterConfig,
+    Endpoint,
+    SlaveConfig,
+    load_config,
+)
 from cluster.disk.durable import delete_file, write_file
-from cluster.hosts.own_address import own_address, processes_here
+from cluster.etcd.certificates import certified_name
 from cluster.hosts.presence import (
     check_releases,
     check_runs,
@@ -28,14 +35,14 @@ from cluster.hosts.presence import (
 from cluster.hosts.roster_follower import RosterFollower
 from cluster.limits import HOST_CHANGE_MS, REPORT_MS
 from cluster.local.directory.admin_port import admin_client, ask_admin
-from cluster.local.directory.hosts import is_ours
+from cluster.local.directory.hosts import address_of, address_towards, is_ours
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.ports import check_can_listen
 from cluster.local.sizing.choice import choose
 from cluster.local.supervisor.adding import add_slave
-from cluster.master.roster import Change
+from cluster.master.consensus.roster import Change
 from cluster.runtime.driver import now_ms
-from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.errors import InvalidInput, Rejected, Unavailable
 from quarkparsec.jsonrpc.policy import is_loopback
 
 UNFINISHED: Final = "unfinished-join"
@@ -122,3 +129,23 @@ def new_processes(
     )
     slaves = [SlaveConfig(f"slave-{first + i}", own, port + i) for i in range(counts.slaves)]
     return Change(slaves=slaves, gateways=[gateway], zones={own: new.zone} if new.zone else {})
+
+
+# The address at which the hosts of a cluster reach a new machine.
+
+
+def processes_here(config: ClusterConfig) -> dict[str, str]:
+    """The hosts of this machine's processes. The name of a lost host may be unknown by now."""
+    return {name: host for name, host in hosts_of(config).items() if is_ours(host)}
+
+
+def own_address(config: ClusterConfig, wanted: str | None) -> str:
+    """The `wanted` address, or the one from which this machine reaches the hosts. Raises InvalidInput, OSError."""
+    hosts = hosts_of(config).values()
+    own = wanted or address_towards(next(filter(address_of, hosts), config.masters[0].host))
+    certified_name(own)
+    if not is_ours(own) or own in ALL_ADDRESSES:
+        raise InvalidInput(f"{own} is not an address of this machine; choose another --host")
+    if is_loopback(own) and not all(map(is_loopback, hosts)):
+        raise InvalidInput(f"the other hosts can't reach {own}; choose another --host")
+    return own

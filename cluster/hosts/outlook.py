@@ -8,10 +8,10 @@ from typing import Any, Final
 
 from cluster.configuration.cluster_file import ClusterConfig
 from cluster.hosts.presence import addressed_topology
-from cluster.master.roster import Roster, is_placed_by_planner
-from quarkparsec.placement.control_plane import Member
-from quarkparsec.placement.forecast import Cluster, Forecast
-from quarkparsec.placement.survey import Survey
+from cluster.master.consensus.roster import Roster, is_placed_by_planner
+from quarkparsec.replication.placement.control_plane import Member
+from quarkparsec.replication.placement.forecast import Cluster, Forecast
+from quarkparsec.replication.placement.survey import Survey
 from quarkparsec.root.survival import survival_text
 from quarkparsec.types import ShardId
 

@@ -30,20 +30,19 @@ from cluster.configuration.cluster_file import (
     ClusterConfig,
     load_config,
 )
-from cluster.disk.free_space import free_bytes
-from cluster.hosts.joining import NewHost
+from cluster.disk.faults import free_bytes
+from cluster.hosts.joining import NewHost, own_address, processes_here
 from cluster.hosts.outlook import cluster_of, warnings
-from cluster.hosts.own_address import own_address, processes_here
 from cluster.hosts.roster_follower import RosterFollower
 from cluster.limits import HOST_CHANGE_MS, REPORT_MS, SILENCE_MS
 from cluster.local.directory.admin_port import ask_admin
 from cluster.local.directory.hosts import answers, is_ours
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.own_urls import public_url
-from cluster.master.roster import Change, Roster, is_placed_by_planner
+from cluster.master.consensus.roster import Change, Roster, is_placed_by_planner
 from cluster.runtime.driver import now_ms
 from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected, Unavailable
-from quarkparsec.placement.forecast import of_replacement
+from quarkparsec.replication.placement.forecast import of_replacement
 
 NOTICED_MS: Final = 20_000
 """By then, the masters have noticed a host that was lost just now, even if another one had to take over first."""

@@ -1,4 +1,5 @@
-"""One host's copy of the roster (cluster/master/roster.py), with which it keeps its cluster.json up to date."""
+"""One host's copy of the roster (cluster/master/consensus/roster.py), with which it keeps its cluster.json up to
+date."""
 
 from __future__ import annotations
 
@@ -13,7 +14,7 @@ from cluster.bus.identity import load_identity
 from cluster.configuration.cluster_file import ClusterConfig, load_config, save_config
 from cluster.limits import REPORT_MS
 from cluster.local.directory.layout import DataDirectory
-from cluster.master.roster import Roster, RosterStore
+from cluster.master.consensus.roster import Roster, RosterStore
 from quarkparsec.errors import QuarkparsecError
 
 

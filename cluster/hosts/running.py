@@ -21,7 +21,6 @@ from cluster.configuration.cluster_file import Authentication, ClusterConfig
 from cluster.disk.durable import make_folder, rename
 from cluster.disk.watched import version_of
 from cluster.etcd.member import HOST_FOLDER, EtcdMember, members_here
-from cluster.following.keys import KEY_FILE
 from cluster.hosts import own_etcd
 from cluster.hosts.bundle import repack
 from cluster.hosts.joining import add_slaves
@@ -37,8 +36,9 @@ from cluster.local.directory.own_urls import public_url
 from cluster.local.launcher import processes, watch
 from cluster.local.supervisor.readiness import Readiness
 from cluster.local.supervisor.watchdog import Child, Watchdog, etcd_child
+from cluster.network.keys import KEY_FILE
 from cluster.runtime.logs import LogOptions
-from cluster.runtime.stop_signal import stop_signal
+from cluster.runtime.signals import stop_signal
 from cluster.runtime.tasks import until_one_ends
 from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
 

@@ -19,10 +19,10 @@ from cluster.hosts.presence import grants_wishes, has_earlier_release
 from cluster.limits import REPORT_MS
 from cluster.master.control_plane import MasterControlPlane
 from quarkparsec.errors import QuarkparsecError
-from quarkparsec.placement.control_plane import MembershipChange, RosterChange
-from quarkparsec.placement.control_planner import Circumstances, next_change
-from quarkparsec.placement.survey import Survey
-from quarkparsec.placement.wishes import Wishes
+from quarkparsec.replication.placement.control_plane import MembershipChange, RosterChange
+from quarkparsec.replication.placement.control_planner import Circumstances, next_change
+from quarkparsec.replication.placement.survey import Survey
+from quarkparsec.replication.placement.wishes import Wishes
 from quarkparsec.root.topology import Topology
 
 

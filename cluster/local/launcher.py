@@ -34,7 +34,7 @@ from cluster.command_line.progress import progress_bars
 from cluster.configuration.cluster_file import ClusterConfig, load_config
 from cluster.configuration.genesis_file import is_large, load_genesis
 from cluster.disk.data_lock import DataLock, running_slaves
-from cluster.disk.free_space import shortage
+from cluster.disk.faults import shortage
 from cluster.disk.own_files import delete_all, process_paths
 from cluster.limits import REQUEST_TIMEOUT_MS
 from cluster.local.console.banner import banner, known_keys
@@ -49,11 +49,11 @@ from cluster.local.directory.rollback import Rollback
 from cluster.local.directory.shape import ADMIN_PORT, LOOPBACK
 from cluster.local.joining.chain import Joining, wait_for_source
 from cluster.local.joining.followers import (
+    announce_members,
     check_can_have_followers,
     check_followers,
     prepare_followers,
 )
-from cluster.local.joining.members import announce_members
 from cluster.local.joining.progress import until_synced
 from cluster.local.joining.snap_sync import snap_sync
 from cluster.local.options.flags import changes_of, flags
@@ -70,7 +70,7 @@ from cluster.runtime.cores import usable_cores
 from cluster.runtime.engine import wanted_engine
 from cluster.runtime.freed_memory import return_small_objects
 from cluster.runtime.logs import LogOptions
-from cluster.runtime.stop_signal import stop_signal
+from cluster.runtime.signals import stop_signal
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import Incompatible, InvalidInput, Rejected, Unavailable
 

@@ -21,10 +21,15 @@ from cluster.runtime.driver import Driver, now_ms
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.revisions import allows_sums
 from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
-from quarkparsec.placement.autopilot import Autopilot, Situation, Split
-from quarkparsec.placement.control_pilot import Description, outcome_text
-from quarkparsec.placement.control_plane import ControlChange, DismissSlave
-from quarkparsec.placement.planner import Step
+from quarkparsec.replication.placement.autopilot import (
+    Autopilot,
+    Description,
+    Situation,
+    Split,
+    outcome_text,
+)
+from quarkparsec.replication.placement.control_plane import ControlChange, DismissSlave
+from quarkparsec.replication.placement.planner import Step
 from quarkparsec.root.failover.eligibility import Eligibility
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.wire.autopilot import AutopilotView, CopyView

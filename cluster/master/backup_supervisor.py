@@ -21,14 +21,14 @@ from cluster.bus.identity import Identity
 from cluster.disk import bounded
 from cluster.disk.durable import write_file
 from cluster.runtime.driver import now_ms
-from cluster.runtime.system_errors import explain
-from quarkparsec.backups.settings import parse_bucket_url, parse_period_s
+from cluster.runtime.exit_status import explain
 from quarkparsec.codec.json_text import read_typed_json
 from quarkparsec.errors import MALFORMED, InvalidInput
+from quarkparsec.maintenance.backups.settings import parse_bucket_url, parse_period_s
+from quarkparsec.primitives.restarts import Restarts
 from quarkparsec.root.health import NOBODY
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.store import RootStore
-from quarkparsec.structures.restarts import Restarts
 from quarkparsec.wire.health import BackupStatus, ClusterHealth
 
 SILENCE_MS: Final = 30_000

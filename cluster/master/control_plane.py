@@ -1,6 +1,7 @@
 """The control plane in the leading master's process: reads the roster and etcd's membership, and changes them.
 
-quarkparsec/placement/control_planner.py decides which. The launchers start and stop the processes to match.
+quarkparsec/replication/placement/control_planner.py decides which. The launchers start and stop the processes to
+match.
 """
 
 from __future__ import annotations
@@ -14,12 +15,12 @@ from typing import Final, Protocol, TypeVar
 from msgspec.structs import replace
 
 from cluster.bus.identity import Identity
-from cluster.bus.port_probe import PortState, probe_port
+from cluster.bus.tcp import PortState, probe_port
 from cluster.configuration.cluster_file import ClusterConfig, Endpoint
-from cluster.master import etcd_membership
-from cluster.master.etcd import Etcd
-from cluster.master.etcd_membership import ListedMember
-from cluster.master.roster import (
+from cluster.master.consensus import etcd_membership
+from cluster.master.consensus.etcd_client import Etcd
+from cluster.master.consensus.etcd_membership import ListedMember
+from cluster.master.consensus.roster import (
     Roster,
     RosterStore,
     etcd_port,
@@ -27,7 +28,7 @@ from cluster.master.roster import (
     master_port,
 )
 from quarkparsec.errors import Rejected, Unavailable
-from quarkparsec.placement.control_plane import (
+from quarkparsec.replication.placement.control_plane import (
     AddLearner,
     BeginMove,
     ControlPlane,

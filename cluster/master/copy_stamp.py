@@ -23,7 +23,7 @@ import msgspec
 
 from cluster.disk.durable import delete_file, write_file
 from quarkparsec.errors import Corrupt, DiskFault, malformed_as
-from quarkparsec.interfaces.store import Reader, Store
+from quarkparsec.primitives.store import Reader, Store
 from quarkparsec.root.store import ATTESTED_ROW, STAMP_ROW, RootStore
 
 RENEW_MS: Final = 10_000

@@ -17,8 +17,8 @@ from msgspec.structs import replace
 from cluster.bus.connection import Connection
 from cluster.configuration.cluster_file import ClusterConfig, Endpoint
 from cluster.limits import SCRAPE_RELAY_MS
-from cluster.master.etcd import Access
-from cluster.master.etcd_health import EtcdHealth
+from cluster.master.consensus.etcd_client import Access
+from cluster.master.consensus.etcd_health import EtcdHealth
 from cluster.master.loss_watch import LossWatch
 from cluster.metrics.measuring import measure_peer
 from cluster.runtime.driver import now_ms

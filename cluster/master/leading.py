@@ -22,14 +22,12 @@ from typing import Any, Final
 from cluster.bus.connection import Connection, Credentials
 from cluster.bus.identity import Identity
 from cluster.disk.monitor import disk_monitor
-from cluster.following.polling import SourcePoller
-from cluster.following.signing import Signing, network_settings
 from cluster.limits import DISK_LOOK_MS, REPORT_MS
 from cluster.master.addresses import SlaveAddresses
 from cluster.master.autopilot import MasterAutopilot
 from cluster.master.backup_supervisor import BackupSupervisor
+from cluster.master.consensus.etcd_log import Deposed
 from cluster.master.copy_stamp import copied_term
-from cluster.master.etcd_log import Deposed
 from cluster.master.filter_keeper import FilterKeeper
 from cluster.master.health import HealthMonitor
 from cluster.master.moves import MasterMoves
@@ -41,12 +39,14 @@ from cluster.master.timekeeping import Timekeeping
 from cluster.master.upkeep import master_upkeep
 from cluster.metrics.catalogue import Metric
 from cluster.metrics.master_meter import MasterMeter
+from cluster.network.polling import SourcePoller
+from cluster.network.signing import Signing, network_settings
 from cluster.runtime.driver import Driver, now_ms
 from quarkparsec.chain.signed import rules_after
 from quarkparsec.errors import Corrupt, InvalidInput, Rejected, Unavailable
-from quarkparsec.following.urls import may_have_secret
-from quarkparsec.gateway.resubmission import Clearings
-from quarkparsec.interfaces.store import Store
+from quarkparsec.jsonrpc.gateway.resubmission import Clearings
+from quarkparsec.network.urls import may_have_secret
+from quarkparsec.primitives.store import Store
 from quarkparsec.root.directory import Directory
 from quarkparsec.root.failover.eligibility import Eligibility
 from quarkparsec.root.failover.leader_transfer import Reach, reach_of

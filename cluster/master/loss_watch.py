@@ -14,7 +14,7 @@ from contextlib import suppress
 from typing import Final
 
 from cluster.limits import REPORT_MS
-from cluster.master.etcd import Access, Etcd
+from cluster.master.consensus.etcd_client import Access, Etcd
 from cluster.runtime.driver import now_ms
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.root.failover.leader_transfer import is_own_loss

@@ -17,10 +17,10 @@ from cluster.bus.connection import Credentials, connect
 from cluster.bus.links import PeerLink
 from cluster.runtime.driver import Driver, now_ms
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
-from quarkparsec.interfaces.effects import Tick, WakeAt
-from quarkparsec.moving.movers import Movers
-from quarkparsec.moving.plan import LackingRoom, check_drain, check_move, next_to_grow
-from quarkparsec.moving.states import (
+from quarkparsec.primitives.effects import Tick, WakeAt
+from quarkparsec.replication.moves.movers import Movers
+from quarkparsec.replication.moves.plan import LackingRoom, check_drain, check_move, next_to_grow
+from quarkparsec.replication.moves.states import (
     Dismiss,
     Effect,
     Event,
@@ -46,7 +46,7 @@ from quarkparsec.wire.operations import (
     Operation,
     RemoveSlave,
 )
-from quarkparsec.wire.pools import AwaitCollected
+from quarkparsec.wire.replication import AwaitCollected
 from quarkparsec.wire.session import Role
 
 SETTLE_MS: Final = 6_000

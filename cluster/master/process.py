@@ -9,39 +9,60 @@ from __future__ import annotations
 import asyncio
 import logging
 from contextlib import closing, suppress
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from cluster.backups.writer_link import delete_draft
 from cluster.bus.connection import Listener, listen
 from cluster.bus.identity import Identity
+from cluster.bus.links import SlaveLinks
+from cluster.configuration.genesis_file import is_large
 from cluster.disk.durable import put_aside
 from cluster.disk.leveldb import LevelDBStore, Sharers
 from cluster.disk.monitor import disk_monitor
 from cluster.disk.pruning import Pruning
 from cluster.gateway.process import serve
+from cluster.master.consensus.etcd_client import Access, Etcd, etcd_access
+from cluster.master.consensus.etcd_log import Deposed, EtcdLog, LogStore, prefix_of
+from cluster.master.consensus.leadership import Leadership
 from cluster.master.copy_stamp import CopyStamp
-from cluster.master.etcd import Access, Etcd, etcd_access
-from cluster.master.etcd_log import Deposed, EtcdLog, LogStore, prefix_of
-from cluster.master.first_roots import first_roots
 from cluster.master.health import HealthMonitor
-from cluster.master.leadership import Leadership
 from cluster.master.leading import Master
 from cluster.master.loss_watch import LossWatch
 from cluster.master.standby import Standby
 from cluster.metrics.master_meter import MasterMeter
 from cluster.runtime.driver import now_ms
 from cluster.runtime.tasks import until_one_ends
-from quarkparsec.errors import Damaged, DiskFault, DiskFull, InvalidInput
-from quarkparsec.interfaces.store import Store
+from quarkparsec.errors import (
+    Damaged,
+    DiskFault,
+    DiskFull,
+    InvalidInput,
+    QuarkparsecError,
+    answer_of,
+)
+from quarkparsec.primitives.store import Store
 from quarkparsec.root.failover.leader_transfer import LeaderTransfer
 from quarkparsec.root.failover.master_failover import check_alone
 from quarkparsec.root.genesis import open_root_chain
 from quarkparsec.root.health import NOBODY
-from quarkparsec.root.retention.pruner import RootPruner
+from quarkparsec.root.retention import RootPruner
 from quarkparsec.root.store import RootStore
+from quarkparsec.root.topology import Topology, first_topology
+from quarkparsec.shard.blocks.genesis import first_root
+from quarkparsec.types import Hash32, ShardId
+from quarkparsec.wire.copies import BuildFirstStates, FirstRoots
 from quarkparsec.wire.session import Role
 
 log = logging.getLogger("master")
+
+
+SLAVE_WAIT_MS: Final = 20_000
+"""How long a slave may be away in all. The launcher starts it together with the master."""
+
+BUILDING_TIMEOUT_MS: Final = 3_600_000
+"""How long a connected slave may take: enough for the largest genesis file."""
+
+_POLL_MS: Final = 50
 
 
 class _Term(NamedTuple):
@@ -212,3 +233,44 @@ async def _serve(identity: Identity, begun: asyncio.Event) -> None:
         await asyncio.Event().wait()
     else:
         await serve(identity, config, asyncio.Event(), has_public=not config.own_process)
+
+
+# Gets the state roots of block 0 from the slaves, if a new chain has a large genesis file.
+#
+# The slaves build their first states side by side (cluster/slave/first_state.py), and the master needs only the
+# roots. It computes a root itself, without any rows, if the shard's slave is away, refuses, or is of release 0.8.0.
+
+
+async def first_roots(identity: Identity, name: str) -> dict[ShardId, Hash32]:
+    """The first state root of every shard; none if they are quickly computed. Raises InvalidInput."""
+    genesis, config = identity.genesis, identity.config
+    if genesis.migration is not None or not is_large(identity.folder / config.genesis):
+        return {}
+    topology = first_topology(config.places(), genesis.shard_count, config.first_replicas)
+    credentials = identity.credentials(Role.MASTER, name)
+    with closing(SlaveLinks(credentials, lambda _: BUILDING_TIMEOUT_MS)) as links:
+        links.follow(topology)
+        asked = (_ask(links, topology, each) for each in sorted(set(topology.holders)))
+        roots = {shard: root for some in await asyncio.gather(*asked) for shard, root in some}
+    missing = [each for each in map(ShardId, range(genesis.shard_count)) if each not in roots]
+    part = genesis.for_shards(missing)
+    return roots | {each: first_root(part, each) for each in missing}
+
+
+async def _ask(links: SlaveLinks, topology: Topology, slave: str) -> list[tuple[ShardId, Hash32]]:
+    """The roots of a slave's shards; none if it doesn't give them."""
+    shards, reason = topology.held_by(slave), "it can't be reached"
+    for _ in range(SLAVE_WAIT_MS // _POLL_MS):
+        if (link := links.link(slave)) is not None and link.connected:
+            try:
+                answer = answer_of(slave, await link.request(BuildFirstStates(shards)), FirstRoots)
+            except QuarkparsecError as error:
+                await asyncio.sleep(0)  # the link hears if its connection is lost
+                if link.connected:
+                    reason = str(error)
+                    break
+            else:
+                return list(zip(shards, answer.roots, strict=True))
+        await asyncio.sleep(_POLL_MS / 1000)
+    log.info("the master computes the first state roots of %s itself: %s", slave, reason)
+    return []

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from cluster.limits import COPIED_BLOCKS_BYTES_MAX
 from quarkparsec.errors import InvalidInput, PrunedHistory
-from quarkparsec.interfaces.store import Store
 from quarkparsec.limits import BLOCK_HASH_WINDOW, HISTORY_WINDOW
+from quarkparsec.primitives.store import Store
 from quarkparsec.root.directory import Directory
-from quarkparsec.root.following.role import StoredRole
 from quarkparsec.root.log_replayer import chain_after
+from quarkparsec.root.signers.role import StoredRole
 from quarkparsec.root.store import RootStore
 from quarkparsec.types import Epoch, Hash32, Recipient
 from quarkparsec.wire.copies import ReadRootHashes, RootHashes

@@ -17,8 +17,8 @@ from cluster.master.health import HealthMonitor
 from cluster.master.moves import MasterMoves
 from cluster.runtime.driver import Driver, now_ms
 from quarkparsec.errors import QuarkparsecError, Unavailable
-from quarkparsec.interfaces.effects import WakeAt
 from quarkparsec.limits import RESPONSE_TIMEOUT_MS
+from quarkparsec.primitives.effects import WakeAt
 from quarkparsec.root.failover.eligibility import Eligibility
 from quarkparsec.root.failover.promotions import (
     FAILOVER_POLL_MS,

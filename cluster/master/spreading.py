@@ -11,7 +11,7 @@ from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.live_spreading import Spreading, Stage
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected
-from quarkparsec.placement.spreading import SpreadingPolicy
+from quarkparsec.replication.placement.spreading import SpreadingPolicy
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.types import Address
 from quarkparsec.wire.autopilot import SpreadingView

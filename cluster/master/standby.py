@@ -26,28 +26,31 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import Final, TypeVar
 
-from cluster.bus.connection import Connection
+from cluster.bus.connection import Connection, Credentials
 from cluster.bus.identity import Identity
+from cluster.bus.links import SlaveLinks
 from cluster.bus.masters import LeadingMaster
 from cluster.bus.upkeep import tell_upkeep
-from cluster.disk.free_space import shortage
+from cluster.disk.faults import shortage
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.monitor import disk_monitor
 from cluster.limits import REPORT_MS
-from cluster.master.etcd import SLOWEST_ANSWER_S, Access, Etcd
-from cluster.master.etcd_log import EtcdLog
-from cluster.master.leadership import Leadership
+from cluster.master.consensus.etcd_client import SLOWEST_ANSWER_S, Access, Etcd
+from cluster.master.consensus.etcd_log import EtcdLog
+from cluster.master.consensus.leadership import Leadership
 from cluster.master.loss_watch import LossWatch
-from cluster.master.slave_probe import SlaveProbe
 from cluster.master.upkeep import master_upkeep
 from cluster.metrics.master_meter import MasterMeter
 from cluster.runtime.driver import awake_or_asleep_ms, now_ms
 from quarkparsec.errors import DiskFault, InvalidInput, Rejected, Unavailable, answer_of
-from quarkparsec.root.failover.leader_transfer import LeaderTransfer, Transferee
+from quarkparsec.primitives.store import Store
+from quarkparsec.root.failover.leader_transfer import LeaderTransfer, Reach, Transferee, reach_of
 from quarkparsec.root.failover.master_failover import CopyChain, LogState, Wait
 from quarkparsec.root.health import NOBODY
 from quarkparsec.root.log_replayer import LogReplayer
 from quarkparsec.root.root_log import Position
+from quarkparsec.root.store import RootStore
+from quarkparsec.root.topology import Topology
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.health import (
     ClusterHealth,
@@ -67,6 +70,10 @@ GIVE_WAY_MS: Final = 3_000
 log = logging.getLogger("standby")
 
 Result = TypeVar("Result")
+
+CLOSE_BEATS: Final = 10
+"""Packets between two looks on the host of etcd's leader. If a fifth is lost, nine of ten looks then see that.
+With the bus's own beats, only one of three would."""
 
 
 class Standby:
@@ -279,3 +286,56 @@ class StandbyLink:
             self._asked_ms = self._asked_ms or awake_or_asleep_ms()
             self._master.notify(StandbyReport(self._head()))
             tell_upkeep(self._master, master_upkeep(self._folder))
+
+
+# A standby's connections to all slaves. They carry nothing, and only show which slaves it would reach as leader.
+
+
+class SlaveProbe:
+    """The connections are made at the first question. For each, the database must have a complete root chain."""
+
+    def __init__(self, credentials: Credentials, database: Store, watch: LossWatch) -> None:
+        self._links: Final = SlaveLinks(credentials, loss=watch.loss)
+        self._watch: Final = watch
+        self._chain: Final = RootStore(database)
+        self._topology: Topology | None = None
+        self._read_ms = 0
+        self._looking: asyncio.Task[None] | None = None
+
+    def reach(self) -> Reach:
+        """The present reach."""
+        topology = self._follow()
+        names = (each.name for each in topology.slaves)
+        connected = set(filter(self._links.is_connected, names))
+        return reach_of(topology, connected, self._watch.lossy())
+
+    def has_own_loss(self) -> bool:
+        """Whether this host loses packets."""
+        self._follow()
+        return self._watch.has_own_loss()
+
+    def close(self) -> None:
+        """Close all connections."""
+        if self._looking is not None:
+            self._looking.cancel()
+        self._links.close()
+
+    def _follow(self) -> Topology:
+        if self._topology is None or now_ms() >= self._read_ms + REPORT_MS:
+            self._topology, self._read_ms = self._chain.topology(), now_ms()
+            self._links.follow(self._topology)
+            self._watch.topology = self._topology
+        if self._looking is None:
+            self._looking = asyncio.get_running_loop().create_task(self._keep_looking())
+        return self._topology
+
+    async def _keep_looking(self) -> None:
+        """This has a task of its own, because a standby waits for etcd just when packets are lost."""
+        while True:
+            if self._watch.has_etcd_leader:
+                for _ in range(CLOSE_BEATS):
+                    self._links.beat()
+                    await asyncio.sleep(REPORT_MS / CLOSE_BEATS / 1000)
+            else:
+                await asyncio.sleep(REPORT_MS / 1000)
+            self._links.look_for_losses()

@@ -1,4 +1,4 @@
-"""The leading master's clocks. quarkparsec/root/clock/ decides what to believe."""
+"""The leading master's clocks. quarkparsec/root/clock.py decides what to believe."""
 
 from __future__ import annotations
 

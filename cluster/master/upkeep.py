@@ -9,8 +9,8 @@ from msgspec.structs import replace
 
 from cluster.bus.upkeep import read_upkeep
 from cluster.disk.watched import version_of
-from cluster.following.keys import KEY_FILE, read_keys
 from cluster.master.backup_supervisor import BackupSupervisor
+from cluster.network.keys import KEY_FILE, read_keys
 from quarkparsec.errors import InvalidInput
 from quarkparsec.wire.health import Upkeep
 

@@ -15,18 +15,17 @@ from typing import Final, NamedTuple
 from cluster.disk.checkpoint import copy_database, is_database, still
 from cluster.disk.durable import make_folder
 from cluster.disk.leveldb import LevelDBStore
-from cluster.disk.locating import candidates
-from cluster.disk.shard_folders import shard_folder
+from cluster.disk.shard_folders import candidates, shard_folder
 from cluster.disk.topology_file import TOPOLOGY_FILE, save_topology
 from cluster.runtime.engine import start_engine
-from quarkparsec.audit.auditor import Auditor, Databases
 from quarkparsec.chain.genesis import Genesis, parse_genesis, with_first_block
 from quarkparsec.chain.genesis.format_2 import old_gas_limit
 from quarkparsec.errors import Corrupt, InvalidInput, Rejected
-from quarkparsec.interfaces.progress import Track
-from quarkparsec.migration.databases import convert_root_chain, convert_shard
-from quarkparsec.migration.files import MASTER, OLD_MASTER
-from quarkparsec.migration.transition import JoinedContract, MigrationBlock
+from quarkparsec.maintenance.audit.auditor import Auditor, Databases
+from quarkparsec.maintenance.migration.databases import convert_root_chain, convert_shard
+from quarkparsec.maintenance.migration.files import MASTER, OLD_MASTER
+from quarkparsec.maintenance.migration.transition import JoinedContract, MigrationBlock
+from quarkparsec.primitives.progress import Track
 from quarkparsec.root.store import RootStore
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import ShardId
@@ -138,3 +137,51 @@ def _verify(databases: Databases, track: Track, *, is_whole: bool) -> None:
             f"the chain fails the audit {auditor.findings.first()}. "
             f"It wasn't migrated, and nothing was changed"
         )
+
+
+# What the operator is told about a migration.
+
+
+def summary(result: Migrated, original: Path, report: Path) -> str:
+    """The lines for the operator."""
+    return "\n".join(
+        [
+            *_overview(result),
+            *map(_headline, result.joined),
+            f"The details are in {report}.",
+            f"The old data is in {original}; delete it once you no longer want to go back.",
+        ]
+    )
+
+
+def details(result: Migrated) -> str:
+    """Every balance and every slot that was joined."""
+    lines = list(_overview(result))
+    for contract in result.joined:
+        lines += ["", _headline(contract)]
+        lines += [f"  key {key:#010x} owned {wei} wei" for key, wei in contract.balances.items()]
+        for slot, words, word, rule in contract.slots:
+            lines.append(f"  slot 0x{slot.hex()} is {word:#x} ({rule})")
+            lines += [f"    key {key:#010x} had {each:#x}" for key, each in words.items()]
+    return "\n".join([*lines, ""])
+
+
+def _overview(result: Migrated) -> Iterator[str]:
+    chain = result.chain
+    yield (
+        f"Migrated and verified. Blocks 0 to {chain.first_block - 1} are as they were; "
+        f"today's rules begin with block {chain.first_block}."
+    )
+    yield "Contracts can now call those with other shard keys."
+    if chain.gas_limit != result.old_gas_limit:
+        yield (
+            f"The gas limit of a shard's block is now {chain.gas_limit:,}, "
+            f"the highest possible; it was {result.old_gas_limit:,}."
+        )
+
+
+def _headline(contract: JoinedContract) -> str:
+    return (
+        f"Joined the states of 0x{contract.recipient.hex()}: keys {len(contract.balances):,}, "
+        f"wei {sum(contract.balances.values()):,}, slots used under several keys {len(contract.slots):,}."
+    )

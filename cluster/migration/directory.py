@@ -30,7 +30,7 @@ from cluster.disk.own_files import process_paths
 from cluster.disk.topology_file import TOPOLOGY_FILE
 from quarkparsec.codec.json_text import read_typed_json
 from quarkparsec.errors import Incompatible, InvalidInput, Rejected
-from quarkparsec.migration.files import MASTER, OLD_MASTER, is_old_config
+from quarkparsec.maintenance.migration.files import MASTER, OLD_MASTER, is_old_config
 from quarkparsec.versions import MIGRATED_MARK, check_format
 
 GENESIS_FILE: Final = "genesis.json"
@@ -95,7 +95,7 @@ def _check_has_no_old_slaves(config_path: Path) -> None:
     """Raise Incompatible if the slaves' old data is here without the master's, which would begin a new chain."""
     folder = config_path.parent
     if is_old_config(bounded.read_file(config_path, bounded.JSON_TEXT)):
-        from quarkparsec.migration.databases import is_old_topology
+        from quarkparsec.maintenance.migration.databases import is_old_topology
 
         for slave in load_config(config_path).slaves:
             path = folder / slave.name / TOPOLOGY_FILE
@@ -116,8 +116,7 @@ def _in_turn(folder: Path) -> Iterator[None]:
 
 def _prepare(config_path: Path, config: ClusterConfig) -> None:
     """Build the draft, and copy the small files that the old release needs into the original."""
-    from cluster.migration.building import build
-    from cluster.migration.report import details, summary
+    from cluster.migration.building import build, details, summary
 
     folder = config_path.parent
     draft, original = folder / _DRAFT, folder / ORIGINAL

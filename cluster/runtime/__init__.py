@@ -6,8 +6,6 @@ engine          chooses the interpreter for contracts, and caches its machine co
 cores           how many cores a process may use; core_meter, how many of them are idle
 logs            the form of log lines
 exit_status     what an exit status means
-system_errors   errors of the operating system, as advice
-stop_signal     how a process is asked to stop
-lifeline        ends a process with its parent
+signals         how a process is asked to stop, and how it ends with its parent
 freed_memory    returns memory to the system
 """

@@ -1,6 +1,6 @@
 """Drives one pure state machine: feeds it events, and carries out its effects.
 
-quarkparsec/interfaces/effects.py says what those are.
+quarkparsec/primitives/effects.py says what those are.
 
 Each driver has one thread, which runs the machine's jobs and writes in the order in which the machine returned them.
 So writes reach the disk in order, and two jobs of the same machine never run at the same time. The machine itself is
@@ -20,7 +20,7 @@ from typing import Any, Final, TypeVar
 
 from cluster.runtime.logs import REPORT_BUG
 from quarkparsec.errors import Corrupt, ExecutionFault, Rejected, Unavailable
-from quarkparsec.interfaces.effects import (
+from quarkparsec.primitives.effects import (
     JobDone,
     Machine,
     Persist,
@@ -31,7 +31,7 @@ from quarkparsec.interfaces.effects import (
     Tick,
     WakeAt,
 )
-from quarkparsec.interfaces.store import Store, WriteBatch
+from quarkparsec.primitives.store import Store, WriteBatch
 
 log = logging.getLogger("driver")
 

@@ -22,9 +22,9 @@ from typing import Final, NamedTuple
 from cluster import IS_MCL_REFUSED
 from cluster.disk.durable import make_folder, write_file
 from quarkparsec.errors import InvalidInput
-from quarkparsec.interfaces.libraries import FAILURES, OptionalLibrary, first_line
 from quarkparsec.kernels.running import constants_of, modules_of, use_machine_code
 from quarkparsec.kernels.subset import Record
+from quarkparsec.primitives.libraries import FAILURES, OptionalLibrary, first_line
 
 VARIABLE: Final = "QUARKPARSEC_ENGINE"
 CACHED_MAX: Final = 48
@@ -79,8 +79,8 @@ _LIBRARIES: Final = (
 def start_engine() -> Engine:
     """Load the EVM, and make it use the native interpreter if that can run here. Raises InvalidInput."""
     from quarkparsec.chain.log_encoding import LogEncoder
-    from quarkparsec.index.postings import Postings
     from quarkparsec.runners.evm.forks import use_interpreter
+    from quarkparsec.shard.index.postings import Postings
     from quarkparsec.trie.forest import Forest
     from quarkparsec.trie.list_hashing import ListHasher
 

@@ -9,7 +9,7 @@ from time import monotonic, process_time
 from typing import Final
 
 from quarkparsec.errors import Unavailable
-from quarkparsec.structures.duty_cycle import rest_s
+from quarkparsec.primitives.duty_cycle import rest_s
 
 
 class Throttle:

@@ -1,7 +1,7 @@
 """Calls, gas estimates and traces in a slave. All but small calls run in a sandbox when the queue admits them.
 
-Small calls (quarkparsec/calls/small_calls.py) run on the event loop, for no more time than the process has lately
-been idle. So a slave that is busy with blocks, or is flooded with calls, leaves them to its sandboxes.
+Small calls (quarkparsec/shard/calls/small_calls.py) run on the event loop, for no more time than the process has
+lately been idle. So a slave that is busy with blocks, or is flooded with calls, leaves them to its sandboxes.
 
 If a call takes too long, or its caller disconnects, its sandbox is killed. So code from clients never has to
 cooperate, and a new sandbox takes only milliseconds. Calls only read. If one has to stop, it starts over, and its
@@ -21,8 +21,13 @@ from cluster.bus.links import timeout_ms_of
 from cluster.limits import CALL_GRACE_MS, LONG_CALLS_MAX, SANDBOXES_MAX, SILENCE_MS
 from cluster.slave.open_shard import OpenShard
 from cluster.slave.sandbox import AskCluster, Sandbox, Stopped, fork_server, pass_all_on
-from quarkparsec.calls.fair_queue import FairQueue
-from quarkparsec.calls.messages import (
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.errors import Unavailable
+from quarkparsec.limits import OPEN_CALLS_MAX
+from quarkparsec.operator_limits import DEFAULT_LIMITS, Limits
+from quarkparsec.primitives.store import Reader, Source
+from quarkparsec.shard.calls.fair_queue import FairQueue
+from quarkparsec.shard.calls.messages import (
     WAITED_TOO_LONG,
     ChainParameters,
     SandboxDone,
@@ -31,16 +36,11 @@ from quarkparsec.calls.messages import (
     parameters_of,
     wait_ms_of,
 )
-from quarkparsec.chain.genesis import Genesis
-from quarkparsec.errors import Unavailable
-from quarkparsec.interfaces.store import Reader, Source
-from quarkparsec.limits import OPEN_CALLS_MAX
-from quarkparsec.operator_limits import DEFAULT_LIMITS, Limits
 from quarkparsec.wire.envelope import Message, raise_failure
 from quarkparsec.wire.queries import QueryRequest, ReadOnlyCall
 
 if TYPE_CHECKING:
-    from quarkparsec.calls.small_calls import Lent
+    from quarkparsec.shard.calls.small_calls import Lent
 
 QueuePlace = asyncio.Future[None]
 """A call's place in the queue. It is done when the call may run."""
@@ -59,7 +59,7 @@ class LoopCalls:
     """The calls that one slave runs itself."""
 
     def __init__(self, chain: ChainParameters, ask: AskCluster) -> None:
-        from quarkparsec.calls.small_calls import SmallCalls
+        from quarkparsec.shard.calls.small_calls import SmallCalls
 
         self._small: Final = SmallCalls(chain)
         self._ask: Final = ask

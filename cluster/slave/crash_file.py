@@ -18,8 +18,13 @@ from msgspec import msgpack
 from cluster.runtime.driver import clock_ahead_ms, now_ms
 from cluster.slave.file_writer import FileWriter, Write
 from quarkparsec.errors import MALFORMED
+from quarkparsec.replication.txpools.crash_guard import (
+    BAN_MS,
+    CRASHES_MAX,
+    CrashGuard,
+    CrashRecord,
+)
 from quarkparsec.types import Hash32
-from quarkparsec.waiting.crash_guard import BAN_MS, CRASHES_MAX, CrashGuard, CrashRecord
 
 CRASH_FILE: Final = "txpool.crashes"
 

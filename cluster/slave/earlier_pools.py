@@ -16,18 +16,25 @@ from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.errors import QuarkparsecError, Unavailable
 from quarkparsec.limits import SUCCESSOR_POLL_MS
 from quarkparsec.operator_limits import Limits
+from quarkparsec.replication.txpools.replicator import WaitingMachine
+from quarkparsec.replication.txpools.session import WANTED_MAX
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.shard.txpool.stranded import Stranded, copy_of, in_nonce_order, stranded_of
 from quarkparsec.types import Hash32, Recipient, ShardId, ShardKey
-from quarkparsec.waiting.machine import WaitingMachine
-from quarkparsec.waiting.session import WANTED_MAX
 from quarkparsec.wire.copies import PooledTransaction, PoolPart, ReadPool
 from quarkparsec.wire.envelope import Message
-from quarkparsec.wire.pools import NO_SESSION, SYNC_PROTOCOL, OpenSync, Synced, SyncPools
 from quarkparsec.wire.queries import Nothing
-from quarkparsec.wire.replication import AwaitPool, PoolPassedOn
+from quarkparsec.wire.replication import (
+    NO_SESSION,
+    SYNC_PROTOCOL,
+    AwaitPool,
+    OpenSync,
+    PoolPassedOn,
+    Synced,
+    SyncPools,
+)
 
 EARLIER_WAIT_MS: Final = 2_000
 """How long a slave waits for one of an earlier release, as those do for each other."""

@@ -2,7 +2,7 @@
 
 A large genesis file takes seconds or minutes. So a thread does this, and the slave goes on answering its peers.
 The master of such a chain has all slaves do it before the chain begins, and takes their state roots for block 0
-(cluster/master/first_roots.py).
+(cluster/master/process.py).
 """
 
 from __future__ import annotations
@@ -16,9 +16,9 @@ from typing import Final
 
 from cluster.bus.identity import Identity
 from cluster.configuration.genesis_file import is_large
+from cluster.disk.checkpoint import open_database
 from cluster.disk.leveldb import ALONE, LevelDBStore, Sharers
 from cluster.disk.shard_folders import ShardFolders
-from cluster.disk.splitting import open_database
 from cluster.runtime.freed_memory import return_small_objects
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import QuarkparsecError, Rejected

@@ -19,14 +19,13 @@ from cluster.runtime.driver import Driver, clock_ahead_ms, now_ms
 from cluster.slave.open_shard import OpenShard
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Corrupt, Unavailable
-from quarkparsec.interfaces.effects import Tick
 from quarkparsec.operator_limits import DEFAULT_LIMITS, Limits
-from quarkparsec.queries.shard import Shard
+from quarkparsec.primitives.effects import Tick
 from quarkparsec.replication.leader import lead
 from quarkparsec.replication.stream import ToReplica
 from quarkparsec.root.topology import ShardGroup
+from quarkparsec.shard.blocks.expiry import unfinalized_bytes
 from quarkparsec.shard.blocks.genesis import open_shard
-from quarkparsec.shard.blocks.unfinalized import unfinalized_bytes
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.events import (
     BlockCommitted,
@@ -38,6 +37,7 @@ from quarkparsec.shard.events import (
 )
 from quarkparsec.shard.head_log import HeadLog
 from quarkparsec.shard.machine import ShardMachine
+from quarkparsec.shard.queries.shard import Shard
 from quarkparsec.shard.states import (
     Absent,
     Committing,

@@ -1,7 +1,7 @@
 """A slave's part in moves: copies of shards that are coming here, and closed pools of shards that are leaving.
 
-The state machines in quarkparsec/moving/arrival.py and departure.py decide what to do. This module does it, and
-reports the results to them.
+The state machines in quarkparsec/replication/moves/arrival.py and departure.py decide what to do. This module does
+it, and reports the results to them.
 """
 
 from __future__ import annotations
@@ -19,9 +19,9 @@ from cluster.slave.snapshots import Snapshots
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import QuarkparsecError
 from quarkparsec.limits import RESEND_MS
-from quarkparsec.moving import arrival as coming
-from quarkparsec.moving import departure as going
-from quarkparsec.moving.arrival import (
+from quarkparsec.replication.moves import arrival as coming
+from quarkparsec.replication.moves import departure as going
+from quarkparsec.replication.moves.arrival import (
     Arrival,
     Given,
     HasCome,
@@ -31,7 +31,7 @@ from quarkparsec.moving.arrival import (
     MasterUp,
     Say,
 )
-from quarkparsec.moving.departure import Departure, IsClosed
+from quarkparsec.replication.moves.departure import Departure, IsClosed
 from quarkparsec.types import ShardId
 from quarkparsec.wire.copies import CopyQuery
 from quarkparsec.wire.envelope import Message

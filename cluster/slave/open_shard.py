@@ -14,20 +14,20 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import Final, TypeVar
 
+from cluster.disk.checkpoint import split_database
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.shard_folders import shard_folder
-from cluster.disk.splitting import split_database
 from cluster.limits import HEAVY_QUERIES_MAX
 from cluster.runtime.driver import Driver
 from cluster.runtime.throttle import Throttle
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Corrupt, Elsewhere, Unavailable
 from quarkparsec.limits import CATCH_UP_TIMEOUT_MS
-from quarkparsec.queries.shard import Shard
-from quarkparsec.queries.table import decode_query, encode_response
-from quarkparsec.replication.applied_position import read_replica
+from quarkparsec.replication.stream import read_replica
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.events import DatabaseSplit, SplitDatabase
+from quarkparsec.shard.queries.shard import Shard
+from quarkparsec.shard.queries.table import decode_query, encode_response
 from quarkparsec.types import ShardId
 from quarkparsec.wire.queries import QueryRequest, Response
 from quarkparsec.wire.replication import ReplicaState

@@ -6,8 +6,8 @@ import asyncio
 import contextlib
 import logging
 import math
-from collections import Counter
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections import Counter, deque
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -15,9 +15,9 @@ from cluster.runtime.driver import clock_ahead_ms, is_fault, now_ms
 from cluster.slave.crash_file import CrashFile
 from cluster.slave.earlier_pools import EarlierPools, PoolPeers
 from cluster.slave.journal_file import JournalFile
-from cluster.slave.lane_gate import LaneGate
 from cluster.slave.leader_shard import LeaderShard
 from quarkparsec.chain.genesis import Genesis
+from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import (
     Corrupt,
     DiskFault,
@@ -29,18 +29,24 @@ from quarkparsec.errors import (
 )
 from quarkparsec.limits import CATCH_UP_TIMEOUT_MS
 from quarkparsec.operator_limits import Limits
-from quarkparsec.queries.table import decode_query
+from quarkparsec.replication.txpools.crash_guard import (
+    BAN_MS,
+    RETURNING_SUSPECT_MS,
+    VISITING_SUSPECT_MS,
+    CrashGuard,
+    calls_among,
+)
+from quarkparsec.replication.txpools.replicator import PoolVersion, SyncRequest, WaitingMachine
 from quarkparsec.root.topology import Topology
-from quarkparsec.shard.candidate import candidates_of
+from quarkparsec.shard.candidate import Kind, candidates_of, kind_by_gas
+from quarkparsec.shard.queries.table import decode_query
 from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.shard.txpool.stranded import copy_of
-from quarkparsec.types import ShardId
-from quarkparsec.waiting.crash_guard import BAN_MS, RETURNING_SUSPECT_MS, calls_among
-from quarkparsec.waiting.machine import PoolVersion, SyncRequest, WaitingMachine
+from quarkparsec.types import Hash32, ShardId
+from quarkparsec.wire.lanes import LaneMessages, Submit
 from quarkparsec.wire.operations import Cleared, ClearPools
-from quarkparsec.wire.pools import OpenSync, Synced, SyncPools, SyncWanted
 from quarkparsec.wire.queries import Nothing, QueryRequest, Response, Submission
-from quarkparsec.wire.replication import PoolPassedOn
+from quarkparsec.wire.replication import OpenSync, PoolPassedOn, Synced, SyncPools, SyncWanted
 
 SYNC_MS: Final = 250
 """How often replicas are told what has left the pools, and a failed session is opened again."""
@@ -49,6 +55,8 @@ RELAPSE_MS: Final = 600_000
 """A shard that fails by a bug twice within this time loses its pool, which may have the cause."""
 
 log = logging.getLogger("txpool")
+
+Deliver = Callable[[LaneMessages], None]
 
 
 class PoolKeeper:
@@ -309,3 +317,38 @@ class PoolKeeper:
     def _relapses(self, shard_id: ShardId) -> bool:
         before_ms, self._failed_ms[shard_id] = self._failed_ms.get(shard_id), now_ms()
         return before_ms is not None and now_ms() - before_ms < RELAPSE_MS
+
+
+# Holds back other shards' calls until the crash guard has them on record. They pass no pool here.
+
+
+class LaneGate:
+    """The messages between shards that wait for a write of the record, which has a timeout. They keep their order."""
+
+    def __init__(self, guard: CrashGuard, ask_for_record: Callable[[], None]) -> None:
+        self._guard: Final = guard
+        self._ask_for_record: Final = ask_for_record
+        self._held: Final = deque[tuple[int, LaneMessages, Deliver]]()
+
+    def take(self, message: LaneMessages, deliver: Deliver) -> None:
+        """Deliver a message: at once, unless this process keeps crashing."""
+        if not (self._guard.is_watching or self._held):
+            deliver(message)
+            return
+        version = self._guard.suspect(now_ms(), _calls_in(message), VISITING_SUSPECT_MS)
+        self._held.append((version, message, deliver))
+        self._ask_for_record()
+        self.release()
+
+    def release(self) -> None:
+        """Deliver the messages whose calls are on record by now."""
+        while self._held and self._held[0][0] <= self._guard.recorded:
+            _, message, deliver = self._held.popleft()
+            deliver(message)
+
+
+def _calls_in(message: LaneMessages) -> Iterator[Hash32]:
+    for item in message.items:
+        for submitted in item.transactions if isinstance(item, Submit) else ():
+            if kind_by_gas(submitted.gas_limit) is not Kind.PAYMENT:
+                yield keccak(submitted.raw)

@@ -25,20 +25,20 @@ from cluster.bus.connection import Connection, listen
 from cluster.bus.identity import Identity
 from cluster.bus.masters import LeadingMaster
 from cluster.bus.upkeep import read_upkeep, tell_upkeep
-from cluster.disk.free_space import shortage
+from cluster.disk.faults import shortage
 from cluster.disk.monitor import disk_monitor
 from cluster.limits import REPORT_MS
-from cluster.runtime.core_meter import CoreMeter
+from cluster.runtime.cores import CoreMeter
 from cluster.runtime.driver import clock_ahead_ms, now_ms
 from cluster.runtime.engine import start_engine, warn_of_fallbacks
 from cluster.runtime.exit_status import Removed
 from cluster.runtime.tasks import until_one_ends
+from cluster.slave.background.pruner import keep_proof_window, keep_pruning
+from cluster.slave.background.scrubber import Scrubber
 from cluster.slave.calls import Calls
 from cluster.slave.first_state import FirstStates
 from cluster.slave.lane_links import LaneLinks
 from cluster.slave.leader_shard import LeaderShard
-from cluster.slave.maintenance.pruner import keep_proof_window, keep_pruning
-from cluster.slave.maintenance.scrubber import Scrubber
 from cluster.slave.moves import SlaveMoves
 from cluster.slave.open_shard import OpenShard
 from cluster.slave.searching.indexing import Indexing
@@ -47,19 +47,19 @@ from cluster.slave.searching.time_slices import TimeSlices
 from cluster.slave.shard_registry import ShardRegistry
 from cluster.slave.topology_gate import REQUEST_WAIT_MS, TopologyGate
 from cluster.slave.transaction_lookup import TransactionLookup
-from quarkparsec.calls.messages import PassedOn, SandboxQuery
 from quarkparsec.errors import Elsewhere, InvalidInput, Rejected, Unavailable
-from quarkparsec.gateway.filter_store import FilterStore
-from quarkparsec.gateway.pointers import PointerStore
-from quarkparsec.queries.table import decode_query
+from quarkparsec.jsonrpc.gateway.filter_store import FilterStore
+from quarkparsec.jsonrpc.gateway.pointers import PointerStore
+from quarkparsec.replication.txpools.holdings import admit
 from quarkparsec.root.failover.packet_loss import PacketLoss
 from quarkparsec.root.topology import Topology
 from quarkparsec.runners.dispatch import the_evm
+from quarkparsec.shard.calls.messages import PassedOn, SandboxQuery
 from quarkparsec.shard.candidate import candidates_of
+from quarkparsec.shard.queries.table import decode_query
 from quarkparsec.shard.transaction_status import acknowledge
 from quarkparsec.shard.txpool.arrivals import Arrivals
 from quarkparsec.types import ShardId
-from quarkparsec.waiting.holdings import admit
 from quarkparsec.wire import queries
 from quarkparsec.wire.copies import BuildFirstStates, CopyQuery
 from quarkparsec.wire.envelope import Message
@@ -72,13 +72,16 @@ from quarkparsec.wire.health import (
 from quarkparsec.wire.lanes import LaneMessages
 from quarkparsec.wire.moves import MoveOrder
 from quarkparsec.wire.operations import ClearPools, MakeReady
-from quarkparsec.wire.pools import AwaitCollected, OpenSync, SyncPools, SyncWanted
 from quarkparsec.wire.replication import (
+    AwaitCollected,
     AwaitPool,
     FromLeader,
+    OpenSync,
     PoolPassedOn,
     ReadReplica,
     StreamReport,
+    SyncPools,
+    SyncWanted,
 )
 from quarkparsec.wire.root_queries import TopologyChanged
 from quarkparsec.wire.session import Peer, Role

@@ -22,14 +22,13 @@ from cluster.disk.monitor import disk_monitor
 from cluster.disk.shard_folders import ShardFolders
 from cluster.limits import DISK_LOOK_MS
 from cluster.runtime.driver import now_ms
-from cluster.slave.copy_limiter import CopyLimiter
 from cluster.slave.first_state import open_filled, open_in_thread, takes_long
 from cluster.slave.leader_shard import LeaderShard
 from cluster.slave.open_shard import OpenShard
 from cluster.slave.secondary_shard import SecondaryShard
-from cluster.slave.shard_copy import SendRequest, ShardCopy
+from cluster.slave.shard_copy import CopyLimiter, SendRequest, ShardCopy
 from quarkparsec.errors import Unavailable
-from quarkparsec.interfaces.effects import Tick
+from quarkparsec.primitives.effects import Tick
 from quarkparsec.replication.leader import Regrouped
 from quarkparsec.replication.lifecycle import (
     CloseReplica,

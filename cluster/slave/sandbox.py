@@ -9,8 +9,8 @@ its answer or error back. It never waits longer than a call may take, so a shard
 
 Ordinary calls take milliseconds. A call that takes much longer may have to stop so that others get a turn, unless it
 has only waited for a core. If it has computed for long, its process gets the lowest priority on the machine, unless
-it is the one call that keeps its priority (`calls.fair_queue`). A process can't raise its priority again, so this
-sandbox isn't reused, and a call that starves in it has to start over in another to get its priority back.
+it is the one call that keeps its priority (`shard.calls.fair_queue`). A process can't raise its priority again, so
+this sandbox isn't reused, and a call that starves in it has to start over in another to get its priority back.
 """
 
 from __future__ import annotations
@@ -46,7 +46,11 @@ from cluster.limits import (
     STARVING_MS,
 )
 from cluster.runtime.engine import start_engine
-from quarkparsec.calls.messages import (
+from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected, Unavailable
+from quarkparsec.limits import FRAME_BYTES_MAX, READING_SHARE_PERCENT, SCANNED_ROWS_MIN
+from quarkparsec.primitives.duty_cycle import DutyCycle
+from quarkparsec.primitives.store import Reader
+from quarkparsec.shard.calls.messages import (
     WAITED_TOO_LONG,
     AskShards,
     ChainParameters,
@@ -63,10 +67,7 @@ from quarkparsec.calls.messages import (
     ShardAnswers,
     Value,
 )
-from quarkparsec.calls.remote_reader import asking_ms
-from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected, Unavailable
-from quarkparsec.interfaces.store import Reader
-from quarkparsec.limits import FRAME_BYTES_MAX, READING_SHARE_PERCENT, SCANNED_ROWS_MIN
+from quarkparsec.shard.calls.remote_reader import asking_ms
 from quarkparsec.state.tables import (
     EPOCH_BYTES,
     HEAD_KEY,
@@ -76,7 +77,6 @@ from quarkparsec.state.tables import (
     PLACE_KEY,
     decode_epoch,
 )
-from quarkparsec.structures.duty_cycle import DutyCycle
 from quarkparsec.wire.envelope import Message, to_failure
 from quarkparsec.wire.frames import FrameBuffer, frame
 from quarkparsec.wire.queries import QueryRequest
@@ -286,7 +286,7 @@ class ForkServerLink:
         """Load the EVM, and start the process as a copy of this one. That takes less time and memory than `start`.
 
         Call it before this process has threads, an event loop or locked files, which the copy would inherit.
-        Except on Linux, it does nothing: there a thread runs from the start (cluster/runtime/lifeline.py).
+        Except on Linux, it does nothing: there a thread runs from the start (cluster/runtime/signals.py).
         """
         from cluster.slave import sandbox_process
 

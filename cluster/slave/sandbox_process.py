@@ -31,8 +31,13 @@ import msgspec
 
 from cluster.limits import FORK_ORDER_BYTES, SANDBOX_MEMORY_BYTES_MAX
 from cluster.runtime.engine import start_engine
-from cluster.runtime.lifeline import end_with
-from quarkparsec.calls.messages import (
+from cluster.runtime.signals import end_with
+from quarkparsec.errors import QuarkparsecError, Unavailable, answer_of
+from quarkparsec.limits import (
+    FRAME_BYTES_MAX,
+)
+from quarkparsec.runners.evm.native.batches import BatchHost
+from quarkparsec.shard.calls.messages import (
     WAITED_TOO_LONG,
     ChainParameters,
     SandboxDone,
@@ -43,14 +48,9 @@ from quarkparsec.calls.messages import (
     ToSandbox,
     wait_ms_of,
 )
-from quarkparsec.calls.remote_reader import reader_of
-from quarkparsec.calls.row_cache import RowCache
-from quarkparsec.calls.scouting import StartTimer, answer_in_sandbox
-from quarkparsec.errors import QuarkparsecError, Unavailable, answer_of
-from quarkparsec.limits import (
-    FRAME_BYTES_MAX,
-)
-from quarkparsec.runners.evm.native.batches import BatchHost
+from quarkparsec.shard.calls.remote_reader import reader_of
+from quarkparsec.shard.calls.row_cache import RowCache
+from quarkparsec.shard.calls.scouting import StartTimer, answer_in_sandbox
 from quarkparsec.wire.envelope import Failure, raise_failure, to_failure
 from quarkparsec.wire.frames import FrameBuffer, frame
 

@@ -9,11 +9,11 @@ from cluster.disk.leveldb import LevelDBStore
 from cluster.runtime.driver import Driver
 from cluster.slave.open_shard import OpenShard
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.queries.shard import Shard
 from quarkparsec.replication.lifecycle import HalfMade
 from quarkparsec.replication.secondary import FellBehind, Secondary
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.events import SplitDatabase
+from quarkparsec.shard.queries.shard import Shard
 from quarkparsec.types import ShardId
 from quarkparsec.wire.replication import StreamReport
 

@@ -15,19 +15,20 @@ import time
 from collections.abc import Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from time import monotonic
 from typing import Any, Final, TypeVar
 
 from cluster.disk.leveldb import LevelDBStore
-from cluster.limits import FOLLOW_INTERVAL_MS
+from cluster.limits import FOLLOW_INTERVAL_MS, SNAPSHOTS_MAX
 from cluster.runtime.driver import now_ms
-from cluster.slave.copy_limiter import CopyLimiter
 from cluster.slave.verification import verify
 from quarkparsec.chain.block import RootBlock, ShardBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Corrupt, Unavailable, answer_of
-from quarkparsec.sync.block_replayer import BEFORE_ALL, BlockReplayer
-from quarkparsec.sync.snapshot import SnapshotClient
+from quarkparsec.replication.state_sync.block_replayer import BEFORE_ALL, BlockReplayer
+from quarkparsec.replication.state_sync.snapshot import SnapshotClient
 from quarkparsec.types import Epoch, Hash32, ShardId
+from quarkparsec.wire.autopilot import COPY_MB_PER_S
 from quarkparsec.wire.copies import (
     BlocksAfter,
     ReadBlocksAfter,
@@ -52,6 +53,9 @@ MASTER_AWAY_MS_MAX: Final = 30_000
 Response = TypeVar("Response")
 SendRequest = Callable[[Message], Awaitable[Message]]
 """Sends a request to another process. Raises Unavailable."""
+
+FETCHES_MAX: Final = SNAPSHOTS_MAX // 2
+"""The snapshots that a slave fetches at once. More would displace each other at their source."""
 
 
 class ShardCopy:
@@ -262,3 +266,23 @@ class ShardCopy:
         except asyncio.CancelledError:
             await asyncio.wait((done,))
             raise
+
+
+# Rate limiter for the copies of shards that one slave fetches, so that blocks keep their share of the network.
+
+
+class CopyLimiter:
+    """All copies of a slave share one rate."""
+
+    def __init__(self) -> None:
+        self.mb_per_s = COPY_MB_PER_S
+        self.fetches: Final = asyncio.Semaphore(FETCHES_MAX)
+        """Held while a snapshot is fetched."""
+        self._paid_s = 0.0
+        """When the rate will have allowed all bytes so far."""
+
+    async def pay_for(self, size_bytes: int) -> None:
+        """Count bytes that have arrived, and wait until the rate has allowed all earlier ones."""
+        wait_s = max(0.0, self._paid_s - monotonic())
+        self._paid_s = monotonic() + wait_s + size_bytes / (self.mb_per_s * 2**20)
+        await asyncio.sleep(wait_s)

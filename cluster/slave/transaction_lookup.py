@@ -9,7 +9,7 @@ from typing import Final
 from cluster.slave.leader_shard import LeaderShard
 from cluster.slave.shard_registry import ShardRegistry
 from quarkparsec.errors import Elsewhere, Unavailable
-from quarkparsec.gateway.search import HOW_FAR, WHERE, SearchKind, Sought
+from quarkparsec.jsonrpc.gateway.search import HOW_FAR, WHERE, SearchKind, Sought
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.machine import ShardMachine
 from quarkparsec.shard.transaction_status import find_transaction, status_of
@@ -24,7 +24,7 @@ from quarkparsec.wire.queries import (
 
 
 class TransactionLookup:
-    """A slave's part in a gateway's search (quarkparsec/gateway/search.py)."""
+    """A slave's part in a gateway's search (quarkparsec/jsonrpc/gateway/search.py)."""
 
     def __init__(self, registry: ShardRegistry) -> None:
         self._registry: Final = registry

@@ -16,9 +16,9 @@ from typing import Final
 
 from cluster import ROOT
 from cluster.disk.leveldb import LevelDBStore
-from cluster.runtime.lifeline import end_with_parent, tied_environment
-from quarkparsec.audit.tables import TableAudit
+from cluster.runtime.signals import end_with_parent, tied_environment
 from quarkparsec.errors import Corrupt, QuarkparsecError
+from quarkparsec.maintenance.audit.tables import TableAudit
 from quarkparsec.state.stored import read_head, read_place, read_sweep
 from quarkparsec.types import Hash32
 

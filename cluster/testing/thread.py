@@ -30,9 +30,9 @@ from cluster.local.directory.chosen_chain import new_chain
 from cluster.runtime.engine import start_engine
 from quarkparsec.crypto.checksum import with_checksum
 from quarkparsec.errors import Rejected, answer_of
-from quarkparsec.interfaces.progress import untracked
 from quarkparsec.jsonrpc.methods.development.signing import keys
 from quarkparsec.limits import SNAPSHOTS_MAX
+from quarkparsec.primitives.progress import untracked
 from quarkparsec.types import Recipient
 from quarkparsec.wire import development as wire
 from quarkparsec.wire.envelope import Message

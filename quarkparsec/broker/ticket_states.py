@@ -19,15 +19,15 @@ the new state if it changes. Refusals are in lower case:
 - A newer attempt means that the agent has given up the older one, which therefore releases everything, even if it was
   prepared. Then the row *absent* applies. Only *committed* stays: the command is refused.
 - `Granted` comes when all locks of the command are held, at once or later. The agent receives it as `Locked`, which
-  also brings copies of what they cover. A prepared or wounded ticket gets no new locks, so a prepared ticket never waits.
-  *or lock_queued*: while it waits for a lock. *or prepared*: unless it already holds what it asks for.
+  also brings copies of what they cover. A prepared or wounded ticket gets no new locks, so a prepared ticket never
+  waits. *or lock_queued*: while it waits for a lock. *or prepared*: unless it already holds what it asks for.
 - Only *begun* and *prepared* tickets hold locks. Leaving these states releases all of them.
 - *rolled_back* remembers the attempt, so that a late TryLock can't take locks that are never released.
 - *committed* can't be rolled back: it may be the only evidence of the decision.
 - Rollback of an unknown ticket is no error, because it may be a repetition.
 
 Source: PArSEC's runtime locking shard, with the commands made repeatable.
-"""  # noqa: E501 - the table
+"""
 
 from __future__ import annotations
 

@@ -39,8 +39,8 @@ from quarkparsec.codec import columns, rlp
 from quarkparsec.crypto.keccak import keccak, keccak_each
 from quarkparsec.errors import InvalidInput
 from quarkparsec.limits import SHARDS_MAX
-from quarkparsec.state.sweeping import FIRST
-from quarkparsec.structures.named_only import NamedOnly
+from quarkparsec.primitives.named_only import NamedOnly
+from quarkparsec.state.visibility import FIRST
 from quarkparsec.types import (
     RECIPIENT_BYTES,
     Address,

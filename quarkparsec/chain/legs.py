@@ -28,7 +28,7 @@ from quarkparsec.chain.rules import ChainRules
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import InvalidInput
-from quarkparsec.structures.named_only import NamedOnly
+from quarkparsec.primitives.named_only import NamedOnly
 from quarkparsec.types import (
     RECIPIENT_BYTES,
     SLOT_BYTES,

@@ -53,7 +53,7 @@ from quarkparsec.chain.rule_values import (
 from quarkparsec.codec import rlp
 from quarkparsec.errors import InvalidInput, Rejected, UnknownRules
 from quarkparsec.limits import BLOCK_GAS_MAX, CODE_BYTES_MAX
-from quarkparsec.structures.named_only import NamedOnly
+from quarkparsec.primitives.named_only import NamedOnly
 from quarkparsec.types import Epoch, Gas, Recipient
 from quarkparsec.versions import FIRST_FORMAT, FORMAT_ROW, TRUE_BLOCKS_FORMAT
 

@@ -7,7 +7,7 @@ Both kinds are messages of EIP-191, which every wallet can sign and check:
     QuarkParsec chain 0x…: after block 7, 0x…, 0x… produces   by the owner, to appoint another producer
 
 From the second appointment on, its number follows: `… produces, appointment 2`. It orders the tenures
-(`root.following.tenures`), and the rules have it after the signature.
+(`root.signers.tenures`), and the rules have it after the signature.
 
 On a chain with members, a threshold of them signs an appointment, in the owner's place. It may also name other
 members: `…, and 2 of these members sign: 0x… Bank A; 0x… Bank B (approver 0x…); …`.

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any, Final
 
-from quarkparsec.interfaces.libraries import OptionalLibrary
+from quarkparsec.primitives.libraries import OptionalLibrary
 from quarkparsec.types import Hash32
 
 with OptionalLibrary("sha3") as _library:

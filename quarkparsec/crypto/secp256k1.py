@@ -12,7 +12,7 @@ from contextlib import suppress
 from functools import cache, partial
 from typing import Final, NamedTuple
 
-from quarkparsec.interfaces.libraries import OptionalLibrary
+from quarkparsec.primitives.libraries import OptionalLibrary
 
 Signer = Callable[[bytes], bytes]
 """Signs a 32-byte hash (RFC 6979, low s)."""

@@ -13,7 +13,7 @@ import msgspec
 
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT, keccak
 from quarkparsec.errors import Corrupt, malformed_as
-from quarkparsec.interfaces.store import Reader, WriteBatch, prefix_stop
+from quarkparsec.primitives.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.root.store import AMENDMENT
 from quarkparsec.state.account import UNSEALED_ROOT, Account
 from quarkparsec.state.place import Place

@@ -33,10 +33,10 @@ from quarkparsec.development.pools import Pools
 from quarkparsec.development.record import Record, Snapshot, changed, read_record
 from quarkparsec.development.sequencer import Sealed, Sequencer
 from quarkparsec.errors import Rejected
-from quarkparsec.interfaces.store import Overlay, WriteBatch
 from quarkparsec.jsonrpc.next_block import next_rules, plan_after
 from quarkparsec.limits import BLOCK_HASH_WINDOW, CHOSEN_TIME_S_MAX, MINED_BLOCKS_MAX, SUPPLY_MAX
 from quarkparsec.operator_limits import DEFAULT_LIMITS, Limits
+from quarkparsec.primitives.store import Overlay, WriteBatch
 from quarkparsec.root.blocks import check_split, is_swept, still_upcoming
 from quarkparsec.root.epoch_plan import EpochPlan
 from quarkparsec.root.gaps import Gap

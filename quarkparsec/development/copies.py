@@ -9,7 +9,7 @@ from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.development.chain import DevChain
 from quarkparsec.development.sequencer import Sealed
-from quarkparsec.interfaces.store import Overlay, Reader, Store, WriteBatch
+from quarkparsec.primitives.store import Overlay, Reader, Store, WriteBatch
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import ShardId
 from quarkparsec.wire.root_queries import RemovedLogs

@@ -13,14 +13,15 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final, Protocol
 
-from quarkparsec.audit.catching_up import catch_up
 from quarkparsec.chain.block import RootBlock, ShardSummary
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.development.amendments import later_keys
 from quarkparsec.development.record import read_record
 from quarkparsec.development.sequencer import Sealed
 from quarkparsec.errors import Corrupt, Rejected
-from quarkparsec.interfaces.store import Store, WriteBatch
+from quarkparsec.maintenance.audit.catching_up import catch_up
+from quarkparsec.primitives.cache import Cache
+from quarkparsec.primitives.store import Store, WriteBatch
 from quarkparsec.root import store as root_rows
 from quarkparsec.root.blocks import is_swept
 from quarkparsec.root.directory import Directory
@@ -28,14 +29,13 @@ from quarkparsec.root.store import RootStore
 from quarkparsec.root.topology import Topology
 from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.blocks.genesis import open_shard
-from quarkparsec.shard.blocks.pruning import collect
 from quarkparsec.shard.blocks.rewinding import rewind_shard
 from quarkparsec.shard.blocks.sealed_record import SealedRecord
+from quarkparsec.shard.blocks.splitting import collect
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.shard_state import ShardState, is_created
 from quarkparsec.state.stored import StateHead, read_head, read_place
 from quarkparsec.state.tables import CODE
-from quarkparsec.structures.cache import Cache
 from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.wire.epoch import Round
 

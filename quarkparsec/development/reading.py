@@ -9,26 +9,26 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Any, Final
 
-from quarkparsec.calls.dispatch import ExecutingQuery, run_query, time_ms_of
-from quarkparsec.calls.messages import parameters_of
-from quarkparsec.calls.row_cache import RowCache
-from quarkparsec.calls.scouting import StartTimer
-from quarkparsec.calls.state_reader import StateReader
 from quarkparsec.development.amendments import flat_rows, read_amendments
 from quarkparsec.development.chain import DevChain
 from quarkparsec.development.sequencer import Sealed
 from quarkparsec.development.state_dump import dump_state
 from quarkparsec.errors import Elsewhere, InvalidInput, InvariantBroken
-from quarkparsec.index.searching import search
-from quarkparsec.index.steps import finish
-from quarkparsec.interfaces.store import Overlay, Reader, WriteBatch
 from quarkparsec.limits import SEARCH_PAGE_MS
-from quarkparsec.queries.activity import SumBalances
-from quarkparsec.queries.query import KeyQuery, Query, Result
-from quarkparsec.queries.shard import Shard
-from quarkparsec.queries.table import decode_query, encode_response
+from quarkparsec.primitives.store import Overlay, Reader, WriteBatch
 from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.blocks.store import BlockStore
+from quarkparsec.shard.calls.dispatch import ExecutingQuery, run_query, time_ms_of
+from quarkparsec.shard.calls.messages import parameters_of
+from quarkparsec.shard.calls.row_cache import RowCache
+from quarkparsec.shard.calls.scouting import StartTimer
+from quarkparsec.shard.calls.state_reader import StateReader
+from quarkparsec.shard.index.searching import search
+from quarkparsec.shard.index.steps import finish
+from quarkparsec.shard.queries.activity import SumBalances
+from quarkparsec.shard.queries.query import KeyQuery, Query, Result
+from quarkparsec.shard.queries.shard import Shard
+from quarkparsec.shard.queries.table import decode_query, encode_response
 from quarkparsec.shard.transaction_status import find_transaction, furthest, settled_status
 from quarkparsec.state.view import AmendedReader
 from quarkparsec.types import Epoch, Hash32, ShardId, shard_of

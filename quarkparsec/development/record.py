@@ -11,8 +11,8 @@ from msgspec.structs import asdict, replace
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.errors import Corrupt, InvariantBroken, Rejected, malformed_as
-from quarkparsec.interfaces.store import Reader, WriteBatch
 from quarkparsec.limits import IMPERSONATED_MAX, SNAPSHOTS_MAX
+from quarkparsec.primitives.store import Reader, WriteBatch
 from quarkparsec.root.store import DEVELOPMENT_ROW
 from quarkparsec.types import Epoch
 from quarkparsec.wire.development import (

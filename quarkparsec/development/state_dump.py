@@ -11,10 +11,10 @@ from typing import Any
 
 import orjson
 
-from quarkparsec.audit.all_accounts import AllAccounts
 from quarkparsec.chain.header import Header
 from quarkparsec.codec.quantities import data, quantity
-from quarkparsec.interfaces.store import Reader
+from quarkparsec.maintenance.audit.all_accounts import AllAccounts
+from quarkparsec.primitives.store import Reader
 from quarkparsec.types import Epoch, ShardId
 
 

@@ -9,8 +9,8 @@ from quarkparsec.chain.block import BodyEntry, RootBlock
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.node import Node
-from quarkparsec.queries.blocks import ReadEntries, ReadReceipts
-from quarkparsec.queries.query import Query
+from quarkparsec.shard.queries.blocks import ReadEntries, ReadReceipts
+from quarkparsec.shard.queries.query import Query
 from quarkparsec.types import Epoch, ShardId
 
 T = TypeVar("T")

@@ -12,8 +12,8 @@ from quarkparsec.chain.rules import rules_in_force
 from quarkparsec.errors import Rejected
 from quarkparsec.jsonrpc.call_errors import CallFailed, ExecutionReverted
 from quarkparsec.jsonrpc.node import Node
-from quarkparsec.queries.accounts import ReadAccount
 from quarkparsec.runners.call_message import TOLERANCE, CallMessage
+from quarkparsec.shard.queries.accounts import ReadAccount
 from quarkparsec.state.account import Account
 from quarkparsec.types import WORD_MAX, Epoch, Gas, Wei
 from quarkparsec.wire.amounts import to_amount

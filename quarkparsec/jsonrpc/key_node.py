@@ -26,9 +26,9 @@ from quarkparsec.jsonrpc.node import (
     Node,
     Simulation,
 )
-from quarkparsec.queries.accounts import AccountInfo, ReadAccount, info_of
-from quarkparsec.queries.query import Query, Result
 from quarkparsec.runners.call_message import CallMessage
+from quarkparsec.shard.queries.accounts import AccountInfo, ReadAccount, info_of
+from quarkparsec.shard.queries.query import Query, Result
 from quarkparsec.types import (
     RECIPIENT_BYTES,
     Epoch,

@@ -30,13 +30,17 @@ from quarkparsec.jsonrpc.streams import (
     streamed_list,
     streamed_object,
 )
-from quarkparsec.jsonrpc.views.block import header_view, transaction_hashes
+from quarkparsec.jsonrpc.views.block import (
+    around_transactions,
+    as_item,
+    header_view,
+    transaction_hashes,
+)
 from quarkparsec.jsonrpc.views.marks import log_count, mark, transaction_count
-from quarkparsec.jsonrpc.views.raw import around_transactions, as_item
 from quarkparsec.jsonrpc.views.receipt import with_reason
 from quarkparsec.jsonrpc.views.transaction import transaction_view
-from quarkparsec.queries.blocks import ReadBodySize, ReadPage
-from quarkparsec.queries.receipt_json import BlockMark, log_view, receipt_view
+from quarkparsec.shard.queries.blocks import ReadBodySize, ReadPage
+from quarkparsec.shard.queries.receipt_json import BlockMark, log_view, receipt_view
 from quarkparsec.types import Hash32, ShardId
 
 PAGE_BYTES_MAX: Final = 2**17

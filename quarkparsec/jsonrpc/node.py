@@ -31,15 +31,15 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.rules import ChainRules, RuleChange
 from quarkparsec.chain.transaction import AccessList
 from quarkparsec.errors import QuarkparsecError, Rejected
-from quarkparsec.following.range_assembly import RangeReader
 from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPositions
 from quarkparsec.jsonrpc.quotas import TraceResults
+from quarkparsec.network.range_assembly import RangeReader
 from quarkparsec.operator_limits import Limits
-from quarkparsec.queries.accounts import AccountInfo
-from quarkparsec.queries.blocks import MinedTransaction
-from quarkparsec.queries.query import Query, Result
 from quarkparsec.root.epoch_plan import EpochPlan
 from quarkparsec.runners.call_message import CallMessage
+from quarkparsec.shard.queries.accounts import AccountInfo
+from quarkparsec.shard.queries.blocks import MinedTransaction
+from quarkparsec.shard.queries.query import Query, Result
 from quarkparsec.types import (
     Address,
     Epoch,

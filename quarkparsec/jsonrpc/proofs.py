@@ -18,7 +18,7 @@ from quarkparsec.chain.commitments import root_state_trie
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
 from quarkparsec.errors import PrunedHistory, Unavailable
 from quarkparsec.jsonrpc.node import Node
-from quarkparsec.queries.accounts import Prove, ProveBeforeSplit
+from quarkparsec.shard.queries.accounts import Prove, ProveBeforeSplit
 from quarkparsec.state.account import Spread
 from quarkparsec.state.proof import Proof
 from quarkparsec.state.spreading import by_part

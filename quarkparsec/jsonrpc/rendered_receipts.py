@@ -16,7 +16,7 @@ from quarkparsec.jsonrpc.long_blocks import STORED_BYTES_PER_ITEM, FindReasons
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.views.marks import mark, transaction_count
 from quarkparsec.jsonrpc.views.receipt import with_reason
-from quarkparsec.queries.receipt_json import RenderReceipts, Unrendered, receipt_view
+from quarkparsec.shard.queries.receipt_json import RenderReceipts, Unrendered, receipt_view
 from quarkparsec.types import ShardId
 
 TRANSACTIONS_MIN: Final = 2_000

@@ -14,7 +14,14 @@ from types import FunctionType
 from typing import Any, Final, NamedTuple, NoReturn, get_args, get_origin
 
 from quarkparsec.kernels.running import fault_number, is_own_module
-from quarkparsec.kernels.subset import Array, Bytes, Field, Foreign, is_record, item_size
+from quarkparsec.kernels.subset import (
+    Array,
+    Bytes,
+    Field,
+    Foreign,
+    is_record,
+    item_size,
+)
 from quarkparsec.kernels.writer import Function, Value, Variable
 
 NUMBERS: Final = int, bool

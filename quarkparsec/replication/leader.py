@@ -17,10 +17,14 @@ from __future__ import annotations
 from typing import Any, Final, NamedTuple
 
 from quarkparsec.errors import Unavailable, invariant
-from quarkparsec.interfaces.effects import Machine, Persist, Persisted
-from quarkparsec.interfaces.store import Reader, WriteBatch
-from quarkparsec.replication.applied_position import read_applied_position
-from quarkparsec.replication.stream import REPLICA_SILENCE_MS, Progress, WriteStream
+from quarkparsec.primitives.effects import Machine, Persist, Persisted
+from quarkparsec.primitives.store import Reader, WriteBatch
+from quarkparsec.replication.stream import (
+    REPLICA_SILENCE_MS,
+    Progress,
+    WriteStream,
+    read_applied_position,
+)
 from quarkparsec.root.topology import ShardGroup
 from quarkparsec.shard.blocks.rows import SEALED
 from quarkparsec.shard.events import DatabaseSplit, SplitDatabase

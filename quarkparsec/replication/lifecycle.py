@@ -24,7 +24,7 @@ from enum import Enum, auto
 from typing import Final, NamedTuple, Protocol
 
 from quarkparsec.errors import Corrupt, Incompatible, Outdated, PrunedHistory
-from quarkparsec.interfaces.effects import Tick
+from quarkparsec.primitives.effects import Tick
 from quarkparsec.replication.secondary import FellBehind
 from quarkparsec.root.topology import ShardGroup, Topology
 from quarkparsec.shard.failure import ShardFailure, judge

@@ -17,9 +17,9 @@ from __future__ import annotations
 from typing import Any, Final, NamedTuple
 
 from quarkparsec.errors import invariant
-from quarkparsec.interfaces.effects import Effects, Persisted, Tick
-from quarkparsec.interfaces.store import Reader, WriteBatch
-from quarkparsec.replication.applied_position import applied_position_after, read_applied_position
+from quarkparsec.primitives.effects import Effects, Persisted, Tick
+from quarkparsec.primitives.store import Reader, WriteBatch
+from quarkparsec.replication.stream import applied_position_after, read_applied_position
 from quarkparsec.shard.blocks.rows import FOLLOWED, SEALED
 from quarkparsec.shard.blocks.sealed_record import round_of
 from quarkparsec.shard.events import DatabaseSplit, SplitDatabase

@@ -15,7 +15,7 @@ from typing import Final
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.signed import is_succession
-from quarkparsec.interfaces.store import Reader, WriteBatch, prefix_stop
+from quarkparsec.primitives.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.root.store import RootStore
 from quarkparsec.types import SHARD_KEY_BYTES, Address, Epoch, Recipient, ShardKey, home_key
 from quarkparsec.wire.root_queries import Location

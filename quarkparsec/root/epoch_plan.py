@@ -43,8 +43,8 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.root.load.leg_plan import plan_legs
 from quarkparsec.types import Hash32, Lane, ShardId, Wei
 from quarkparsec.wire import epoch as wire
-from quarkparsec.wire.census import LegPlan
 from quarkparsec.wire.epoch import LaneEnded
+from quarkparsec.wire.load import LegPlan
 
 _SEED_DOMAIN: Final = b"quarkparsec epoch seed"
 

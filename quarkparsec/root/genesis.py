@@ -16,7 +16,7 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.header import ZERO_HASH, Header
 from quarkparsec.chain.log import EMPTY_BLOOM
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
-from quarkparsec.interfaces.store import Store, WriteBatch
+from quarkparsec.primitives.store import Store, WriteBatch
 from quarkparsec.root.store import RootStore, block_batch, topology_batch
 from quarkparsec.root.topology import SlavePlace, first_topology
 from quarkparsec.shard.blocks.genesis import genesis_header

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.errors import Corrupt, invariant
-from quarkparsec.interfaces.effects import Persisted, Send
+from quarkparsec.primitives.effects import Persisted, Send
 from quarkparsec.root.states import (
     AwaitingLane,
     AwaitingSeals,

@@ -13,8 +13,8 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.live_spreading import QUOTA_MAX, Spreading
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected
-from quarkparsec.interfaces.effects import Effects
-from quarkparsec.interfaces.store import Reader
+from quarkparsec.primitives.effects import Effects
+from quarkparsec.primitives.store import Reader
 from quarkparsec.root.shard_tracker import ShardTracker
 from quarkparsec.root.store import EXEMPT_ROW
 from quarkparsec.types import RECIPIENT_BYTES, Address, Recipient, ShardId

@@ -14,7 +14,7 @@ from typing import Final, Protocol
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.header import Header
 from quarkparsec.errors import Corrupt, InvalidInput
-from quarkparsec.interfaces.store import MemoryStore, Reader, Store, WriteBatch
+from quarkparsec.primitives.store import MemoryStore, Reader, Store, WriteBatch
 from quarkparsec.root.block_rows import header_in
 from quarkparsec.root.directory import Directory
 from quarkparsec.root.failover.master_failover import (

@@ -33,24 +33,24 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.rules import RuleChange
 from quarkparsec.chain.signed import SignedBlock
 from quarkparsec.errors import InvalidInput, Rejected
-from quarkparsec.interfaces.effects import Effects, Persisted, Tick
-from quarkparsec.interfaces.store import Store
 from quarkparsec.limits import RESEND_MS
+from quarkparsec.primitives.effects import Effects, Persisted, Tick
+from quarkparsec.primitives.store import Store
 from quarkparsec.root import invariants
 from quarkparsec.root import store as rows
 from quarkparsec.root.blocks import read_summary
-from quarkparsec.root.clock.chain_clock import ChainClock
+from quarkparsec.root.clock import ChainClock
 from quarkparsec.root.epoch_plan import missing_participants, next_lane
 from quarkparsec.root.failover.shard_failover import has_block
-from quarkparsec.root.following.importer import Importer, lane_fault, named_fault, result_fault
-from quarkparsec.root.following.role import ALONE, NetworkSettings, Role
+from quarkparsec.root.importing.importer import Importer, lane_fault, named_fault, result_fault
 from quarkparsec.root.live_spreading import Spreader
 from quarkparsec.root.orders import Orders, seal_order
 from quarkparsec.root.rearrangement import Rearrangement
-from quarkparsec.root.retention.window import Retention, Window
+from quarkparsec.root.retention import Retention, Window
 from quarkparsec.root.rule_changes import Outlook, RuleChanges
 from quarkparsec.root.schedule import Schedule, TicketSupply
 from quarkparsec.root.shard_tracker import ShardTracker, TrackedShard
+from quarkparsec.root.signers.role import ALONE, NetworkSettings, Role
 from quarkparsec.root.states import (
     AllUpgraded,
     AwaitingLane,

@@ -21,8 +21,8 @@ from typing import Any, Final
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.errors import Rejected
-from quarkparsec.interfaces.effects import Effects
-from quarkparsec.interfaces.store import WriteBatch
+from quarkparsec.primitives.effects import Effects
+from quarkparsec.primitives.store import WriteBatch
 from quarkparsec.root.blocks import check_split
 from quarkparsec.root.shard_tracker import NO_JOIN_ATTEMPT, Hold, ShardTracker, TrackedShard
 from quarkparsec.root.states import Held, Rearranged

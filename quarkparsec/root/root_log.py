@@ -33,7 +33,7 @@ import msgspec
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import MALFORMED, Corrupt, malformed_as
-from quarkparsec.interfaces.store import Overlay, Reader, WriteBatch
+from quarkparsec.primitives.store import Overlay, Reader, WriteBatch
 from quarkparsec.root.store import (
     HEAD_ROW,
     POSITION_ROW,

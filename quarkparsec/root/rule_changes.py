@@ -22,12 +22,12 @@ from quarkparsec.chain.members.scheduling import scheduled, until_members
 from quarkparsec.chain.permissions.roles import refills_fault
 from quarkparsec.chain.rules import LATEST_REVISION, ChainRules, RuleChange, revision_of
 from quarkparsec.errors import Rejected
-from quarkparsec.interfaces.effects import Effects
-from quarkparsec.interfaces.store import Reader, WriteBatch
+from quarkparsec.primitives.effects import Effects
+from quarkparsec.primitives.store import Reader, WriteBatch
 from quarkparsec.root.blocks import still_upcoming
 from quarkparsec.root.epoch_plan import EpochPlan
-from quarkparsec.root.following.role import Role
 from quarkparsec.root.live_spreading import NOT_WITH_SAME_KEY
+from quarkparsec.root.signers.role import Role
 from quarkparsec.root.store import RootStore, upgrade_batch
 from quarkparsec.types import Epoch
 from quarkparsec.versions import DATA_FORMAT, FIRST_FORMAT, FORMAT_ROW, TRUE_BLOCKS_FORMAT

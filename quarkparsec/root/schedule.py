@@ -50,8 +50,8 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.revisions import allows_sums
 from quarkparsec.chain.rules import RUNS_ANYWHERE, revision_of
 from quarkparsec.chain.signed import rules_after
-from quarkparsec.interfaces.effects import Effects
 from quarkparsec.limits import POLLED_EPOCH_MS
+from quarkparsec.primitives.effects import Effects
 from quarkparsec.root.blocks import coinbase_home
 from quarkparsec.root.epoch_plan import EpochPlan, plan_epoch
 from quarkparsec.root.live_spreading import Spreader, shards_of_step

@@ -23,8 +23,8 @@ from enum import Enum, auto
 from functools import lru_cache
 from typing import Any, Final
 
-from quarkparsec.interfaces.effects import Effects
 from quarkparsec.limits import RESEND_MS, RESPONSE_TIMEOUT_MS
+from quarkparsec.primitives.effects import Effects
 from quarkparsec.root.states import Excluded, Joined
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire import epoch as wire

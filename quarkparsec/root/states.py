@@ -23,19 +23,19 @@ from quarkparsec.chain.block import RootBlock, ShardSummary
 from quarkparsec.chain.commitments import ListRoots, list_roots
 from quarkparsec.chain.rules import RuleChange
 from quarkparsec.chain.signed import SignedBlock
-from quarkparsec.interfaces import effects as effect
-from quarkparsec.interfaces.effects import Persisted, Tick
+from quarkparsec.primitives import effects as effect
+from quarkparsec.primitives.effects import Persisted, Tick
 from quarkparsec.root.blocks import block_load, build_root_block, coinbase_home
 from quarkparsec.root.epoch_plan import EpochPlan, paid_shard
-from quarkparsec.root.following.relay import relay
+from quarkparsec.root.importing.relay import relay
 from quarkparsec.root.members.attester import MaySign
 from quarkparsec.root.members.certifier import Equivocated
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import Demand, Hash32, Lane, ShardId, Wei
 from quarkparsec.wire import epoch as wire
 from quarkparsec.wire.amounts import from_amount
-from quarkparsec.wire.census import LegPlan
 from quarkparsec.wire.epoch import Committed, Down, HasWork, Join, LaneEnded, Sealed, Working
+from quarkparsec.wire.load import LegPlan
 from quarkparsec.wire.root_queries import Hurry
 
 # --- states

@@ -46,8 +46,8 @@ from quarkparsec.chain.rules import data_format_of, mark_for
 from quarkparsec.chain.signed import BlockSignature
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Corrupt, InvalidInput
-from quarkparsec.interfaces.store import MemoryStore, Reader, WriteBatch, prefix_stop
 from quarkparsec.limits import HISTORY_WINDOW, PRUNED_ROWS_MAX
+from quarkparsec.primitives.store import MemoryStore, Reader, WriteBatch, prefix_stop
 from quarkparsec.root import block_rows
 from quarkparsec.root.gaps import Gap
 from quarkparsec.root.topology import Topology

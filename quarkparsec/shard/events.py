@@ -7,8 +7,8 @@ from typing import NamedTuple, Union
 from quarkparsec.broker.broker import TicketCounts
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.receipt import Receipt
-from quarkparsec.interfaces import effects as effect
-from quarkparsec.interfaces.effects import JobDone, Persisted, Tick
+from quarkparsec.primitives import effects as effect
+from quarkparsec.primitives.effects import JobDone, Persisted, Tick
 from quarkparsec.shard.candidate import Invalid
 from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.state.journal import Fault

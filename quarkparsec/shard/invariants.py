@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from quarkparsec.errors import invariant
-from quarkparsec.interfaces.effects import Persisted, Send
+from quarkparsec.primitives.effects import Persisted, Send
 from quarkparsec.shard.events import Effect, Event
 from quarkparsec.shard.shard_chain import ShardChain
 from quarkparsec.shard.states import (

@@ -12,8 +12,8 @@ from __future__ import annotations
 from typing import Any, Final
 
 from quarkparsec.errors import Corrupt
-from quarkparsec.interfaces.effects import Effects
 from quarkparsec.limits import RESEND_MS
+from quarkparsec.primitives.effects import Effects
 from quarkparsec.shard.blocks.building import BuiltBlock
 from quarkparsec.shard.blocks.sealed_record import SealedRecord
 from quarkparsec.shard.shard_chain import ShardChain

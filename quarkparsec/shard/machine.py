@@ -36,9 +36,9 @@ from typing import Any, Final, get_args
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.errors import Corrupt, Rejected
-from quarkparsec.interfaces.effects import STOPPED, Effects, Job, JobDone, Persisted, Tick
-from quarkparsec.interfaces.store import Store
 from quarkparsec.operator_limits import DEFAULT_LIMITS, Limits
+from quarkparsec.primitives.effects import STOPPED, Effects, Job, JobDone, Persisted, Tick
+from quarkparsec.primitives.store import Store
 from quarkparsec.runners.validity import check_target
 from quarkparsec.shard import invariants
 from quarkparsec.shard.blocks import rows
@@ -59,14 +59,20 @@ from quarkparsec.shard.events import (
     Told,
 )
 from quarkparsec.shard.join_attempts import JoinAttempts
-from quarkparsec.shard.lanes.faults import FaultyResult, guarded
 from quarkparsec.shard.lanes.open_round import (
     EARLY_MESSAGES_MAX,
     SHORT_JOB_PAYMENTS_MAX,
     OpenRound,
 )
 from quarkparsec.shard.lanes.quarantine import Quarantine
-from quarkparsec.shard.lanes.run import LaneRun, accusations, lane_ended, run_first
+from quarkparsec.shard.lanes.run import (
+    FaultyResult,
+    LaneRun,
+    accusations,
+    guarded,
+    lane_ended,
+    run_first,
+)
 from quarkparsec.shard.shard_chain import RootHead, ShardChain
 from quarkparsec.shard.states import (
     Absent,

@@ -10,8 +10,8 @@ from collections.abc import Iterable
 from typing import Any, Final
 
 from quarkparsec.chain.block import SWEPT
-from quarkparsec.interfaces.effects import Effects
 from quarkparsec.limits import RESEND_MS
+from quarkparsec.primitives.effects import Effects
 from quarkparsec.shard.shard_chain import ShardChain
 from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.types import Recipient

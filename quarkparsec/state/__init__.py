@@ -15,7 +15,6 @@ copies            what a run learns from a lent entry, and what goes back
 missing           what the running transaction needs of other shards
 sealing           from an epoch's changes to the new root and the rows to write
 shard_state       the committed state, and how an epoch becomes part of it
-sweeping          after a split, rewrites the accounts that now belong to the other shard
 
 tables            the layout of the database: every key
 stored            reads and checks its rows

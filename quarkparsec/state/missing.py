@@ -17,9 +17,9 @@ from typing import Final
 from msgspec.structs import replace
 
 from quarkparsec.errors import QuarkparsecError
+from quarkparsec.primitives.cache import Cache
 from quarkparsec.state.account import Account, delegate_of
 from quarkparsec.state.copies import account_of
-from quarkparsec.structures.cache import Cache
 from quarkparsec.types import LockType, Recipient, Slot
 from quarkparsec.wire.borrowing import EntryCopy, Need, is_code
 

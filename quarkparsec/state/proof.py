@@ -16,7 +16,7 @@ from typing import Final, NamedTuple
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
 from quarkparsec.errors import Corrupt, Damaged, PrunedHistory
-from quarkparsec.interfaces.store import Reader
+from quarkparsec.primitives.store import Reader
 from quarkparsec.state.account import Account
 from quarkparsec.state.history import changes_bytes
 from quarkparsec.state.rewinding import NoWayBack, earlier_nodes

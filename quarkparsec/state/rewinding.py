@@ -20,7 +20,7 @@ from collections.abc import Mapping
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
 from quarkparsec.errors import Corrupt, PrunedHistory
-from quarkparsec.interfaces.store import Reader, WriteBatch
+from quarkparsec.primitives.store import Reader, WriteBatch
 from quarkparsec.state.history import changed_lists, value_as_of
 from quarkparsec.state.saved_tries import copying_epochs, forgetting_batch
 from quarkparsec.state.stored import StateHead, decode_account, decode_flat_keys, read_oldest

@@ -26,7 +26,7 @@ from typing import Final, NamedTuple
 
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import InvalidInput
-from quarkparsec.interfaces.store import Reader, WriteBatch, prefix_stop
+from quarkparsec.primitives.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.state.history import changes_bytes
 from quarkparsec.state.stored import StateHead
 from quarkparsec.state.tables import (

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from quarkparsec.codec import rlp
 from quarkparsec.errors import Corrupt, InvalidInput
-from quarkparsec.interfaces.store import Reader
+from quarkparsec.primitives.store import Reader
 from quarkparsec.state.account import Account
 from quarkparsec.state.place import Place
 from quarkparsec.state.tables import (

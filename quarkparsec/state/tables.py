@@ -14,7 +14,7 @@
     o q w                               saved tries, for proofs of earlier states (saved_tries.py)
     g      see below                    garbage that still has to be deleted
     h b x l k r p:…                     blocks, transactions, logs: quarkparsec.shard.blocks.rows
-    i                                   the history index: quarkparsec.index.segments
+    i                                   the history index: quarkparsec.shard.index.segments
 
 The flat tables (a, s) serve reads, and the tries serve roots and proofs. Both hold the same state. Epochs are 8
 bytes, big endian, so keys sort by time. A path has one byte per nibble. All keys of a flat table have the same
@@ -24,7 +24,7 @@ Everything except code is overwritten in place. Code is stored under its hash, b
 only deleted if a development chain goes back: a shard that has it can run it for contracts of all shards.
 
 *Garbage* is what a split leaves behind: rows that belong to the other half and are never read again. They are
-deleted in bounded pieces (quarkparsec.shard.blocks.pruning). Until then they are listed here:
+deleted in bounded pieces (quarkparsec.shard.blocks.splitting). Until then they are listed here:
 
     g s    recipient                    delete this entry's storage words and trie nodes, from this key on
     g b                                 delete blocks from before the shard was split off, from this key on; its

@@ -11,8 +11,8 @@ from itertools import chain, islice
 from typing import Final, Protocol
 
 from quarkparsec.errors import PrunedHistory, Rejected
-from quarkparsec.interfaces.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.limits import STORAGE_ROWS_MAX
+from quarkparsec.primitives.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.state.account import UNSEALED_ROOT, Account
 from quarkparsec.state.history import (
     changed_keys,

@@ -17,11 +17,10 @@ from quarkparsec.state.history_contract import HISTORY_ADDRESS, HistoryContract
 from quarkparsec.state.journal import Journal
 from quarkparsec.state.missing import StaleCopies
 from quarkparsec.state.place import Place
-from quarkparsec.state.readers.borrowed import BorrowedReader
+from quarkparsec.state.readers.borrowed import BorrowedReader, StandIns
 from quarkparsec.state.readers.history import HistoryReader
 from quarkparsec.state.readers.shard import ShardReader, StateSource
 from quarkparsec.state.readers.spread import SpreadReader
-from quarkparsec.state.readers.stand_ins import StandIns
 from quarkparsec.types import Address, Hash32, Nonce, Recipient, Wei, home_key
 from quarkparsec.wire.borrowing import EntryCopy, RowCredit
 

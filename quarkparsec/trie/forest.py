@@ -21,7 +21,15 @@ from quarkparsec.kernels.buffers import (
     rlp_payload,
     rlp_payload_start,
 )
-from quarkparsec.kernels.subset import Array, Bytes, Record, array, entry, hash_into, sized
+from quarkparsec.kernels.subset import (
+    Array,
+    Bytes,
+    Record,
+    array,
+    entry,
+    hash_into,
+    sized,
+)
 
 CHANGES_MAX: Final = 2**15
 """The changes of one batch. More, or more nodes than the buffers hold, raise BufferError."""

@@ -33,7 +33,7 @@ from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Corrupt, InvalidInput
 from quarkparsec.limits import TRIE_CACHE_NODES_MAX
-from quarkparsec.structures.cache import Cache
+from quarkparsec.primitives.cache import Cache
 from quarkparsec.types import Hash32
 
 # --- paths

@@ -38,9 +38,8 @@ from quarkparsec.wire.load import LoadMessage
 from quarkparsec.wire.moves import MoveOrder, MoveReport
 from quarkparsec.wire.network import NetworkMessage
 from quarkparsec.wire.operations import OperationMessage
-from quarkparsec.wire.pools import PoolMessage
 from quarkparsec.wire.queries import QueryMessage
-from quarkparsec.wire.replication import ReplicationMessage
+from quarkparsec.wire.replication import PoolMessage, ReplicationMessage
 from quarkparsec.wire.root_queries import RootQueryMessage
 from quarkparsec.wire.simulation import SimulationMessage
 from quarkparsec.wire.traces import TraceMessage

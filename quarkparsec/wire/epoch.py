@@ -50,9 +50,8 @@ from msgspec import Meta, Struct
 
 from quarkparsec.types import Demand, Epoch, ShardId
 from quarkparsec.wire.amounts import AmountField, to_amount
-from quarkparsec.wire.census import Census, LegPlan
 from quarkparsec.wire.development import AccountChange
-from quarkparsec.wire.routing import Routes, StorageTally, Tally
+from quarkparsec.wire.load import Census, LegPlan, Routes, StorageTally, Tally
 
 HashField = Annotated[bytes, Meta(min_length=32, max_length=32)]
 CountField = Annotated[int, Meta(ge=0)]

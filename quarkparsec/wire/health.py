@@ -16,8 +16,8 @@ from msgspec import Struct
 from quarkparsec.types import ShardId
 from quarkparsec.wire.autopilot import AutopilotView
 from quarkparsec.wire.epoch import CountField
+from quarkparsec.wire.load import CoreUse
 from quarkparsec.wire.queries import BusMessage
-from quarkparsec.wire.routing import CoreUse
 
 ProcessKind = Literal["master", "slave", "gateway", "etcd"]
 
@@ -118,7 +118,7 @@ class StandbyReport(Struct, frozen=True, tag=True):
 
 
 class BackupStatus(Struct, frozen=True):
-    """How far the continuous backup is (quarkparsec/backups)."""
+    """How far the continuous backup is (quarkparsec/maintenance/backups)."""
 
     timeline: CountField = 0
     """0 until the repository has been reached."""

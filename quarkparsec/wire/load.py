@@ -3,11 +3,26 @@
 from __future__ import annotations
 
 from enum import StrEnum
+from typing import Annotated, Final
 
-from msgspec import Struct
+from msgspec import Meta, Struct
 
-from quarkparsec.types import ShardId
+from quarkparsec.types import Recipient, ShardId, ShardKey
 from quarkparsec.wire.queries import BusMessage
+
+_Count = Annotated[int, Meta(ge=0)]
+
+OTHER_CONTRACTS: Final = b""
+"""Stands for all contracts that have too few calls for a tally of their own, such as the Safes of many users."""
+
+SEVERAL_GROUPS: Final = -1
+"""The group of the calls that belong to several. Its leg is the last one."""
+
+NO_GROUP: Final = -2
+"""For calls that can run in any leg."""
+
+UNKNOWN_GROUP: Final = -3
+"""For calls of a function that their source hasn't studied. A census counts them under NO_GROUP."""
 
 
 class Limit(StrEnum):
@@ -67,3 +82,98 @@ class LoadReport(BusMessage, frozen=True):
 
 
 LoadMessage = ReadLoad | LoadReport
+
+
+# What the master hears about the load: the shards' tallies of their calls, and the slaves' use of cores.
+
+
+class Tally(Struct, frozen=True, array_like=True):
+    """Similar calls that one shard has executed in one block."""
+
+    contract: bytes
+    """The contract that they have entered, or OTHER_CONTRACTS."""
+    slot: bytes
+    """The shared slot that they have changed: contract ‖ slot, or an account for its balance. b"" if there is
+    none."""
+    home: ShardId
+    """The shard that has this slot. Without one, the shard of their main contract."""
+    calls: _Count
+    time_us: _Count
+    """The time of their runs."""
+    hindered: _Count = 0
+    """How many of them had to run again under a ticket, or for other sums."""
+    holder: bytes = b""
+    """The address whose entry of a mapping the slot is, if a formula knows it."""
+    fill: float = 0
+    """The share of the block's gas limit that they have used."""
+    is_lone: bool = False
+    """Whether all are from one sender, so that the block can't show what several would share."""
+    is_sum: bool = False
+    """Whether the calls only add to their shared slot, so that they can run in several shards at once."""
+
+
+class StorageTally(Struct, frozen=True, array_like=True):
+    """What one shard has changed in one block, wherever the calls ran."""
+
+    changes: _Count
+    """The accounts and the words."""
+    contracts: tuple[tuple[Recipient, ShardKey, _Count], ...]
+    """The plain contracts whose slots would divide, each with its changed words."""
+
+
+class Routes(Struct, frozen=True, array_like=True):
+    """Where release 0.10.0 runs calls. Later ones only read past this."""
+
+    meetings: dict[bytes, ShardId] = {}
+    leaving: dict[bytes, bool] = {}
+    crowded: tuple[ShardId, ...] = ()
+
+
+class CoreUse(Struct, frozen=True, array_like=True):
+    """How many cores were in use since a slave's last report, on average."""
+
+    own: float
+    """By the slave's process."""
+    idle: float
+    """By nobody, of those that it may use."""
+
+
+# What decides where calls run: after lane 1, shards count their waiting calls, and the master plans the legs.
+#
+# Calls that must share a leg form a *group*, which has a number from 0 on. Blocks contain nothing of this.
+
+
+class Census(Struct, frozen=True, array_like=True):
+    """The transactions that lane 1 has left in one shard."""
+
+    room: int
+    """The gas for which this shard's leg has room and time."""
+    calls: int = 0
+    """How many can run by sums."""
+    demands: tuple[tuple[int, int, int], ...] = ()
+    """The class of a tip, a group, and the gas of such calls."""
+    homes: dict[int, ShardId] = {}
+    """For each group, the shard in which its calls borrow least."""
+    reserved: dict[ShardId, int] = {}
+    """The gas that the other transactions need in each shard's block."""
+    summing_senders: int = 0
+    ticket_senders: int = 0
+
+
+class LegPlan(Struct, frozen=True, array_like=True):
+    """One shard's part of the master's plan."""
+
+    legs: tuple[ShardId, ...]
+    """The shards that execute a leg, in the serial order."""
+    owners: tuple[ShardId, ...]
+    """The shards that take part from the first exchange on."""
+    ticket_share: float
+    """The share of lane 2's time that tickets get afterwards."""
+    sources: tuple[ShardId, ...] = ()
+    """The shards that deal calls to this one's leg."""
+    places: dict[int, ShardId] = {}
+    """The leg of each group."""
+    grouped_gas: dict[ShardId, int] = {}
+    """What each leg takes of this shard's calls that have a group."""
+    free_gas: dict[ShardId, int] = {}
+    """What each leg takes of this shard's other calls."""

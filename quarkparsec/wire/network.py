@@ -1,4 +1,4 @@
-"""What the processes of one cluster tell each other about the network of clusters (quarkparsec/following)."""
+"""What the processes of one cluster tell each other about the network of clusters (quarkparsec/network)."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ class SourceStatus(msgspec.Struct, frozen=True, array_like=True):
 
 
 class TenureStatus(msgspec.Struct, frozen=True, array_like=True):
-    """The highest tenure that a cluster has seen (root/following/tenures.py)."""
+    """The highest tenure that a cluster has seen (root/signers/tenures.py)."""
 
     appointments: int
     handovers: int

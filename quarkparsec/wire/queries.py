@@ -1,7 +1,7 @@
 """The queries of gateways to slaves, and the answers.
 
 Transactions are encoded as they are stored. A query about a shard key names the number of shards that the gateway
-knows of (`queries.query`).
+knows of (`shard.queries.query`).
 """
 
 from __future__ import annotations
@@ -52,11 +52,11 @@ class Encoded(BusMessage, frozen=True):
     value: bytes
 
 
-# --- to a slave: one of the queries of quarkparsec/queries
+# --- to a slave: one of the queries of quarkparsec/shard/queries
 
 
 class QueryRequest(AtKey, frozen=True, tag="Ask", rename={"query": "question"}):
-    """An encoded query from quarkparsec/queries: Answer."""
+    """An encoded query from quarkparsec/shard/queries: Answer."""
 
     query: bytes
 

@@ -37,7 +37,7 @@ class TraceOptions(msgspec.Struct, frozen=True):
     """What a tracer shows. Each tracer has some of these options, and ignores the others."""
 
     tracer: str = ""
-    """One of quarkparsec/calls/tracers. The struct logger has no name."""
+    """One of quarkparsec/shard/calls/tracers. The struct logger has no name."""
     only_top_call: bool = False
     with_log: bool = False
     diff_mode: bool = False

@@ -16,8 +16,7 @@ from benchmarks.cpu_time import cpu_times_s
 from benchmarks.local_cluster import Node
 from benchmarks.results import describe_flaws
 from cluster.access.rpc_client import CALLS_PER_BATCH
-from cluster.commands.loadtest.plan import LoadPlan
-from cluster.commands.loadtest.preparation import ask_chain, prepare
+from cluster.commands.loadtest.preparation import LoadPlan, ask_chain, prepare
 from cluster.commands.loadtest.report import LoadReport
 from cluster.commands.loadtest.session import send_load
 from cluster.commands.loadtest.workload import Stream, Workload

@@ -20,11 +20,11 @@ from benchmarks.results import Results, benchmark
 from benchmarks.workloads.applications import APPLICATIONS
 from cluster.disk.leveldb import LevelDBStore
 from quarkparsec.errors import InvalidInput
-from quarkparsec.index.indexer import Indexer
-from quarkparsec.index.segments import INDEX, read_segments
-from quarkparsec.index.steps import finish
-from quarkparsec.interfaces.store import Reader, prefix_stop
+from quarkparsec.primitives.store import Reader, prefix_stop
 from quarkparsec.shard.blocks import rows
+from quarkparsec.shard.index.indexer import Indexer
+from quarkparsec.shard.index.segments import INDEX, read_segments
+from quarkparsec.shard.index.steps import finish
 from quarkparsec.state.tables import CHANGED, DIFF
 
 LOADS: Final = ("payment", "token", "v2")

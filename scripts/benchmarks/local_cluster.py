@@ -23,8 +23,8 @@ from benchmarks.results import console, describe_flaws
 from cluster import ROOT
 from cluster.access.rpc_client import CALLS_PER_BATCH, RpcClient
 from cluster.commands.loadtest.command import funded_wallets, run
-from cluster.commands.loadtest.placement import settle
-from cluster.commands.loadtest.plan import LoadPlan
+from cluster.commands.loadtest.home_shards import settle
+from cluster.commands.loadtest.preparation import LoadPlan
 from cluster.commands.loadtest.report import LoadReport
 from cluster.commands.loadtest.signing import Wallet, wallets
 from cluster.commands.loadtest.workload import Workload

@@ -27,7 +27,7 @@ from cluster.access.rpc_client import RpcClient
 from cluster.commands.loadtest.payments import Transfers
 from cluster.commands.members.add_key import main as add_key_command
 from cluster.configuration.genesis_file import DEVNET
-from cluster.following.keys import add_key
+from cluster.network.keys import add_key
 from quarkparsec.codec.plurals import counted
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.mnemonic import recipient_of

@@ -22,14 +22,14 @@ from benchmarks.results import Results, benchmark
 from benchmarks.rounds import ratio
 from cluster.commands.loadtest.payments import Transfers
 from cluster.configuration.genesis_file import load_genesis
-from cluster.following.fetching import fetch
-from cluster.following.source_client import SourceClient
+from cluster.network.fetching import fetch
+from cluster.network.source_client import SourceClient
 from quarkparsec.chain.rules import LATEST_REVISION
 from quarkparsec.chain.signed import BlockSignature
 from quarkparsec.errors import Unavailable
-from quarkparsec.following.block_range import BlockRange, range_bytes_max
-from quarkparsec.following.sources import FETCH_WAIT_MS, NAME_BYTES, Request, introduction
 from quarkparsec.limits import RANGE_BLOCKS_MAX
+from quarkparsec.network.block_range import BlockRange, range_bytes_max
+from quarkparsec.network.sources import FETCH_WAIT_MS, NAME_BYTES, Request, introduction
 
 SHARDS: Final = 4
 CATCH_UP_S: Final = 600

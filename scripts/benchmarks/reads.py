@@ -18,13 +18,12 @@ from benchmarks.cpu_time import US_PER_S, cpu_meter
 from benchmarks.local_cluster import Node, connect
 from cluster.access.rpc_client import Call, RpcClient
 from cluster.commands.loadtest import token
-from cluster.commands.loadtest.fees import choose_fees
 from cluster.commands.loadtest.funding import contract_gas, fund, set_up
 from cluster.commands.loadtest.payments import issue
 from cluster.commands.loadtest.preparation import BALANCE_SHARE, ask_chain
 from cluster.commands.loadtest.report import Latency, measure_latency
 from cluster.commands.loadtest.signing import wallets
-from cluster.commands.loadtest.workload import TRANSFER_GAS, CommonFields
+from cluster.commands.loadtest.workload import TRANSFER_GAS, CommonFields, choose_fees
 from cluster.commands.sending.asking import ask_base_fee
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected

@@ -13,7 +13,7 @@ from quarkparsec.broker.ticket_machine import (
     numbers,
 )
 from quarkparsec.errors import InvariantBroken, Rejected, Unavailable
-from quarkparsec.interfaces.store import MemoryStore, WriteBatch
+from quarkparsec.primitives.store import MemoryStore, WriteBatch
 from quarkparsec.root.store import RootStore, term_batch, tickets_batch
 from quarkparsec.types import ShardId
 from quarkparsec.wire.epoch import Tickets

@@ -92,9 +92,10 @@ def test_a_genesis_file_can_set_a_later_rule_and_its_hash_shows_that(rule):
         "quarkparsec/chain/genesis/definition.py lacks it"
     )
     # An export begins another chain, which has its own members.
-    for path in ("quarkparsec/chain/genesis/file.py", "quarkparsec/audit/exporting.py")[
-        : 1 + (rule != "threshold")
-    ]:
+    for path in (
+        "quarkparsec/chain/genesis/file.py",
+        "quarkparsec/maintenance/audit/exporting.py",
+    )[: 1 + (rule != "threshold")]:
         assert f'"{rule}"' in (ROOT / path).read_text(), f"{path} lacks it"
     devnet = load_genesis(ROOT / "genesis" / "devnet.json")
     plain = msgspec.structs.replace(devnet, producer=None, spread_contracts=False)

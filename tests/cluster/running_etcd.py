@@ -17,7 +17,7 @@ from cluster.bus.identity import Identity, load_identity
 from cluster.configuration.cluster_file import Endpoint, EtcdConfig, load_config, save_config
 from cluster.local.directory.etcd_member import mark_as_new
 from cluster.local.directory.ports import PortReservations
-from cluster.master.etcd import Access, Etcd, get
+from cluster.master.consensus.etcd_client import Access, Etcd, get
 from quarkparsec.errors import Unavailable
 from tests.cluster.free_port import free_cluster_port
 from tests.needs import skip_without_etcd

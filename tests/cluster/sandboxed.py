@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from quarkparsec.calls.messages import parameters_of
 from quarkparsec.chain.creation import create_address
 from quarkparsec.chain.genesis import parse_genesis
 from quarkparsec.errors import Unavailable
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.shard.blocks.genesis import open_shard
+from quarkparsec.shard.calls.messages import parameters_of
 from quarkparsec.types import RECIPIENT_BYTES, Recipient, ShardId
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.queries import BlockEnvironment, QueryRequest, ReadOnlyCall, UnsignedCall

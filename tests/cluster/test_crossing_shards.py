@@ -13,8 +13,8 @@ from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import QuarkparsecError
 from quarkparsec.jsonrpc.node import Acknowledged
-from quarkparsec.queries.accounts import ReadAccount, ReadCode, ReadStorage
-from quarkparsec.queries.blocks import MinedTransaction
+from quarkparsec.shard.queries.accounts import ReadAccount, ReadCode, ReadStorage
+from quarkparsec.shard.queries.blocks import MinedTransaction
 from quarkparsec.types import Recipient, Slot
 from tests.cluster.one_loop import (
     ALICE,

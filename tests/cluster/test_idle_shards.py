@@ -8,8 +8,8 @@ from cluster.gateway.block_waits import BlockWaits
 from cluster.gateway.transaction_search import TransactionSearch
 from cluster.slave import transaction_lookup
 from cluster.slave.shard_registry import ShardRegistry
-from quarkparsec.queries.accounts import ReadAccount
 from quarkparsec.root import schedule
+from quarkparsec.shard.queries.accounts import ReadAccount
 from tests.cluster.gateway.node_scenes import ENDLESS_MS, HOME, ask, send
 from tests.cluster.moving_cluster import until
 from tests.cluster.one_loop import ALICE, BOB, make_identity, running, transfer

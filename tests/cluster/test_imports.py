@@ -6,7 +6,7 @@ import sys
 import pytest
 
 EVM, SHARD = "quarkparsec.runners.evm.forks", "quarkparsec.shard.machine"
-METHODS, AUDIT = "quarkparsec.jsonrpc.node", "quarkparsec.audit.auditor"
+METHODS, AUDIT = "quarkparsec.jsonrpc.node", "quarkparsec.maintenance.audit.auditor"
 
 
 def loaded_by(module):

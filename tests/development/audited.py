@@ -7,10 +7,10 @@ from functools import partial
 from unittest import mock
 
 from cluster.testing import start_chain
-from quarkparsec.audit.auditor import Auditor, Databases
 from quarkparsec.development.chain import DevChain
-from quarkparsec.interfaces.progress import untracked
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.maintenance.audit.auditor import Auditor, Databases
+from quarkparsec.primitives.progress import untracked
+from quarkparsec.primitives.store import MemoryStore
 
 
 @contextmanager

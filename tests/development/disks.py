@@ -2,7 +2,7 @@
 
 from typing import NamedTuple
 
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.primitives.store import MemoryStore
 
 
 class Write(NamedTuple):

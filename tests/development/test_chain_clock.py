@@ -6,7 +6,7 @@ from cluster.configuration.genesis_file import DEVNET
 from cluster.local.directory.chosen_chain import new_chain
 from cluster.testing import start_chain
 from quarkparsec.development.chain import DevChain
-from quarkparsec.interfaces.progress import untracked
+from quarkparsec.primitives.progress import untracked
 from quarkparsec.root.genesis import open_root_chain
 from quarkparsec.root.topology import SlavePlace
 from quarkparsec.wire import development as wire

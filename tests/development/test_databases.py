@@ -9,15 +9,15 @@ from eth_account import Account as Wallet
 
 from cluster.configuration.genesis_file import DEVNET
 from cluster.local.directory.chosen_chain import new_chain
-from quarkparsec.audit.auditor import Auditor, Databases
 from quarkparsec.chain.creation import create_address
 from quarkparsec.development import databases
 from quarkparsec.development.chain import DevChain
 from quarkparsec.development.reorg import reorganize
 from quarkparsec.errors import Corrupt, InvariantBroken
-from quarkparsec.interfaces.progress import untracked
-from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.jsonrpc.methods.development.signing import keys
+from quarkparsec.maintenance.audit.auditor import Auditor, Databases
+from quarkparsec.primitives.progress import untracked
+from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.root.genesis import open_root_chain
 from quarkparsec.root.topology import SlavePlace
 from quarkparsec.types import home_key

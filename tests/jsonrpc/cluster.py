@@ -27,10 +27,7 @@ from quarkparsec.chain.serial_order import SerialOrder
 from quarkparsec.chain.transaction import Transaction, decode_transaction
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import PrunedHistory, QuarkparsecError, Rejected
-from quarkparsec.gateway.filter_store import FilterStore
-from quarkparsec.index.searching import search
-from quarkparsec.index.steps import finish
-from quarkparsec.interfaces.store import MemoryStore, Overlay
+from quarkparsec.jsonrpc.gateway.filter_store import FilterStore
 from quarkparsec.jsonrpc.key_node import KeyNode
 from quarkparsec.jsonrpc.method import Client, Method, Subscriber
 from quarkparsec.jsonrpc.methods.table import METHODS
@@ -51,20 +48,23 @@ from quarkparsec.jsonrpc.quotas import TraceResults
 from quarkparsec.jsonrpc.service import Service
 from quarkparsec.jsonrpc.views.marks import index_of
 from quarkparsec.operator_limits import DEFAULT_LIMITS
-from quarkparsec.queries.accounts import AccountInfo, ReadAccount, info_of
-from quarkparsec.queries.blocks import BlockId, MinedTransaction
-from quarkparsec.queries.query import Query, Result
-from quarkparsec.queries.table import (
-    decode_query,
-    encode_query,
-    encode_response,
-    read_response,
-)
+from quarkparsec.primitives.store import MemoryStore, Overlay
 from quarkparsec.root.blocks import still_upcoming
 from quarkparsec.root.epoch_plan import EpochPlan
 from quarkparsec.root.health import NOBODY
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.shard.blocks.rows import body_batch
+from quarkparsec.shard.index.searching import search
+from quarkparsec.shard.index.steps import finish
+from quarkparsec.shard.queries.accounts import AccountInfo, ReadAccount, info_of
+from quarkparsec.shard.queries.blocks import BlockId, MinedTransaction
+from quarkparsec.shard.queries.query import Query, Result
+from quarkparsec.shard.queries.table import (
+    decode_query,
+    encode_query,
+    encode_response,
+    read_response,
+)
 from quarkparsec.shard.txpool.arrivals import Arrivals
 from quarkparsec.state.account import Account
 from quarkparsec.state.tables import KEPT_KEY, OLDEST_KEY, encode_epoch

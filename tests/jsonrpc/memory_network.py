@@ -2,7 +2,7 @@
 
 from types import SimpleNamespace
 
-from quarkparsec.following.range_assembly import read_roots, without_bodies
+from quarkparsec.network.range_assembly import read_roots, without_bodies
 from quarkparsec.wire import network as wire
 from quarkparsec.wire.queries import Encoded, Nothing
 

@@ -9,10 +9,10 @@ from quarkparsec.chain.block import BodyEntry, ShardBlock
 from quarkparsec.chain.transaction import Transaction, decode_transaction
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import PrunedHistory
-from quarkparsec.index.progress import IndexProgress
-from quarkparsec.queries.blocks import BlockId
 from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.blocks.rows import StoredTransaction, TransactionPlace
+from quarkparsec.shard.index.progress import IndexProgress
+from quarkparsec.shard.queries.blocks import BlockId
 from quarkparsec.state.account import Account
 from quarkparsec.state.place import Place
 from quarkparsec.state.proof import Proof
@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 
 
 class MemoryShard:
-    """What a MemoryCluster's dicts have for a query; as `queries.shard.Shard`."""
+    """What a MemoryCluster's dicts have for a query; as `shard.queries.shard.Shard`."""
 
     def __init__(self, cluster: MemoryCluster, shard_id: ShardId | None) -> None:
         self._cluster = cluster

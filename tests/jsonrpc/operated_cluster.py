@@ -10,8 +10,8 @@ from collections.abc import Sequence
 
 from quarkparsec.chain.rules import RuleChange, check_change
 from quarkparsec.jsonrpc.node import ShardLoad
-from quarkparsec.moving.mover import Mover
-from quarkparsec.moving.states import SlaveUp
+from quarkparsec.replication.moves.mover import Mover
+from quarkparsec.replication.moves.states import SlaveUp
 from quarkparsec.root.blocks import check_split
 from quarkparsec.root.topology import Move, SlavePlace, Topology, alone
 from quarkparsec.types import Epoch

@@ -18,7 +18,7 @@ from quarkparsec.chain.block import RootBlock, ShardSummary
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.header import Header
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.gateway.placement import Placement
+from quarkparsec.jsonrpc.gateway.routing import Placement
 from quarkparsec.jsonrpc.node import Accesses, Simulation
 from quarkparsec.operator_limits import DEFAULT_LIMITS
 from quarkparsec.runners.call_message import CallMessage
@@ -26,9 +26,9 @@ from quarkparsec.shard.blocks.rows import ROOT, epoch_key
 from quarkparsec.types import Epoch, Gas, Recipient, ShardId, ShardKey, Wei, home_key
 from quarkparsec.wire.root_queries import Location, TroubleChanged
 from quarkparsec.wire.simulation import SimulatedBlock
-from tests.calls.cluster_in_memory import ClusterInMemory, first_stores, genesis_with
 from tests.jsonrpc import execution_apis
 from tests.jsonrpc.cluster import Door, MemoryCluster
+from tests.shard.calls.cluster_in_memory import ClusterInMemory, first_stores, genesis_with
 
 Response = TypeVar("Response")
 

@@ -11,7 +11,7 @@ from quarkparsec.errors import InvalidInput, Unavailable
 from quarkparsec.jsonrpc import long_blocks
 from quarkparsec.jsonrpc.limits import STREAM_BYTES
 from quarkparsec.jsonrpc.searches import logs
-from quarkparsec.queries.blocks import ReadBodySize
+from quarkparsec.shard.queries.blocks import ReadBodySize
 from quarkparsec.types import Recipient
 from tests.jsonrpc.cluster import Did, Door, MemoryCluster, sign, transfer_log
 

@@ -5,7 +5,7 @@ import pytest
 
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc import rendered_receipts, service
-from quarkparsec.queries import receipt_json
+from quarkparsec.shard.queries import receipt_json
 from tests.jsonrpc.cluster import Did, sign, transfer_log
 from tests.spies import spy
 

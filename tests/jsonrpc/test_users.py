@@ -100,9 +100,9 @@ def test_only_the_error_alone_counts_as_unauthorized():
 @pytest.mark.parametrize(
     ("client", "files"),
     [
-        ("a follower", "following/*.py"),
+        ("a follower", "network/*.py"),
         ("a follower", "local/joining/*.py"),
-        ("a follower", "commands/following/*.py"),
+        ("a follower", "commands/verifying/*.py"),
         ("the live page", "gateway/page/static/**/*.js"),
     ],
 )

@@ -6,7 +6,14 @@ import textwrap
 import pytest
 
 from quarkparsec.kernels.running import new_instance
-from tests.kernels.programs import DIFFERENT, FIELDS, HEAD, compare, compare_text, compiled
+from tests.kernels.programs import (
+    DIFFERENT,
+    FIELDS,
+    HEAD,
+    compare,
+    compare_text,
+    compiled,
+)
 from tests.plants import expect
 from tests.settings import amount
 

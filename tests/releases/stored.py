@@ -79,7 +79,7 @@ from contextlib import closing
 from pathlib import Path
 
 from cluster.disk.leveldb import LevelDBStore
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.primitives.store import MemoryStore
 
 FOLDER = Path(__file__).parent
 FORMAT_2 = ("505ee70", "505ee70-killed")

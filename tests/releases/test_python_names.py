@@ -27,7 +27,7 @@ GROWN = {
 }
 """The tuples that a release has made longer, and their new fields. Undoing that would break later programs.
 
-Add none: `quarkparsec.structures.named_only` gives a tuple a field without a position.
+Add none: `quarkparsec.primitives.named_only` gives a tuple a field without a position.
 """
 
 MODULES = {

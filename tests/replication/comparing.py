@@ -1,8 +1,8 @@
 """Compares the databases of a shard's replicas, which may have stopped at different blocks."""
 
-from quarkparsec.index.segments import INDEX
-from quarkparsec.queries.state_pages import state_page
 from quarkparsec.shard.blocks import rows
+from quarkparsec.shard.index.segments import INDEX
+from quarkparsec.shard.queries.state_pages import state_page
 from quarkparsec.state.tables import ACCOUNT, OLD_NODE, OLD_NODES, SAVED_ROOT, STORAGE
 from tests.serializability.violation import require
 

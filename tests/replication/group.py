@@ -7,12 +7,11 @@ from random import Random
 from typing import Any, Final
 
 from quarkparsec.errors import Unavailable
-from quarkparsec.interfaces.effects import Persist, Persisted, Send, Tick, WakeAt
-from quarkparsec.interfaces.store import MemoryStore
-from quarkparsec.replication.applied_position import read_applied_position
+from quarkparsec.primitives.effects import Persist, Persisted, Send, Tick, WakeAt
+from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.replication.leader import Leader, ReplicaSaid
 from quarkparsec.replication.secondary import FellBehind, Secondary
-from quarkparsec.replication.stream import ToReplica
+from quarkparsec.replication.stream import ToReplica, read_applied_position
 from quarkparsec.shard.blocks import rows
 from quarkparsec.state.place import Place
 from quarkparsec.state.tables import PLACE_KEY

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Any, Final, NamedTuple
 
 from quarkparsec.codec import rlp
-from quarkparsec.interfaces.effects import Effects, Persisted
-from quarkparsec.interfaces.store import Reader, WriteBatch
+from quarkparsec.primitives.effects import Effects, Persisted
+from quarkparsec.primitives.store import Reader, WriteBatch
 from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.blocks.sealed_record import round_of
 from quarkparsec.types import Epoch

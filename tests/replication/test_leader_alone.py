@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from quarkparsec.errors import Unavailable
-from quarkparsec.interfaces.effects import Tick
-from quarkparsec.replication.applied_position import read_applied_position
+from quarkparsec.primitives.effects import Tick
 from quarkparsec.replication.leader import MAJORITY_TIMEOUT_MS, Leader, ReplicaSaid
+from quarkparsec.replication.stream import read_applied_position
 from quarkparsec.shard.blocks.rows import SEALED
 from quarkparsec.wire.replication import Reached, StreamId, StreamReport
 from tests.replication.group import NAMES, SHARD, STORE

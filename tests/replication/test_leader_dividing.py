@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from quarkparsec.interfaces.effects import Effects, Tick
-from quarkparsec.replication.applied_position import read_applied_position
+from quarkparsec.primitives.effects import Effects, Tick
 from quarkparsec.replication.leader import Leader, ReplicaSaid
+from quarkparsec.replication.stream import read_applied_position
 from quarkparsec.shard.blocks.rows import SEALED
 from quarkparsec.shard.events import DatabaseSplit, SplitDatabase
 from quarkparsec.types import Epoch, ShardId

@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from quarkparsec.errors import InvariantBroken
-from quarkparsec.interfaces.effects import Tick
-from quarkparsec.interfaces.store import WriteBatch
+from quarkparsec.primitives.effects import Tick
+from quarkparsec.primitives.store import WriteBatch
 from quarkparsec.replication import leader, secondary
 from quarkparsec.replication.leader import Leader
 from quarkparsec.replication.secondary import Secondary

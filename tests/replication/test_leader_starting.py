@@ -2,9 +2,9 @@
 
 import pytest
 
-from quarkparsec.interfaces.effects import Persisted
-from quarkparsec.replication.applied_position import read_applied_position
+from quarkparsec.primitives.effects import Persisted
 from quarkparsec.replication.leader import Leader, ReplicaSaid
+from quarkparsec.replication.stream import read_applied_position
 from quarkparsec.shard.blocks.rows import INCARNATION, SEALED
 from quarkparsec.wire.replication import Reached, StreamId, StreamReport, unpack_batch
 from tests.replication.group import NAMES, SHARD, STORE

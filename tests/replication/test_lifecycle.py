@@ -3,7 +3,7 @@
 import pytest
 
 from quarkparsec.errors import Corrupt, Incompatible, Outdated, PrunedHistory, Unavailable
-from quarkparsec.interfaces.effects import Tick
+from quarkparsec.primitives.effects import Tick
 from quarkparsec.replication.lifecycle import (
     REPLICA_RETRY_MS,
     CloseReplica,

@@ -6,11 +6,10 @@ from itertools import product
 
 import pytest
 
-from quarkparsec.interfaces.effects import Persist, Persisted, Send, Tick
-from quarkparsec.interfaces.store import MemoryStore
-from quarkparsec.replication.applied_position import read_applied_position
+from quarkparsec.primitives.effects import Persist, Persisted, Send, Tick
+from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.replication.secondary import Secondary
-from quarkparsec.replication.stream import WRITE_PART_BYTES, WriteStream
+from quarkparsec.replication.stream import WRITE_PART_BYTES, WriteStream, read_applied_position
 from quarkparsec.shard.blocks.rows import SEALED
 from quarkparsec.shard.events import DatabaseSplit
 from quarkparsec.state.place import Place

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from quarkparsec.replication.applied_position import ZERO_HASH
 from quarkparsec.replication.stream import (
     KEPT_WRITES_MS,
     REPLICA_SILENCE_MS,
+    ZERO_HASH,
     ToReplica,
     WriteStream,
 )

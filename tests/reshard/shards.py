@@ -20,7 +20,7 @@ from quarkparsec.chain.log import Log
 from quarkparsec.chain.rules import ChainRules
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.crypto.keccak import EMPTY_HASH, keccak
-from quarkparsec.interfaces.store import MemoryStore, prefix_stop
+from quarkparsec.primitives.store import MemoryStore, prefix_stop
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.outcome import Done
 from quarkparsec.shard.blocks.building import BuiltBlock, build_block, with_findings

@@ -7,7 +7,7 @@ from unittest.mock import patch
 import pytest
 
 from quarkparsec.runners.block_context import STUB
-from quarkparsec.state import sweeping
+from quarkparsec.state import visibility
 from quarkparsec.types import Recipient
 from tests.reshard.scenery import CONTRACTS, RICH, entries
 from tests.reshard.shards import CHAIN, Ending, Shards
@@ -60,7 +60,7 @@ def test_an_operation_on_a_moved_contract_gives_the_same_result_after_a_split(
     assert before == call(world(look, gas, STUB_TWIN)) or "SELFDESTRUCT" in look
     shards.split()
     assert call(shards) == before
-    with patch.object(sweeping, "SWEEP_ENTRIES_MAX", 1):
+    with patch.object(visibility, "SWEEP_ENTRIES_MAX", 1):
         while not shards.is_clean:
             shards.round(None)
             assert call(shards) == before

@@ -10,7 +10,7 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from quarkparsec.chain.transaction import Transaction
-from quarkparsec.state import sweeping
+from quarkparsec.state import visibility
 from quarkparsec.types import Recipient
 from tests.reshard import programs
 from tests.reshard.scenery import entries
@@ -53,7 +53,7 @@ def run_whole(shards: Shards, wanted: list[Wish]) -> Run:
 
 def check_split(shards: Shards, whole: Run, split: Split) -> None:
     """Check that a split between transactions changes neither their results nor the state that they leave."""
-    with patch.object(sweeping, "SWEEP_ENTRIES_MAX", split.entries):
+    with patch.object(visibility, "SWEEP_ENTRIES_MAX", split.entries):
         for index, (wish, transaction, ending) in enumerate(whole.executed):
             if index == split.before:
                 for _ in range(split.times):

@@ -10,7 +10,7 @@ import pytest
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.runners.dispatch import execute
 from quarkparsec.runners.outcome import Done, Failed, NeedKeys
-from quarkparsec.state import sweeping
+from quarkparsec.state import visibility
 from quarkparsec.types import Recipient, ShardId, ShardKey, Wei, home_key, shard_of
 from tests.reshard.scenery import (
     ABROAD,
@@ -73,7 +73,7 @@ def test_every_shard_refuses_every_old_transaction_throughout_the_sweep(
     transactions = executed(shards)
     for _ in range(splits):
         shards.split()
-    with patch.object(sweeping, "SWEEP_ENTRIES_MAX", most):
+    with patch.object(visibility, "SWEEP_ENTRIES_MAX", most):
         for _ in range(4):
             for shard_id in shards.states:
                 for transaction in transactions:
@@ -99,7 +99,7 @@ def test_an_old_authorization_has_no_effect_on_any_shard(most: int) -> None:
     before = {signer.recipient: authority(shards, signer.recipient) for signer in AUTHORITIES}
     assert all(nonce == 1 and delegates for nonce, delegates in before.values())
     shards.split()
-    with patch.object(sweeping, "SWEEP_ENTRIES_MAX", most):
+    with patch.object(visibility, "SWEEP_ENTRIES_MAX", most):
         for signer in AUTHORITIES:
             old = signer.authorize(Recipient(bytes(20)), 0)
             for key in (*KEYS, home_key(signer.recipient)):

@@ -9,13 +9,13 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from quarkparsec.interfaces.store import MemoryStore, prefix_stop
-from quarkparsec.shard.blocks import pruning
-from quarkparsec.shard.blocks.pruning import GARBAGE_ROWS_MAX
+from quarkparsec.primitives.store import MemoryStore, prefix_stop
+from quarkparsec.shard.blocks import splitting
+from quarkparsec.shard.blocks.splitting import GARBAGE_ROWS_MAX
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.legs import sweep
 from quarkparsec.shard.shard_chain import commit_batch
-from quarkparsec.state import sweeping
+from quarkparsec.state import visibility
 from quarkparsec.state.account import delegate_of
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.missing import KeysNeeded
@@ -93,9 +93,9 @@ def test_a_swept_half_looks_as_if_it_had_never_held_other_entries(
     shards.split()
     expected = {each: expected_store(shards, each) for each in shards.states}
     with (
-        patch.object(sweeping, "SWEEP_ENTRIES_MAX", most),
-        patch.object(sweeping, "SWEEP_SCANNED_MAX", scanned),
-        patch.object(pruning, "GARBAGE_ROWS_MAX", rows_most),
+        patch.object(visibility, "SWEEP_ENTRIES_MAX", most),
+        patch.object(visibility, "SWEEP_SCANNED_MAX", scanned),
+        patch.object(splitting, "GARBAGE_ROWS_MAX", rows_most),
     ):
         shards.clean()
     for shard_id, store in shards.stores.items():
@@ -122,7 +122,7 @@ def test_the_cursor_only_advances_and_each_piece_is_bounded(most: int) -> None:
     shards.split()
     state = shards.states[ShardId(1)]
     seen = [state.sweep]
-    with patch.object(sweeping, "SWEEP_ENTRIES_MAX", most):
+    with patch.object(visibility, "SWEEP_ENTRIES_MAX", most):
         while state.sweep:
             piece = state.next_piece()
             assert len(piece.rewrites) <= most
@@ -140,7 +140,7 @@ def test_a_rollback_doesnt_affect_the_sweep() -> None:
     shards = world()
     shards.split()
     state = shards.states[ShardId(0)]
-    with patch.object(sweeping, "SWEEP_ENTRIES_MAX", 2):
+    with patch.object(visibility, "SWEEP_ENTRIES_MAX", 2):
         quiet, tried = (
             BlockDraft(shards.context().working_state(state, state.place), shards.context())
             for _ in range(2)
@@ -191,7 +191,7 @@ def test_new_storage_is_not_mixed_with_garbage_at_the_same_address() -> None:
     shards.split()
     store, state = shards.stores[ShardId(0)], shards.states[ShardId(0)]
     assert len(rows(store, storage_prefix(who))) == 2
-    with patch.object(pruning, "GARBAGE_ROWS_MAX", 1):
+    with patch.object(splitting, "GARBAGE_ROWS_MAX", 1):
         working = working_on(state)
         working.credit(Address(who, ShardKey(2)), 9)
         working.journal.begin_transaction(ShardKey(2), (Address(who, ShardKey(2)),))

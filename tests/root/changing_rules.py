@@ -1,7 +1,7 @@
 """Drives a root machine through blocks and changes of rules."""
 
 from quarkparsec.chain.rules import RuleChange
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.root.genesis import open_root_chain
 from quarkparsec.root.store import term_batch
 from quarkparsec.versions import FORMAT_ROW

@@ -2,7 +2,7 @@
 
 from quarkparsec.chain.genesis import parse_genesis
 from quarkparsec.chain.rules import RuleChange
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.root.blocks import build_root_block
 from quarkparsec.root.epoch_plan import plan_epoch
 from quarkparsec.root.genesis import open_root_chain

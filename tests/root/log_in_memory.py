@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quarkparsec.interfaces.store import MemoryStore, WriteBatch
+from quarkparsec.primitives.store import MemoryStore, WriteBatch
 from quarkparsec.root.failover.master_failover import (
     BeginLog,
     CatchUp,

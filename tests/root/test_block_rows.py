@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from quarkparsec.audit.findings import Findings
-from quarkparsec.audit.root_chain import check_root_chain
+from quarkparsec.maintenance.audit.findings import Findings
+from quarkparsec.maintenance.audit.root_chain import check_root_chain
 from quarkparsec.root.store import block_batch
 from tests.root.idle_chain import IdleChain
 

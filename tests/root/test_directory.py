@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from quarkparsec.chain.genesis import parse_genesis, sum_up
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.root.directory import Directory
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.types import Address, Recipient, ShardKey, home_key

@@ -7,8 +7,8 @@ import pytest
 
 from quarkparsec.chain.live_spreading import Spreading, Stage
 from quarkparsec.errors import Rejected
-from quarkparsec.interfaces.effects import Effects
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.primitives.effects import Effects
+from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.root.live_spreading import EXEMPT_MAX, Spreader
 from quarkparsec.root.shard_tracker import ShardTracker
 

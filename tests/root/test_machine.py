@@ -8,8 +8,8 @@ import pytest
 
 from quarkparsec.chain.block import SWEEP_BEGINS
 from quarkparsec.errors import Corrupt
-from quarkparsec.interfaces.effects import Tick
 from quarkparsec.limits import RESEND_MS, RESPONSE_TIMEOUT_MS
+from quarkparsec.primitives.effects import Tick
 from quarkparsec.root import states
 from quarkparsec.root.machine import TRANSITIONS
 from quarkparsec.root.shard_tracker import WORKING_TIMEOUT_MS

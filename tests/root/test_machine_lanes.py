@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from quarkparsec.broker.ticket_machine import TICKETS_RESERVED, numbers
-from quarkparsec.interfaces.effects import Tick
 from quarkparsec.limits import RESEND_MS, RESPONSE_TIMEOUT_MS
+from quarkparsec.primitives.effects import Tick
 from quarkparsec.root.schedule import TICKETS_PER_ROUND
 from quarkparsec.root.states import LinkDown
 from quarkparsec.root.store import RootStore

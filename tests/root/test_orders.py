@@ -2,8 +2,8 @@
 
 import pytest
 
-from quarkparsec.interfaces.effects import Tick
 from quarkparsec.limits import DORMANT_BLOCKS_MAX, RESEND_MS, RESPONSE_TIMEOUT_MS
+from quarkparsec.primitives.effects import Tick
 from quarkparsec.root.states import LinkDown, LinkUp
 from quarkparsec.wire import epoch as wire
 from tests.root.changing_rules import MORE_GAS, block, change, joined, of_an_older_release

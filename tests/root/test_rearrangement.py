@@ -9,7 +9,7 @@ import pytest
 
 from quarkparsec.chain.block import SWEEP_BEGINS, SWEPT
 from quarkparsec.errors import Rejected
-from quarkparsec.interfaces.effects import Persisted, Tick
+from quarkparsec.primitives.effects import Persisted, Tick
 from quarkparsec.root.shard_tracker import REJOIN_MS
 from quarkparsec.root.states import LinkDown, LinkUp, Rearranged
 from quarkparsec.root.store import RootStore

@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from quarkparsec.errors import Corrupt
-from quarkparsec.interfaces.store import MemoryStore, WriteBatch
+from quarkparsec.primitives.store import MemoryStore, WriteBatch
 from quarkparsec.root.genesis import open_root_chain
 from quarkparsec.root.root_log import (
     LAST,

@@ -7,7 +7,7 @@ import pytest
 from quarkparsec.chain.load import FULL, record_of
 from quarkparsec.chain.rules import LATEST_REVISION, RuleChange, decode_rules
 from quarkparsec.errors import Rejected
-from quarkparsec.root.following.successor import check_successor
+from quarkparsec.root.importing.successor import check_successor
 from quarkparsec.root.rule_changes import outlook_of
 from quarkparsec.root.states import AllUpgraded, LinkDown
 from quarkparsec.types import Demand

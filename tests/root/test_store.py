@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from quarkparsec.errors import Corrupt
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.root.gaps import Gap
 from quarkparsec.root.genesis import genesis_root_block, open_root_chain
 from quarkparsec.root.store import RootStore, block_batch, gap_batch, term_batch

@@ -15,8 +15,8 @@ from quarkparsec.chain.log import EMPTY_BLOOM
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.rules import decode_rules
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
-from quarkparsec.interfaces.effects import Persist, Persisted, Send
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.primitives.effects import Persist, Persisted, Send
+from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.root.genesis import open_root_chain
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.states import EpochCommitted, Excluded, Held, Rearranged

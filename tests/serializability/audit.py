@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from quarkparsec.audit.legs import EpochLegs
 from quarkparsec.chain.block import SWEPT, RootBlock, ShardBlock
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.interfaces.store import MemoryStore, Reader
+from quarkparsec.maintenance.audit.money import EpochLegs
+from quarkparsec.primitives.store import MemoryStore, Reader
 from quarkparsec.root.store import RootStore
 from quarkparsec.runners.trial import is_given_up
 from quarkparsec.shard.blocks.genesis import open_shard

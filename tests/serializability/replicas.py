@@ -8,7 +8,7 @@ from typing import Final
 
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.interfaces.store import MemoryStore, prefix_stop
+from quarkparsec.primitives.store import MemoryStore, prefix_stop
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.blocks.replay import Watch
 from quarkparsec.shard.blocks.splitting import child_batch, parent_batch

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from quarkparsec.chain.block import RootBlock, ShardBlock
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.root.store import RootStore
 from quarkparsec.types import Epoch, ShardId
 from tests.serializability.audit import Audit, audit_databases, committed_block

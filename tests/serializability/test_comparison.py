@@ -7,7 +7,7 @@ from collections.abc import Callable
 import pytest
 from msgspec import structs
 
-from quarkparsec.interfaces.store import prefix_stop
+from quarkparsec.primitives.store import prefix_stop
 from quarkparsec.runners.outcome import Done
 from quarkparsec.state.tables import account_key, storage_prefix
 from quarkparsec.types import Gas, Hash32, Wei

@@ -12,8 +12,8 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Rejected
-from quarkparsec.interfaces.effects import STOPPED, JobDone, Persist, Persisted, Run, Send
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.primitives.effects import STOPPED, JobDone, Persist, Persisted, Run, Send
+from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.events import BlockCommitted, RoundFailed, SplitDatabase, SplitPool

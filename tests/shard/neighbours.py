@@ -19,8 +19,8 @@ from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.transaction import Transaction, decode_transaction
 from quarkparsec.crypto.keccak import EMPTY_HASH, keccak
 from quarkparsec.errors import InvalidBlock
-from quarkparsec.interfaces.effects import STOPPED
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.primitives.effects import STOPPED
+from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.root.load.leg_plan import plan_legs
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.shard.blocks.building import BuiltBlock, build_block, with_findings
@@ -59,8 +59,8 @@ from quarkparsec.types import (
     home_key,
     shard_of,
 )
-from quarkparsec.wire.census import LegPlan
 from quarkparsec.wire.epoch import Tickets
+from quarkparsec.wire.load import LegPlan
 from tests.shard.shuffling import ROUND, Lane, Shuffling
 from tests.simulation.wallet import CHAIN_ID, Wallet, wallets
 

@@ -7,8 +7,8 @@ from typing import get_args
 import pytest
 
 from quarkparsec.errors import Corrupt
-from quarkparsec.interfaces.effects import Persist, Run
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.primitives.effects import Persist, Run
+from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.shard import states
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.candidate import Candidate

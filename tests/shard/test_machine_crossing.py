@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from quarkparsec.chain.legs import Credit, CreditsFrom
-from quarkparsec.interfaces.effects import Run, Tick
 from quarkparsec.limits import RESEND_MS
+from quarkparsec.primitives.effects import Run, Tick
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.lanes.tickets.turn import Turn
 from quarkparsec.state.account import Account

@@ -6,7 +6,7 @@ import pytest
 
 from quarkparsec.chain.rules import encode_rules
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.blocks.rows import root_batch
 from quarkparsec.types import Epoch, Hash32, ShardId

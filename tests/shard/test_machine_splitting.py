@@ -6,8 +6,8 @@ import pytest
 
 from quarkparsec.chain.block import SWEEP_BEGINS, SWEPT
 from quarkparsec.errors import Corrupt, InvariantBroken
-from quarkparsec.interfaces.effects import Persist
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.primitives.effects import Persist
+from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.blocks.splitting import child_batch
 from quarkparsec.shard.events import DatabaseSplit, SplitDatabase

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT
 from quarkparsec.errors import Rejected
-from quarkparsec.interfaces.effects import STOPPED, JobDone, Persist, Run
+from quarkparsec.primitives.effects import STOPPED, JobDone, Persist, Run
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.transaction_status import acknowledge, furthest, status_of
 from quarkparsec.state.account import Account

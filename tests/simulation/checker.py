@@ -20,7 +20,7 @@ from quarkparsec.chain.legs import ExecutionLeg
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Rejected
-from quarkparsec.interfaces.store import Reader
+from quarkparsec.primitives.store import Reader
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks.rows import TransactionPlace
 from quarkparsec.shard.blocks.store import BlockStore

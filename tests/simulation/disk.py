@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from random import Random
 
 from quarkparsec.errors import DiskFault
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.primitives.store import MemoryStore
 
 
 @dataclass

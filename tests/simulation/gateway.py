@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING, Final
 
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.errors import Rejected
-from quarkparsec.gateway.placement import Placement
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.jsonrpc.gateway.routing import Placement
+from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.root.directory import Directory
 from quarkparsec.shard.candidate import Candidate, candidates_of
 from quarkparsec.types import Epoch, Recipient, ShardId

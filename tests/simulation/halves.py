@@ -12,12 +12,12 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 from unittest.mock import patch
 
-from quarkparsec.shard.blocks import pruning
+from quarkparsec.shard.blocks import splitting
 from quarkparsec.shard.blocks.splitting import half_batch
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.events import DatabaseSplit, SplitDatabase, SplitPool
 from quarkparsec.shard.machine import ShardMachine
-from quarkparsec.state import sweeping
+from quarkparsec.state import visibility
 from tests.serializability.violation import require
 from tests.simulation.disk import Disk
 from tests.simulation.process import Process
@@ -62,7 +62,7 @@ class Halves:
 def small_pieces(size: int) -> Iterator[None]:
     """Sweep at most `size` entries at once, and delete at most twice as many rows."""
     with ExitStack() as patches:
-        patches.enter_context(patch.object(sweeping, "SWEEP_ENTRIES_MAX", size))
-        patches.enter_context(patch.object(sweeping, "SWEEP_SCANNED_MAX", 2 * size))
-        patches.enter_context(patch.object(pruning, "GARBAGE_ROWS_MAX", 2 * size))
+        patches.enter_context(patch.object(visibility, "SWEEP_ENTRIES_MAX", size))
+        patches.enter_context(patch.object(visibility, "SWEEP_SCANNED_MAX", 2 * size))
+        patches.enter_context(patch.object(splitting, "GARBAGE_ROWS_MAX", 2 * size))
         yield

@@ -11,8 +11,8 @@ from random import Random
 from typing import Final
 
 from quarkparsec.chain.transaction import Transaction
-from quarkparsec.interfaces.effects import STOPPED, Stopwatch
 from quarkparsec.limits import BLOCK_TIME_MS
+from quarkparsec.primitives.effects import STOPPED, Stopwatch
 from quarkparsec.shard.candidate import HEAVY_GAS_MIN
 from quarkparsec.types import ShardId, home_key, shard_of
 from tests.simulation.restless import restless_of

@@ -14,7 +14,7 @@ from random import Random
 from typing import TYPE_CHECKING, Any, Final
 
 from quarkparsec.errors import Elsewhere, QuarkparsecError, Unavailable
-from quarkparsec.gateway.search import (
+from quarkparsec.jsonrpc.gateway.search import (
     HOW_FAR,
     WHERE,
     Answered,

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from quarkparsec.interfaces.effects import JobDone, Persist, Persisted, Run, Send, Tick, WakeAt
+from quarkparsec.primitives.effects import JobDone, Persist, Persisted, Run, Send, Tick, WakeAt
 from quarkparsec.shard.events import RoundFailed
 from quarkparsec.shard.states import Settling
 from quarkparsec.types import Hash32

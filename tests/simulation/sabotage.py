@@ -7,7 +7,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from quarkparsec.interfaces.effects import Persist, Persisted
+from quarkparsec.primitives.effects import Persist, Persisted
 from quarkparsec.root import machine as root
 from quarkparsec.root import states as root_states
 from quarkparsec.root.machine import RootMachine

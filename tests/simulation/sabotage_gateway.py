@@ -6,8 +6,8 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from quarkparsec.chain.block import RootBlock
-from quarkparsec.gateway.placement import Placement
-from quarkparsec.gateway.search import Search
+from quarkparsec.jsonrpc.gateway.routing import Placement
+from quarkparsec.jsonrpc.gateway.search import Search
 from quarkparsec.types import Epoch, Recipient
 from quarkparsec.wire.root_queries import Location
 from tests.simulation.sabotage_lanes import Patch

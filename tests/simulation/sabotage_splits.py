@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import Any, Final
 
 from quarkparsec.chain.block import SWEPT, RootBlock
-from quarkparsec.interfaces.store import Reader, WriteBatch
+from quarkparsec.primitives.store import Reader, WriteBatch
 from quarkparsec.root import states as root_states
 from quarkparsec.root import store as rows
 from quarkparsec.root.blocks import build_root_block
@@ -22,7 +22,7 @@ from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.shard_chain import RootHead, ShardChain
 from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.shard.txpool.pooled import Pooled
-from quarkparsec.state import shard_state, sweeping
+from quarkparsec.state import shard_state, visibility
 from quarkparsec.state.account import Account
 from quarkparsec.state.place import Place
 from quarkparsec.state.shard_state import ShardState
@@ -195,8 +195,8 @@ SPLIT_MACHINES: Final[dict[str, Machines]] = {
 SPLIT_PATCHES: Final[dict[str, Patch]] = {
     "forgets nonces": Patch(shard_state, "seen_in", _forgets_nonces),
     "forgets users": Patch(shard_state, "seen_in", _forgets_users),
-    "sweeps nonces": Patch(sweeping, "seen_in", _forgets_nonces),
-    "sweeps its own entries": Patch(sweeping, "seen_in", _mistakes_its_own_for_foreign),
+    "sweeps nonces": Patch(visibility, "seen_in", _forgets_nonces),
+    "sweeps its own entries": Patch(visibility, "seen_in", _mistakes_its_own_for_foreign),
     "loses its own entries": Patch(shard_state, "seen_in", _mistakes_its_own_for_foreign),
     "shows foreign money": Patch(shard_state, "seen_in", _shows_foreign_money),
     "owns both halves": Patch(Place, "owns", _owns_both_halves),

@@ -7,7 +7,7 @@ from typing import Final
 
 from quarkparsec.chain.genesis import Genesis, Shuffle, sum_up
 from quarkparsec.chain.genesis.definition import USUAL_CONFIRMATIONS
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.root.genesis import first_batch
 from quarkparsec.root.topology import SlavePlace
 from quarkparsec.shard.blocks.genesis import open_shard

@@ -5,9 +5,9 @@ QUARKPARSEC_NETWORK_SEEDS=2000 runs that many seeds instead of 8.
 
 import pytest
 
-from quarkparsec.following.follower import Follower
-from quarkparsec.root.following.role import Role
-from quarkparsec.root.following.tenures import Tenures
+from quarkparsec.network.follower import Follower
+from quarkparsec.root.signers.role import Role
+from quarkparsec.root.signers.tenures import Tenures
 from tests import plants
 from tests.serializability.violation import Violation
 from tests.settings import amount

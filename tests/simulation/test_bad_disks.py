@@ -2,7 +2,7 @@
 
 import pytest
 
-from quarkparsec.root.failover import eligibility, failure_detector, stalls
+from quarkparsec.root.failover import eligibility, shard_failover, stalls
 from quarkparsec.wire.health import DiskState
 from tests.plants import SEEDS, Symptom, expect
 from tests.simulation.replicas.bad_disks import BadDiskWorld, Trouble
@@ -58,7 +58,7 @@ PLANTED = {
         STORM,
     ),
     "the time to join ignores the disks": (
-        (failure_detector, "SYNCS_TO_JOIN", 0),
+        (shard_failover, "SYNCS_TO_JOIN", 0),
         "all disks hang",
         STORM,
     ),

@@ -11,17 +11,17 @@ from unittest.mock import Mock
 import pytest
 from msgspec.structs import replace as with_values
 
-from quarkparsec.audit.accusations import Accusations
-from quarkparsec.audit.findings import Findings
-from quarkparsec.audit.replaying import ClusterReplay
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.rules import LATEST_REVISION
 from quarkparsec.chain.signed import appointment_text
 from quarkparsec.crypto.signatures import hash_message, sign_hash
 from quarkparsec.errors import ExecutionFault, InvariantBroken, Rejected, Unavailable
-from quarkparsec.following.evidence import Evidence, invalid_block
-from quarkparsec.interfaces.progress import untracked
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.maintenance.audit.accusations import Accusations
+from quarkparsec.maintenance.audit.findings import Findings
+from quarkparsec.maintenance.audit.replaying import ClusterReplay
+from quarkparsec.network.evidence import Evidence, invalid_block
+from quarkparsec.primitives.progress import untracked
+from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.root.states import AllUpgraded
 from quarkparsec.root.store import term_batch
 from quarkparsec.shard.lanes.draft import BlockDraft

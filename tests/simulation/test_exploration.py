@@ -5,11 +5,11 @@ With `-rP`, pytest shows the size of each scope.
 
 import pytest
 
-from quarkparsec.moving import mover
-from quarkparsec.moving.states import AwaitingClosedPool
 from quarkparsec.replication import leader
 from quarkparsec.replication.leader import Leader
 from quarkparsec.replication.lifecycle import Lifecycle
+from quarkparsec.replication.moves import mover
+from quarkparsec.replication.moves.states import AwaitingClosedPool
 from quarkparsec.replication.secondary import FellBehind, Secondary
 from quarkparsec.root import machine
 from quarkparsec.root.failover import shard_failover

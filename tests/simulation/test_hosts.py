@@ -4,8 +4,8 @@ from itertools import count
 
 import pytest
 
-from quarkparsec.placement import control_pilot, control_planner
-from quarkparsec.placement.control_plane import AddLearner, ControlPlane, RemoveMember
+from quarkparsec.replication.placement import autopilot, control_planner
+from quarkparsec.replication.placement.control_plane import AddLearner, ControlPlane, RemoveMember
 from tests.settings import amount
 from tests.simulation.checker import Violation
 from tests.simulation.placement.pairs import EVENTS, Layout, steps_of, try_pair
@@ -52,7 +52,7 @@ RULES = control_planner._Rules
 RETIRE = "retire another member's host"
 PLANTED = {
     "a change lowers what the cluster survives": (
-        (control_pilot, "next_change", remove_the_old_member_first),
+        (autopilot, "next_change", remove_the_old_member_first),
         (FIVE, RETIRE, "pause", 0),
     ),
     "status promises too much": (
@@ -77,7 +77,7 @@ PLANTED = {
         ),
     ),
     "a retirement doesn't end": (
-        (control_pilot, "next_change", lambda *_: None),
+        (autopilot, "next_change", lambda *_: None),
         (FIVE, "retire a host without a member", "the leading master crashes", 0),
     ),
 }

@@ -6,7 +6,7 @@ from quarkparsec.broker import lock_table
 from quarkparsec.broker.lock_table import LockTable
 from quarkparsec.broker.ticket_states import TicketState
 from quarkparsec.errors import InvariantBroken
-from quarkparsec.interfaces.effects import JobDone, Persisted
+from quarkparsec.primitives.effects import JobDone, Persisted
 from quarkparsec.root import machine as root
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.states import AwaitingLane

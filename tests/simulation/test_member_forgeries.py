@@ -6,15 +6,15 @@ from functools import cache
 
 import pytest
 
-from quarkparsec.audit.accusations import Accusations
 from quarkparsec.chain.commitments import root_state_root
 from quarkparsec.chain.members.proposals import Proposal
 from quarkparsec.chain.members.quorum import Quorum
 from quarkparsec.chain.rules import LATEST_REVISION, RuleChange
 from quarkparsec.chain.signed import appointment_text
-from quarkparsec.following.evidence import Evidence
-from quarkparsec.interfaces.progress import untracked
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.maintenance.audit.accusations import Accusations
+from quarkparsec.network.evidence import Evidence
+from quarkparsec.primitives.progress import untracked
+from quarkparsec.primitives.store import MemoryStore
 from tests.simulation.clusters.cluster import Cluster, Stage
 from tests.simulation.clusters.consortium import (
     Consortium,

@@ -7,13 +7,13 @@ from contextlib import suppress
 
 import pytest
 
-from quarkparsec.audit.rewinding import Rewind
 from quarkparsec.chain.members.quorum import Quorum
 from quarkparsec.errors import Rejected
-from quarkparsec.root.following.authority import Authority
+from quarkparsec.maintenance.audit.rewinding import Rewind
 from quarkparsec.root.members.attester import Attester, MaySign
 from quarkparsec.root.members.certificates import Certificates
 from quarkparsec.root.members.certifier import Certifier
+from quarkparsec.root.signers.authority import Authority
 from quarkparsec.root.store import ATTESTED_ROW
 from tests import plants
 from tests.serializability.violation import Violation, require

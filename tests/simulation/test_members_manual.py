@@ -8,7 +8,7 @@ import pytest
 
 from cluster import ROOT
 from cluster.commands.allow_lists import withdrawals
-from cluster.following.attesting import Attesting
+from cluster.network.attesting import Attesting
 from quarkparsec.chain.members.quorum import Quorum
 from quarkparsec.chain.rules import RuleChange, check_change
 from quarkparsec.errors import Rejected

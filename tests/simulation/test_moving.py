@@ -9,9 +9,9 @@ from typing import Any, Final
 
 import pytest
 
-from quarkparsec.moving import arrival, departure, mover
-from quarkparsec.moving.mover import Mover
-from quarkparsec.moving.states import SlaveDown, WritingTopology
+from quarkparsec.replication.moves import arrival, departure, mover
+from quarkparsec.replication.moves.mover import Mover
+from quarkparsec.replication.moves.states import SlaveDown, WritingTopology
 from quarkparsec.root.topology import Move
 from quarkparsec.types import ShardId
 from quarkparsec.wire.moves import MoveStage

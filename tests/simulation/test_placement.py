@@ -2,8 +2,8 @@
 
 import pytest
 
-from quarkparsec.placement import autopilot, backlog, planner
-from quarkparsec.placement.survey import Survey
+from quarkparsec.replication.placement import autopilot, backlog, planner
+from quarkparsec.replication.placement.survey import Survey
 from quarkparsec.root.topology import Sharing
 from tests.settings import amount
 from tests.simulation.checker import Violation

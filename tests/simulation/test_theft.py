@@ -5,15 +5,16 @@ QUARKPARSEC_THEFT_STEPS=3 tries all sequences of that length. Each further step 
 
 import pytest
 
-from quarkparsec.audit import backup_proof
 from quarkparsec.chain.signed import appointment_fault
-from quarkparsec.following import certified_chain, root_download
-from quarkparsec.following.follower import Follower
-from quarkparsec.root.following import role, successor
-from quarkparsec.root.following.authority import Authority
-from quarkparsec.root.following.role import Role
+from quarkparsec.maintenance.audit import backup_proof
+from quarkparsec.network import certified_chain, root_download
+from quarkparsec.network.follower import Follower
+from quarkparsec.root.importing import successor
 from quarkparsec.root.members import certificates, certifier
-from quarkparsec.root.members.inherited import InheritedChanges
+from quarkparsec.root.members.attester import InheritedChanges
+from quarkparsec.root.signers import role
+from quarkparsec.root.signers.authority import Authority
+from quarkparsec.root.signers.role import Role
 from tests.serializability.violation import Violation
 from tests.settings import amount
 from tests.simulation.theft import joining, live

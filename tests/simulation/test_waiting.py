@@ -8,10 +8,10 @@ import textwrap
 
 import pytest
 
-from quarkparsec.waiting import holdings, machine
-from quarkparsec.waiting.crash_guard import CRASHES_MAX
-from quarkparsec.waiting.machine import WaitingMachine
-from quarkparsec.waiting.session import SyncSession
+from quarkparsec.replication.txpools import holdings, replicator
+from quarkparsec.replication.txpools.crash_guard import CRASHES_MAX
+from quarkparsec.replication.txpools.replicator import WaitingMachine
+from quarkparsec.replication.txpools.session import SyncSession
 from tests import plants
 from tests.settings import amount
 from tests.simulation.waiting.poison import PoisonedWorld
@@ -103,7 +103,7 @@ BACK = "a banned transaction is back"
 
 GUARD_BUGS = {
     "runs a call before its record": (
-        machine,
+        replicator,
         "readmit",
         "> guard.recorded",
         "< 0",

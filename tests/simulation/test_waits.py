@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.machine import ShardMachine

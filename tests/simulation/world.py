@@ -17,7 +17,7 @@ from typing import Any, Final
 
 from quarkparsec.broker.broker import TicketEnding
 from quarkparsec.chain.genesis import Genesis, Shuffle
-from quarkparsec.interfaces.effects import STOPPED, Stopwatch
+from quarkparsec.primitives.effects import STOPPED, Stopwatch
 from quarkparsec.root import states as root_states
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.states import LinkDown, LinkUp

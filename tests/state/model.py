@@ -9,7 +9,7 @@ import rlp
 from trie import HexaryTrie
 
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
-from quarkparsec.interfaces.store import MemoryStore, prefix_stop
+from quarkparsec.primitives.store import MemoryStore, prefix_stop
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.shard_state import create_state
 from quarkparsec.state.tables import ACCOUNT, ACCOUNT_NODE, STORAGE, STORAGE_NODE

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from hypothesis import strategies as st
 
-from quarkparsec.interfaces.store import MemoryStore, Store, prefix_stop
+from quarkparsec.primitives.store import MemoryStore, Store, prefix_stop
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.shard_state import SealedState, ShardState, create_state
 from quarkparsec.state.working_state import WorkingState

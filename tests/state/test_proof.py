@@ -7,7 +7,7 @@ import rlp
 
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
 from quarkparsec.errors import Corrupt, PrunedHistory
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.state.account import Account
 from quarkparsec.state.proof import Proof, prove
 from quarkparsec.state.stored import read_head

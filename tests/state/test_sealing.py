@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quarkparsec.interfaces.store import MemoryStore, prefix_stop
+from quarkparsec.primitives.store import MemoryStore, prefix_stop
 from quarkparsec.state.sealing import Sealing
 from quarkparsec.state.shard_state import ShardState
 from quarkparsec.state.stored import read_head

@@ -12,7 +12,8 @@ import pytest
 from cluster.disk.leveldb import LevelDBStore
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
 from quarkparsec.errors import Corrupt, Incompatible, InvariantBroken, PrunedHistory
-from quarkparsec.interfaces.store import MemoryStore, Store
+from quarkparsec.primitives.cache import SHARDS_AT_EASE
+from quarkparsec.primitives.store import MemoryStore, Store
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.shard_state import (
     WORD_CACHE_MAX,
@@ -23,7 +24,6 @@ from quarkparsec.state.shard_state import (
 from quarkparsec.state.stored import StateHead
 from quarkparsec.state.tables import CHANGED, DIFF, STORAGE, code_key, storage_key
 from quarkparsec.state.working_state import WorkingState
-from quarkparsec.structures.cache import SHARDS_AT_EASE
 from quarkparsec.types import (
     Epoch,
     Hash32,

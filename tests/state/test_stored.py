@@ -6,7 +6,7 @@ import pytest
 
 from quarkparsec.codec import rlp
 from quarkparsec.errors import Corrupt
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.state.stored import (
     StateHead,
     decode_account,

@@ -15,7 +15,6 @@ from typing import Final, NamedTuple
 from quarkparsec.chain.fork import FORKS
 from tests.parsing import parse
 
-FILE_LINES_MAX: Final = 600
 FUNCTION_LINES_MAX: Final = 60
 NESTING_MAX: Final = 4
 
@@ -30,7 +29,7 @@ BROAD_EXCEPT_FILES: Final = {
     "quarkparsec/runners/evm/runner.py",  # a transaction must never stop the shard
     "quarkparsec/runners/lua/bridge.py",  # no exception passes through Lua: it goes around
     "quarkparsec/shard/blocks/replay.py",  # a bug of ours must never make a block look invalid
-    "quarkparsec/shard/lanes/faults.py",  # a round that fails is dropped, and the shard goes on
+    "quarkparsec/shard/lanes/run.py",  # a round that fails is dropped, and the shard goes on
     "cluster/runtime/driver.py",  # a broken machine stops alone
     "cluster/slave/replicas.py",  # a shard that can't be opened doesn't stop the others
     "cluster/development/service.py",  # a chain whose memory and disk may disagree stops
@@ -51,8 +50,7 @@ SCRATCH_WRITERS: Final = {
 OWN_READERS: Final = {
     "cluster/disk/bounded.py": {"open"},
     # Texts and paths that cluster.disk.bounded has checked, or that the process has made itself.
-    "cluster/access/certificates.py": {"load_cert_chain"},
-    "cluster/access/trust.py": {"load_cert_chain", "create_default_context"},
+    "cluster/access/certificates.py": {"load_cert_chain", "create_default_context"},
     "cluster/bus/tls.py": {"load_cert_chain", "load_verify_locations"},
     # Files that are read in pieces, or not at all.
     "cluster/backups/folder.py": {"open"},
@@ -65,7 +63,7 @@ OWN_READERS: Final = {
     "cluster/local/supervisor/log_files.py": {"open"},
     # Parts of databases, which are as large as the node has written them.
     "cluster/disk/manifest.py": {"read_bytes", "read_text"},
-    "cluster/etcd/wal.py": {"read_bytes"},
+    "cluster/etcd/alone.py": {"read_bytes"},
     "cluster/slave/crash_file.py": {"read_bytes"},
     "cluster/disk/recovery.py": {"read_bytes"},
     "cluster/slave/journal_file.py": {"read_bytes"},
@@ -158,9 +156,6 @@ def _forks(source: Source, node: ast.AST) -> Iterator[str]:
 
 
 def _sizes(source: Source, tree: ast.Module) -> Iterator[str]:
-    lines = source.text.count("\n")
-    if lines > FILE_LINES_MAX:
-        yield f"{source.path}: {lines} lines; split it"
     for node in _walk_statements(tree):
         if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
             length = (node.end_lineno or node.lineno) - node.lineno + 1

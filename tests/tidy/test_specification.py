@@ -98,9 +98,13 @@ def test_every_named_forgery_is_claimed_by_a_rule():
 @pytest.mark.parametrize(
     "named",
     [
-        ("tests/audit/test_lost.py", "test_a_mismatch_is_found", ""),
-        ("tests/audit/test_legs.py", "test_that_was_renamed", ""),
-        ("tests/audit/test_legs.py", "test_a_mismatch_is_found", "a case that was removed"),
+        ("tests/maintenance/audit/test_lost.py", "test_a_mismatch_is_found", ""),
+        ("tests/maintenance/audit/test_money.py", "test_that_was_renamed", ""),
+        (
+            "tests/maintenance/audit/test_money.py",
+            "test_a_mismatch_is_found",
+            "a case that was removed",
+        ),
     ],
 )
 def test_a_test_that_is_gone_is_noticed(named):

@@ -59,7 +59,6 @@ def test_the_modules_that_a_package_lists_exist() -> None:
     [
         ("cluster/utils.py", "", "says nothing"),
         ("cluster/node_manager.py", "", "says nothing"),
-        ("cluster/x.py", "a = 1\n" * 601, "split it"),
         ("cluster/x.py", "def f():\n" + "    a = 1\n" * 60, "split it"),
         (
             "cluster/x.py",

@@ -14,8 +14,8 @@ from quarkparsec.chain.signer import Unsigned, sign_native
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT, keccak
 from quarkparsec.crypto.signatures import sign_text, signer_of_text
-from quarkparsec.root.following.importer import root_fault
-from quarkparsec.runners.lua import storage
+from quarkparsec.root.importing.importer import root_fault
+from quarkparsec.runners.lua import library
 from quarkparsec.state.account import Account
 from quarkparsec.state.spreading import part_of
 from quarkparsec.trie.lists import ordered_root
@@ -72,7 +72,7 @@ def _lua_place(*keys):
     running = Mock(prices=Mock(key=0))
     running.host.hash_pair = lambda first, second: keccak(first + second)
     running.host.load.return_value = 0
-    storage.get(running, *keys)
+    library.get(running, *keys)
     return running.host.load.call_args.args[0]
 
 

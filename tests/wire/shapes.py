@@ -15,8 +15,8 @@ from typing import Any, Final, get_args, get_type_hints
 from msgspec import inspect, structs
 
 from quarkparsec.jsonrpc.pubsub.filters import Filter
-from quarkparsec.queries.table import QUERIES
 from quarkparsec.root.topology import Topology
+from quarkparsec.shard.queries.table import QUERIES
 from quarkparsec.versions import PROTOCOL, PROTOCOL_MIN, RELEASE
 from quarkparsec.wire.envelope import Message
 

@@ -19,10 +19,10 @@ from cluster.command_line.progress import progress_bars
 from cluster.commands.auditing.opening import opened
 from cluster.runtime import exit_status
 from cluster.runtime.engine import start_engine
-from quarkparsec.audit.auditor import Auditor, Databases
-from quarkparsec.audit.findings import Finding
-from quarkparsec.audit.money import Money
-from quarkparsec.interfaces.progress import Track
+from quarkparsec.maintenance.audit.auditor import Auditor, Databases
+from quarkparsec.maintenance.audit.findings import Finding
+from quarkparsec.maintenance.audit.money import Money
+from quarkparsec.primitives.progress import Track
 from quarkparsec.types import Epoch
 
 _EPOCHS = re.compile(r"([0-9]{1,18})(?:-([0-9]{1,18}))?")

@@ -24,15 +24,14 @@ from typing import Final, NamedTuple
 from cluster.bus.identity import load_identity
 from cluster.disk.checkpoint import copy_to_inspect, is_database, still
 from cluster.disk.leveldb import LevelDBStore
-from cluster.disk.locating import candidates
-from cluster.disk.shard_folders import shard_folder
+from cluster.disk.shard_folders import candidates, shard_folder
 from cluster.local.directory.layout import DataDirectory
 from cluster.migration.directory import check_is_current
-from quarkparsec.audit.auditor import Databases
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.development.databases import align
 from quarkparsec.errors import Corrupt, InvalidInput, Unavailable
-from quarkparsec.interfaces.progress import Track, untracked
+from quarkparsec.maintenance.audit.auditor import Databases
+from quarkparsec.primitives.progress import Track, untracked
 from quarkparsec.root.blocks import is_swept
 from quarkparsec.root.store import RootStore
 from quarkparsec.root.topology import Topology

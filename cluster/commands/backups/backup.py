@@ -45,15 +45,15 @@ from cluster.disk.last_backup import note_backup
 from cluster.disk.workspace import interruptible
 from cluster.local.directory.hosts import other_hosts
 from cluster.local.directory.layout import DataDirectory
-from cluster.runtime.system_errors import explain
-from quarkparsec.audit.salvaging import Salvaged
-from quarkparsec.backups.restore_plan import RestoreTarget
-from quarkparsec.backups.roll_forward import Allowances
+from cluster.runtime.exit_status import explain
 from quarkparsec.chain.header import Header
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import DiskFull, InvalidInput, Unavailable
-from quarkparsec.interfaces.progress import Track, untracked
-from quarkparsec.root.following.role import without_urls
+from quarkparsec.maintenance.audit.salvaging import Salvaged
+from quarkparsec.maintenance.backups.restore_plan import RestoreTarget
+from quarkparsec.maintenance.backups.roll_forward import Allowances
+from quarkparsec.primitives.progress import Track, untracked
+from quarkparsec.root.signers.role import without_urls
 from quarkparsec.root.store import RootStore, portable_rows
 from quarkparsec.types import Hash32
 

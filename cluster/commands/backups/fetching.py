@@ -6,7 +6,7 @@ A running cluster is read over the bus, and pauses for nothing:
    they are copied in waves.
 2. As soon as the last snapshot is taken, the root chain's head becomes the block of the backup. No snapshot is later.
 3. The root chain is copied up to there, and each copy executes the blocks that it lacks
-   (quarkparsec/sync/consistent_cut.py).
+   (quarkparsec/replication/state_sync/consistent_cut.py).
 
 A split before step 2, or a leader that is lost or moves while it sends, raises Unavailable: the caller starts again.
 
@@ -35,15 +35,17 @@ from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.workspace import new_databases, put
 from cluster.limits import BACKUP_SNAPSHOTS_MAX, FOLLOW_INTERVAL_MS
 from cluster.local.directory.hosts import names_here
-from quarkparsec.audit.auditor import Databases
-from quarkparsec.audit.catching_up import catch_up
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.errors import Corrupt, Unavailable
-from quarkparsec.interfaces.progress import Track
-from quarkparsec.interfaces.store import MemoryStore, Store
 from quarkparsec.limits import CATCH_UP_TIMEOUT_MS
-from quarkparsec.root.following.role import without_urls
+from quarkparsec.maintenance.audit.auditor import Databases
+from quarkparsec.maintenance.audit.catching_up import catch_up
+from quarkparsec.primitives.progress import Track
+from quarkparsec.primitives.store import MemoryStore, Store
+from quarkparsec.replication.state_sync.consistent_cut import advance
+from quarkparsec.replication.state_sync.snapshot import SnapshotClient
 from quarkparsec.root.members.certificates import last_certificate
+from quarkparsec.root.signers.role import without_urls
 from quarkparsec.root.store import (
     LINKED_ROW,
     RootStore,
@@ -53,8 +55,6 @@ from quarkparsec.root.store import (
 )
 from quarkparsec.root.topology import Topology
 from quarkparsec.state.stored import read_head, read_place
-from quarkparsec.sync.consistent_cut import advance
-from quarkparsec.sync.snapshot import SnapshotClient
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire.copies import BlocksAfter, ReadBlocksAfter, Rows
 from quarkparsec.wire.moves import MoveId

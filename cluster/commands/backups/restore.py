@@ -49,7 +49,6 @@ from cluster.disk.data_lock import LOCK_FILE
 from cluster.disk.durable import make_folder, rename, sync_folder, sync_tree, write_file
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.workspace import ROOT_FOLDER, interruptible, put
-from cluster.following.keys import KEY_FILE
 from cluster.gateway.page.faucet_key import FAUCET_FILE
 from cluster.local.directory.distribution import distribute
 from cluster.local.directory.first_keys import first_keys, give_keys
@@ -58,11 +57,12 @@ from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.ports import PortReservations
 from cluster.local.directory.rollback import Rollback
 from cluster.local.directory.shape import RpcPorts, new_config
-from quarkparsec.backups.roll_forward import Allowances
+from cluster.network.keys import KEY_FILE
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import InvalidInput, Rejected
-from quarkparsec.interfaces.progress import untracked
-from quarkparsec.root.following.role import restored_batch
+from quarkparsec.maintenance.backups.roll_forward import Allowances
+from quarkparsec.primitives.progress import untracked
+from quarkparsec.root.signers.role import restored_batch
 from quarkparsec.types import Hash32
 
 RPC_PORT: Final = 8545

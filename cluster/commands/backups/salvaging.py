@@ -1,7 +1,7 @@
 """Copies of all that one host has, for `backup --salvage`. It asks no other host, and changes nothing here.
 
 A standby master is a little behind the root log, and a power cut takes its last writes. So its copy first gets the
-entries that this host's etcd member has. quarkparsec/audit/salvaging.py does the rest.
+entries that this host's etcd member has. quarkparsec/maintenance/audit/salvaging.py does the rest.
 """
 
 from __future__ import annotations
@@ -18,17 +18,17 @@ from cluster.bus.identity import Identity
 from cluster.configuration.hosts_etcd import is_of_new_cluster
 from cluster.disk.checkpoint import copy_to_inspect, is_database, still
 from cluster.disk.leveldb import LevelDBStore
-from cluster.disk.locating import candidates
+from cluster.disk.shard_folders import candidates
 from cluster.etcd.alone import copy_alone
 from cluster.etcd.member import HOST_FOLDER
 from cluster.local.directory.etcd_member import has_data
 from cluster.local.directory.layout import DataDirectory
-from cluster.master.etcd import load_access
-from cluster.master.etcd_log import EtcdLog
-from quarkparsec.audit.salvaging import Salvaged, is_overtaken, salvage
+from cluster.master.consensus.etcd_client import load_access
+from cluster.master.consensus.etcd_log import EtcdLog
 from quarkparsec.codec.plurals import counted
 from quarkparsec.errors import Corrupt, QuarkparsecError, Rejected
-from quarkparsec.interfaces.store import Store
+from quarkparsec.maintenance.audit.salvaging import Salvaged, is_overtaken, salvage
+from quarkparsec.primitives.store import Store
 from quarkparsec.root.root_log import read_position
 from quarkparsec.root.store import RootStore
 from quarkparsec.root.topology import Topology

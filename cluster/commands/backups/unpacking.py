@@ -17,19 +17,19 @@ from cluster.disk.leveldb import LevelDBStore, Sharers
 from cluster.disk.shard_folders import shard_folder
 from cluster.disk.workspace import leave_room, new_databases, put
 from cluster.runtime.engine import start_engine
-from quarkparsec.audit.auditor import Auditor, Databases
-from quarkparsec.audit.backup_proof import prove_backup
-from quarkparsec.backups.block_import import BlockImport
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Alloc, Genesis, parse_accounts, parse_genesis
 from quarkparsec.chain.rules import data_format_of
 from quarkparsec.development.amendments import read_amendments
 from quarkparsec.development.record import read_record
 from quarkparsec.errors import Corrupt, InvalidInput, Rejected
-from quarkparsec.interfaces.progress import Track
-from quarkparsec.interfaces.store import Store
+from quarkparsec.maintenance.audit.auditor import Auditor, Databases
+from quarkparsec.maintenance.audit.backup_proof import prove_backup
+from quarkparsec.maintenance.backups.block_import import BlockImport
+from quarkparsec.primitives.progress import Track
+from quarkparsec.primitives.store import Store
+from quarkparsec.replication.state_sync.consistent_cut import detach
 from quarkparsec.root.store import RootStore, portable_batch
-from quarkparsec.sync.consistent_cut import detach
 from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.versions import FIRST_MARK, FORMAT_ROW
 

@@ -30,7 +30,7 @@ from cluster.commands.loadtest.options import (
     transactions_option,
 )
 from cluster.commands.loadtest.payments import TokenTransfers, Transfers
-from cluster.commands.loadtest.plan import LoadPlan
+from cluster.commands.loadtest.preparation import LoadPlan
 from cluster.commands.loadtest.report import LoadReport, render
 from cluster.commands.loadtest.session import run_load_test
 from cluster.commands.loadtest.signing import Wallet

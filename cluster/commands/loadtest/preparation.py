@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import random
-from collections.abc import Mapping, Sequence
-from dataclasses import replace
+import secrets
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from functools import partial
 from itertools import zip_longest
 from typing import Final, NamedTuple
@@ -13,22 +14,22 @@ from typing import Final, NamedTuple
 from rich.progress import Progress
 
 from cluster.access.rpc_client import RpcClient
-from cluster.commands.loadtest import placement
-from cluster.commands.loadtest.fees import Fees, choose_fees
+from cluster.commands.loadtest import home_shards
 from cluster.commands.loadtest.funding import carry_out, contract_gas, fund, set_up
-from cluster.commands.loadtest.placement import Funder, settle, spread
-from cluster.commands.loadtest.plan import LoadPlan
+from cluster.commands.loadtest.home_shards import Funder, settle, spread
 from cluster.commands.loadtest.signing import Signed, Wallet, wallets
 from cluster.commands.loadtest.workload import (
     TRANSFER_GAS,
     VALUE,
     CommonFields,
     Contract,
+    Fees,
     Party,
     Population,
     Stage,
     Stream,
     Workload,
+    choose_fees,
     sign_streams,
 )
 from cluster.commands.sending.asking import ask_base_fee
@@ -38,6 +39,8 @@ from quarkparsec.types import Recipient, ShardId
 
 PROBERS: Final = 2
 """Wallets per shard that measure the latency: one without load, one under load."""
+
+SEED_BYTES: Final = 16
 
 
 class Cast(NamedTuple):
@@ -128,12 +131,12 @@ async def ask_chain(client: RpcClient, funded: Sequence[Wallet]) -> ChainInfo:
     except Rejected:  # the node doesn't serve that namespace
         version = "unknown client"
     chain_id = int(await client.call("eth_chainId"), 16)
-    shard_count = await placement.ask_shard_count(client)
+    shard_count = await home_shards.ask_shard_count(client)
     balances = await client.all(
         ("eth_getBalance", [data(wallet.recipient), "latest"]) for wallet in funded
     )
     amounts = (int(balance, 16) for balance in balances)
-    funders = placement.choose_funders(zip(funded, amounts, strict=True), shard_count)
+    funders = home_shards.choose_funders(zip(funded, amounts, strict=True), shard_count)
     if not funders:
         raise Rejected("none of the paying accounts has money on this chain")
     return ChainInfo(version, chain_id, shard_count, funders)
@@ -227,10 +230,41 @@ def _sign(
 def _receivers(source: random.Random, shard_count: int) -> dict[ShardId, list[Recipient]]:
     """Addresses to pay, by shard."""
     shards = map(ShardId, range(shard_count))
-    return {each: placement.receivers(source, each, shard_count) for each in shards}
+    return {each: home_shards.receivers(source, each, shard_count) for each in shards}
 
 
 def _in_turn(streams: Sequence[Stream]) -> list[Signed]:
     """All transactions, one of each stream after the other."""
     rounds = zip_longest(*(stream.transactions for stream in streams))
     return [transaction for each in rounds for transaction in each if transaction is not None]
+
+
+# The plan of a load test.
+
+
+@dataclass(frozen=True)
+class LoadPlan:
+    """What one load test sends, and how."""
+
+    url: str
+    transactions: int
+    workload: Workload
+    batch: int = 1
+    """Transactions in one request."""
+    senders: int = 200
+    in_flight: int = 32
+    """Number of concurrent requests."""
+    probes: int = 100
+    """Single transactions that measure the latency: so many without other load, and again under load."""
+    poll_s: float = 0.003
+    """Time between two requests for the receipt of a probe."""
+    backlog: int = 4_000
+    """Sending pauses while so many transactions wait for a block."""
+    sampled_receipts: int | None = None
+    """How many receipts are checked afterwards; None checks all."""
+    timeout_s: float = 120
+    """Limit for the measured part."""
+    cpu_times_s: Callable[[], Mapping[str, float]] = dict
+    """The CPU time that each process of the node has used so far, if that is known."""
+    seed: bytes = field(default_factory=lambda: secrets.token_bytes(SEED_BYTES))
+    """All keys and random choices depend on it."""

@@ -9,11 +9,10 @@ from __future__ import annotations
 import random
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple, TypeVar
 
 from cluster.access.rpc_client import RpcClient
-from cluster.commands.loadtest.fees import Fees
-from cluster.commands.loadtest.placement import spread
+from cluster.commands.loadtest.home_shards import spread
 from cluster.commands.loadtest.signing import (
     DynamicFeeTransaction,
     Listed,
@@ -30,6 +29,12 @@ VALUE = 1
 
 _Item = TypeVar("_Item")
 ByShard = Mapping[ShardId, Sequence[Recipient]]
+
+CAP_OVER_BASE_FEE: Final = 1_000
+CAP_OVER_BASE_FEE_MIN: Final = 2
+"""A fee cap is at least this many times the base fee, which may rise while the load waits."""
+TIP: Final = 10**9
+"""The priority fee: one gwei, the usual default of wallets."""
 
 
 class Action(NamedTuple):
@@ -195,3 +200,28 @@ def spread_senders(count: int, shards: Sequence[ShardId], shards_min: int) -> di
 def chunks(items: Sequence[_Item], size: int) -> list[Sequence[_Item]]:
     """The items in slices of that size. The last one may be shorter."""
     return [items[start : start + size] for start in range(0, len(items), size)]
+
+
+# The fees that the transactions of a load test offer.
+#
+# Under load, the base fee rises by up to an eighth with every block. So the fee cap is far above the current base
+# fee, and no transaction has to wait for a lower one. But a sender must be able to pay the cap for all its waiting
+# transactions, so the cap is limited by the money of the funders.
+
+
+class Fees(NamedTuple):
+    """Wei per gas."""
+
+    tip: int
+    cap: int
+
+
+def choose_fees(base_fee: int, gas: int, budget: int) -> Fees:
+    """The fees for `gas` that `budget` wei can pay. Raises Rejected if the budget is too small."""
+    affordable = budget // gas
+    cap = min(max(CAP_OVER_BASE_FEE * base_fee, 2 * TIP), affordable)
+    if cap < CAP_OVER_BASE_FEE_MIN * base_fee or cap == 0:
+        raise Rejected(
+            f"{budget} wei are too little to pay for {gas} gas at a base fee of {base_fee} wei"
+        )
+    return Fees(min(TIP, cap - base_fee), cap)

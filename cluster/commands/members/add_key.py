@@ -14,20 +14,20 @@ import click
 from cluster.command_line.command import Command, confirm
 from cluster.command_line.options import Account, Url, UserPath, data_dir_option
 from cluster.command_line.private_keys import password_option, read_key
-from cluster.following.keys import (
+from cluster.local.directory.admin_port import ask_admin
+from cluster.local.directory.layout import DataDirectory
+from cluster.local.directory.rollback import Rollback
+from cluster.network.keys import (
     KEY_FILE,
     MEMBER_KEY_FILE,
     StoredKey,
     add_key,
     address_of,
 )
-from cluster.following.remote_signer import RemoteKey, SignerSettings
-from cluster.local.directory.admin_port import ask_admin
-from cluster.local.directory.layout import DataDirectory
-from cluster.local.directory.rollback import Rollback
+from cluster.network.remote_signer import RemoteKey, SignerSettings
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected, Unavailable
-from quarkparsec.following.urls import check_url
+from quarkparsec.network.urls import check_url
 from quarkparsec.types import Recipient
 
 CATCH_UP_WAIT_S: Final = 20

@@ -20,10 +20,10 @@ from cluster.hosts.presence import check_all_upgraded, check_releases, check_run
 from cluster.hosts.roster_follower import RosterFollower
 from cluster.local.directory.admin_port import admin_client
 from cluster.local.directory.layout import DataDirectory
-from cluster.master.roster import Change, Roster, is_placed_by_planner
+from cluster.master.consensus.roster import Change, Roster, is_placed_by_planner
 from quarkparsec.codec.plurals import counted
 from quarkparsec.errors import Rejected
-from quarkparsec.placement.forecast import of_growth
+from quarkparsec.replication.placement.forecast import of_growth
 
 FIVE: Final = 5
 

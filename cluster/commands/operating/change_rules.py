@@ -44,9 +44,9 @@ from cluster.commands.rule_options import (
     shown_fee_rule,
 )
 from cluster.disk import bounded
-from cluster.following.keys import KEY_FILE, add_key, read_keys
 from cluster.local.directory.admin_port import ask_admin
 from cluster.local.directory.rollback import Rollback
+from cluster.network.keys import KEY_FILE, add_key, read_keys
 from quarkparsec.chain.genesis.values import read_checked_address
 from quarkparsec.chain.revisions import LATEST_REVISION
 from quarkparsec.chain.rule_values import REFILL_BITS

@@ -7,10 +7,10 @@ from typing import Any, Final
 
 from cluster.commands.operating.backup_status import backup_warnings
 from cluster.commands.operating.surveying import topology_of
-from cluster.disk.free_space import DISK_RESERVE_BYTES
-from quarkparsec.following.urls import shown_url
-from quarkparsec.placement.planner import separations
-from quarkparsec.placement.survey import Survey
+from cluster.disk.faults import DISK_RESERVE_BYTES
+from quarkparsec.network.urls import shown_url
+from quarkparsec.replication.placement.planner import separations
+from quarkparsec.replication.placement.survey import Survey
 from quarkparsec.root.survival import REOPENING_S, majority
 
 View = Mapping[str, Any]

@@ -12,7 +12,7 @@ from cluster.access.rpc_client import RpcClient
 from cluster.commands.operating.surveying import Surveyed, topology_of
 from cluster.hosts.progress import OVER
 from quarkparsec.errors import Rejected
-from quarkparsec.placement.planner import next_step
+from quarkparsec.replication.placement.planner import next_step
 from quarkparsec.root.topology import Move, Topology
 from quarkparsec.wire.moves import MoveStage
 

@@ -31,7 +31,6 @@ from cluster.configuration.cluster_file import (
 from cluster.disk.durable import make_folder, write_file
 from cluster.etcd.certificates import create_authority
 from cluster.etcd.member import EtcdMember
-from cluster.following.keys import KEY_FILE, add_key
 from cluster.hosts.bundle import pack
 from cluster.local.directory.first_keys import first_keys
 from cluster.local.directory.hosts import config_of_hosts
@@ -44,11 +43,12 @@ from cluster.local.options.backup_options import check_recipients
 from cluster.local.options.changes import with_changes
 from cluster.local.options.flags import changes_of, flags
 from cluster.local.sizing.choice import SLAVES_MAX
-from cluster.master.roster import Roster
+from cluster.master.consensus.roster import Roster
+from cluster.network.keys import KEY_FILE, add_key
 from quarkparsec.errors import InvalidInput
-from quarkparsec.placement.control_planner import apart_first
-from quarkparsec.placement.forecast import Cluster
-from quarkparsec.placement.survey import Survey
+from quarkparsec.replication.placement.control_planner import apart_first
+from quarkparsec.replication.placement.forecast import Cluster
+from quarkparsec.replication.placement.survey import Survey
 from quarkparsec.root.survival import survival_text
 from quarkparsec.root.topology import first_topology
 

@@ -18,8 +18,8 @@ from cluster.commands.operating.surveying import look
 from cluster.local.directory.admin_port import admin_client
 from cluster.local.directory.layout import DataDirectory
 from quarkparsec.errors import Rejected
-from quarkparsec.moving.plan import after_move
-from quarkparsec.placement.planner import Step, plan
+from quarkparsec.replication.moves.plan import after_move
+from quarkparsec.replication.placement.planner import Step, plan
 from quarkparsec.root.topology import Topology
 
 MEBIBYTE = 2**20

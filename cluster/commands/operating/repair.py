@@ -32,9 +32,9 @@ from cluster.disk.workspace import interruptible
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.rollback import Rollback
 from cluster.runtime.engine import start_engine
-from quarkparsec.audit.restoring import Restoration
 from quarkparsec.errors import Corrupt, InvalidInput
-from quarkparsec.interfaces.progress import Track
+from quarkparsec.maintenance.audit.restoring import Restoration
+from quarkparsec.primitives.progress import Track
 from quarkparsec.root.store import RootStore
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import Epoch, ShardId

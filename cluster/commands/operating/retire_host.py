@@ -30,11 +30,11 @@ from cluster.limits import REPORT_MS
 from cluster.local.directory.admin_port import admin_client
 from cluster.local.directory.hosts import is_ours
 from cluster.local.directory.layout import DataDirectory
-from cluster.master.roster import Roster
+from cluster.master.consensus.roster import Roster
 from cluster.runtime.driver import now_ms
 from quarkparsec.codec.plurals import counted
 from quarkparsec.errors import InvalidInput, Rejected
-from quarkparsec.placement.forecast import of_retirement
+from quarkparsec.replication.placement.forecast import of_retirement
 
 STOPPING_MS: Final = 3 * REPORT_MS
 """Until its launcher has stopped it, a master that has moved passes for its successor."""

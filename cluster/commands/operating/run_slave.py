@@ -30,7 +30,7 @@ from cluster.local.supervisor.adding import add_slave
 from cluster.local.supervisor.log_files import open_console
 from cluster.local.supervisor.watchdog import Child, Watchdog
 from cluster.runtime.logs import LogOptions
-from cluster.runtime.stop_signal import stop_signal
+from cluster.runtime.signals import stop_signal
 from quarkparsec.errors import QuarkparsecError, Rejected
 from quarkparsec.jsonrpc.arguments.scalars import parse_slave_name
 

@@ -25,15 +25,14 @@ from cluster.command_line.options import DATA_DIR, Url, data_dir_option
 from cluster.commands.operating.diagnosis import diagnose, warnings, weigh
 from cluster.commands.operating.overview import overview
 from cluster.configuration.cluster_file import load_config
-from cluster.disk.faults import refusal_of
-from cluster.disk.free_space import shortage
+from cluster.disk.faults import refusal_of, shortage
 from cluster.limits import MASTER_RESTART_MS
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.own_urls import public_url
 from cluster.runtime import exit_status
 from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
-from quarkparsec.following.urls import shown_url
 from quarkparsec.jsonrpc.policy import is_loopback
+from quarkparsec.network.urls import shown_url
 
 PATIENCE_S: Final = MASTER_RESTART_MS / 1000 + 3
 """A gateway first waits for a master that was lost, and then says that there is none."""

@@ -7,8 +7,8 @@ from typing import Any, NamedTuple
 
 from cluster.access.rpc_client import RpcClient
 from quarkparsec.errors import Rejected
-from quarkparsec.placement.planner import RULES, Rule, level_leaders
-from quarkparsec.placement.survey import Survey
+from quarkparsec.replication.placement.planner import RULES, Rule, level_leaders
+from quarkparsec.replication.placement.survey import Survey
 from quarkparsec.root.topology import ShardGroup, SlavePlace, Topology
 from quarkparsec.types import ShardId
 

@@ -15,10 +15,10 @@ from cluster.hosts.outlook import described, warnings
 from cluster.hosts.progress import Progress, watch
 from cluster.hosts.roster_follower import RosterFollower
 from cluster.limits import HOST_CHANGE_MS, REPORT_MS
-from cluster.master.roster import Roster
+from cluster.master.consensus.roster import Roster
 from cluster.runtime.driver import now_ms
 from quarkparsec.errors import Rejected, Unavailable
-from quarkparsec.placement.forecast import Forecast
+from quarkparsec.replication.placement.forecast import Forecast
 from quarkparsec.root.survival import STANDBY_LAG_MAX
 
 Result = TypeVar("Result")

@@ -9,8 +9,7 @@ import click
 
 from cluster.command_line.command import Command
 from cluster.command_line.options import data_dir_option
-from cluster.commands.settings.report import Report
-from cluster.commands.settings.text import lines
+from cluster.commands.settings.report import Report, lines
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.options.table import SETTINGS
 

@@ -2,21 +2,27 @@
 
 from __future__ import annotations
 
-from typing import Final
+import os
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any, Final, NamedTuple
 
 from msgspec.structs import replace
 
-from cluster.commands.settings import chain
-from cluster.commands.settings.text import shown
+from cluster.commands.auditing.opening import FOLDER_PREFIX
 from cluster.configuration.cluster_file import ClusterConfig, load_config
 from cluster.configuration.genesis_file import load_genesis
+from cluster.disk.checkpoint import copy_to_inspect, is_database
 from cluster.disk.data_lock import SLAVE_LOCK_PREFIX, is_held, is_in_use
+from cluster.disk.leveldb import LevelDBStore
 from cluster.hosts.own_etcd import remembered, supervises
+from cluster.local.directory.admin_port import ask_admin
 from cluster.local.directory.hosts import is_ours
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.shape import LOOPBACK
-from cluster.local.options.client_rules import with_rules
-from cluster.local.options.pace_override import own_pace
+from cluster.local.options.changes import own_pace, with_rules
 from cluster.local.options.table import SETTINGS, Lasts
 from cluster.local.settings.starts import read_start, record_path
 from cluster.local.settings.values import (
@@ -29,10 +35,24 @@ from cluster.local.settings.values import (
     differing,
     from_environment,
 )
-from quarkparsec.errors import InvalidInput, QuarkparsecError
+from cluster.migration.directory import check_is_current
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.codec.durations import duration_text
+from quarkparsec.errors import InvalidInput, QuarkparsecError, Unavailable
+from quarkparsec.jsonrpc.views.rules import rules_view, values_view
+from quarkparsec.network.urls import shown_url
 from quarkparsec.operator_limits import TABLE
+from quarkparsec.primitives.store import Reader
+from quarkparsec.root.signers.role import NetworkSettings, StoredRole
+from quarkparsec.root.store import RootStore
+from quarkparsec.wire.autopilot import COPY_MB_PER_S, AutopilotSettings
 
 _OF_EVERY_LAUNCHER: Final = ("log-level", "log-format", "console-level")
+
+AUTOPILOT: Final = ("max-shards", "autopilot.on", "autopilot.replace-after", "autopilot.copy-rate")
+
+_OTHERS: Final = "This machine"
+_HEADINGS: Final = {"genesis": "The genesis file", "autopilot": "The autopilot", "rules": "Rules"}
 
 
 class Report:
@@ -152,7 +172,7 @@ class Report:
         genesis, values = self._genesis, self.values
         values["dev"] = Value(genesis.development, Source.CHAIN)
         values["genesis.chain_id"] = Value(genesis.chain_id, Source.CHAIN)
-        first = chain.at_first(self._config, genesis)
+        first = at_first(self._config, genesis)
         try:
             found = self._read_chain().values
         except (QuarkparsecError, OSError) as error:
@@ -163,20 +183,150 @@ class Report:
         else:
             source = Source.CHAIN
         # The chain stores the autopilot's settings together, once one of them is changed.
-        is_untouched = all(found.get(it, first[it]) == first[it] for it in chain.AUTOPILOT)
+        is_untouched = all(found.get(it, first[it]) == first[it] for it in AUTOPILOT)
         for name, value in found.items():
             if name.startswith("autopilot.") and is_untouched:
                 values[name] = Value(value, Source.FILE if value is True else Source.DEFAULT)
             elif name not in values or (source is Source.CHAIN and values[name].value != value):
                 values[name] = Value(value, source)
 
-    def _read_chain(self) -> chain.ChainSettings:
+    def _read_chain(self) -> ChainSettings:
         if self.is_running:
             try:
-                return chain.asked(self._directory)
+                return asked(self._directory)
             except QuarkparsecError as error:
                 self.notes.append(f"the cluster doesn't answer: {error}")
-        found = chain.stored(self._directory, self._config, self._genesis)
+        found = stored(self._directory, self._config, self._genesis)
         if self.is_running or self._is_host:
             self.notes.append(f"this host has the chain up to block {found.block:,}")
         return found
+
+
+# The settings that the chain holds, or the masters beside it: rules, shards, slaves, sources and the autopilot.
+
+
+class ChainSettings(NamedTuple):
+    """The values at a block, by their names."""
+
+    block: int
+    values: dict[str, Any]
+
+
+def asked(directory: DataDirectory) -> ChainSettings:
+    """What a running cluster says. One of an earlier release says less. Raises QuarkparsecError."""
+    status = ask_admin(directory.path, "admin_status")
+    values = {
+        "shards": int(status["shardCount"], 16),
+        "slaves": len(status["slaves"]),
+        **_rules(status.get("rules", {})),
+    }
+    if network := status.get("network"):
+        if network["role"] != "follower":
+            values["follow"] = []
+        elif network["sources"]:  # it names none before it has begun to ask them
+            values["follow"] = [it["url"] for it in network["sources"]]
+    if view := status.get("autopilot"):
+        most, after_s = int(view["maxShards"], 16), int(view["replaceAfterSeconds"], 16)
+        rate = int(view.get("copyMegabytesPerSecond") or hex(COPY_MB_PER_S), 16)
+        values |= _autopilot(AutopilotSettings(view["on"], most, after_s * 1_000, 0, rate))
+    return ChainSettings(int(status["epoch"], 16), values)
+
+
+def stored(directory: DataDirectory, config: ClusterConfig, genesis: Genesis) -> ChainSettings:
+    """What the newest root chain in the directory has, read from a copy. Raises QuarkparsecError, OSError."""
+    check_is_current(directory.path)
+    found = []
+    where = directory.path if os.access(directory.path, os.W_OK) else None  # for hard links
+    for path in filter(is_database, (directory.path / it.name for it in config.masters)):
+        with TemporaryDirectory(prefix=FOLDER_PREFIX, dir=where) as folder:
+            copy_to_inspect(path, Path(folder, "root"), is_locked=False)
+            with closing(LevelDBStore(Path(folder, "root"))) as store:
+                found += [_read(store, config, genesis)] if RootStore(store).is_begun() else []
+    if not found:
+        raise Unavailable("this directory has no root chain")
+    return max(found, key=lambda each: each.block)
+
+
+def at_first(config: ClusterConfig, genesis: Genesis) -> dict[str, Any]:
+    """What the files give a new chain."""
+    rules = _rules(values_view(genesis.rules))
+    return {"shards": genesis.shard_count, **_autopilot(config.autopilot_defaults), **rules}
+
+
+def _read(store: Reader, config: ClusterConfig, genesis: Genesis) -> ChainSettings:
+    chain, role, urls = RootStore(store), StoredRole.read(store), config.follow or ()
+    head, topology = chain.head(), chain.topology()
+    named = () if role.follows is False else role.sources
+    sources = (*named, *urls) if role.is_follower(NetworkSettings(urls, {})) else ()
+    values = {
+        "shards": head.shard_count,
+        "slaves": len(topology.slaves),
+        "follow": [shown_url(each) for each in dict.fromkeys(sources)],
+        **_autopilot(config.autopilot_defaults.changed_to(topology.autopilot)),
+        **_rules(rules_view(head, genesis.rules)),
+    }
+    return ChainSettings(head.number, values)
+
+
+def _autopilot(settings: AutopilotSettings) -> dict[str, Any]:
+    values = (
+        settings.max_shards,
+        settings.is_on,
+        duration_text(settings.replace_after_ms),
+        settings.copy_mb_per_s,
+    )
+    return dict(zip(AUTOPILOT, values, strict=True))
+
+
+def _rules(view: dict[str, Any]) -> dict[str, Any]:
+    """The rules by their names in JSON-RPC, with decimal numbers."""
+    texts = ("fork", "coinbase", "producer", "owner")
+    return {
+        f"rules.{name}": int(it, 16) if isinstance(it, str) and name not in texts else it
+        for name, it in view.items()
+        if name not in ("since", "trueBlocks", "nextProposal", "upcoming")
+    }
+
+
+# The settings as lines for people.
+
+
+def lines(values: Values) -> Iterator[str]:
+    """A line for each setting, under the headings of `run --help`. The value is last, because it may be long."""
+    yield "Each line has a name, a source and a value."
+    headings = *(it.heading for it in SETTINGS.values()), _OTHERS, *_HEADINGS.values()
+    for heading in dict.fromkeys(headings):
+        if not (names := [name for name in values if _heading_of(name) == heading]):
+            continue
+        yield f"\n{heading}:"
+        width = max(map(len, names))
+        for name in names:
+            it = values[name]
+            yield f"  {name:{width}}  {it.source:11}  {_text_of(name, it)}".rstrip()
+
+
+def _text_of(name: str, it: Value) -> str:
+    if it.source is Source.UNKNOWN:
+        return ""
+    if name in ("rules.senders", "rules.deployers") and not it.value:
+        return "everybody"
+    if name in TABLE:
+        _, limit = TABLE[name]
+        if limit.can_be_lifted and it.value == limit.unit.write(limit.most):
+            return f"{shown(it.value)}, which is as good as no limit"
+    return shown(it.value)
+
+
+def _heading_of(name: str) -> str:
+    if name in SETTINGS:
+        return SETTINGS[name].heading
+    return _HEADINGS.get(name.partition(".")[0], _OTHERS)
+
+
+def shown(value: object) -> str:
+    """A value as its flag takes it."""
+    if isinstance(value, list):
+        return ",".join(map(shown, value)) or "none"
+    if isinstance(value, dict):  # one of the chain's members
+        return f"{value['label']}={value['address']}"
+    return str(value).lower() if value is None or isinstance(value, bool) else str(value)

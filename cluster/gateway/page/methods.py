@@ -1,8 +1,8 @@
 """page_*: what only the page asks for: the recent past, and the sources of contracts.
 
 Anybody may add sources, because only those that the code names are accepted
-(quarkparsec/gateway/solidity_metadata.py). They are no part of the chain: a gateway keeps them in a folder, under the
-hash of their metadata, so they also show for other contracts with the same code.
+(quarkparsec/jsonrpc/gateway/solidity_metadata.py). They are no part of the chain: a gateway keeps them in a folder,
+under the hash of their metadata, so they also show for other contracts with the same code.
 """
 
 from __future__ import annotations
@@ -29,12 +29,12 @@ from cluster.limits import (
 from cluster.runtime.driver import now_ms
 from quarkparsec.codec.json_text import read_json
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
-from quarkparsec.gateway.solidity_metadata import find_sources, metadata_hash
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.scalars import parse_recipient, parse_text
+from quarkparsec.jsonrpc.gateway.solidity_metadata import find_sources, metadata_hash
 from quarkparsec.jsonrpc.method import Cost, Method
 from quarkparsec.jsonrpc.node import Node
-from quarkparsec.queries.accounts import ReadCode
+from quarkparsec.shard.queries.accounts import ReadCode
 from quarkparsec.types import Recipient
 
 SOURCES_FOLDER: Final = "sources"

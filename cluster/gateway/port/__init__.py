@@ -6,10 +6,8 @@ shared_port      one port for several processes
 acceptor         which of them takes a connection
 scoreboard       what they know of each other
 encryption       TLS for one connection
-tokens           the tokens of users
 admin            the token for the operators' port
 websocket        requests over a WebSocket
 publisher        notifications for subscribers
-log_feeds        those of logs
 outbox           what is on its way to one of them
 """

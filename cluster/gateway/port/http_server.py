@@ -5,7 +5,7 @@ read each piece of the answer. If a client disconnects, the work on its request 
 plain requests without aiohttp (cluster/gateway/port/http_connection.py), under the same rules. Other modules decide
 
 - which requests are accepted (quarkparsec.jsonrpc.policy),
-- who the client is behind a trusted proxy (quarkparsec.jsonrpc.proxies),
+- who the client is behind a trusted proxy (quarkparsec.jsonrpc.policy),
 - which user has sent a request, and what that may call (cluster.access.users),
 - which connection is closed when there are too many (quarkparsec.wire.connection_limiter),
 - how much memory answers may take (quarkparsec.jsonrpc.quotas).
@@ -18,7 +18,9 @@ import contextlib
 import gc
 import logging
 import ssl
+import zlib
 from collections.abc import Awaitable, Callable, Mapping
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from http import HTTPStatus
 from typing import Final, cast
@@ -26,10 +28,8 @@ from typing import Final, cast
 from aiohttp import HttpVersion11, web
 from aiohttp.http_exceptions import HttpProcessingError
 
-from cluster.access.users import Users
-from cluster.gateway.port import tokens
+from cluster.access.users import RECHECK_MS, Users
 from cluster.gateway.port.acceptor import Acceptor
-from cluster.gateway.port.compression import compressed, is_long
 from cluster.gateway.port.encryption import TlsLayer
 from cluster.gateway.port.http_connection import HttpConnection, http_date
 from cluster.gateway.port.outbox import Outbox
@@ -46,8 +46,10 @@ from cluster.limits import (
     HTTP_DRAIN_MS,
     HTTP_KEEPALIVE_MS,
     HTTP_LINGER_MS,
+    HTTP_PIECE_BYTES,
     HTTP_READ_BYTES,
     HTTP_RESPONSE_TIMEOUT_MS,
+    HTTP_UNCOMPRESSED_BYTES_MAX,
     PLAIN_HEADS_MAX,
     SOCKET_READ_BYTES,
     UNCOLLECTED_CONNECTIONS_MAX,
@@ -74,9 +76,17 @@ from quarkparsec.jsonrpc.policy import (
 )
 from quarkparsec.jsonrpc.protocol import encode_error, encode_timeout
 from quarkparsec.jsonrpc.quotas import MemoryBudget, RateLimiter, ResponseBytes
-from quarkparsec.jsonrpc.streams import Reply
-from quarkparsec.jsonrpc.users import is_unauthorized, unauthorized
-from quarkparsec.structures.cache import Cache
+from quarkparsec.jsonrpc.rpc_error import RpcError
+from quarkparsec.jsonrpc.streams import Reply, Stream, joined
+from quarkparsec.jsonrpc.users import (
+    READ_METRICS,
+    Caller,
+    bearer_token,
+    is_unauthorized,
+    split_path,
+    unauthorized,
+)
+from quarkparsec.primitives.cache import Cache
 from quarkparsec.types import ShardKey
 from quarkparsec.wire.connection_limiter import ConnectionLimiter
 
@@ -98,6 +108,16 @@ FindFile = Callable[[web.BaseRequest], web.Response | None]
 """Returns the file of the live page that a request asks for, if any."""
 
 _METRICS_TYPE: Final = "text/plain; version=0.0.4; charset=utf-8"
+
+CHALLENGE: Final = {"WWW-Authenticate": "Bearer"}
+
+_GZIP_HEADER: Final = 16
+_WINDOW_BITS: Final = 14
+_MEMORY_LEVEL: Final = 7
+"""With these two, zlib takes 128 KB: about what it saves of the piece that waits for the client."""
+
+_THREAD: Final = ThreadPoolExecutor(1, "gzip")
+"""zlib releases the GIL, so other requests go on. All answers together get one core, and take turns."""
 
 
 class HttpServer:
@@ -248,9 +268,9 @@ class HttpServer:
     async def _handle(self, request: web.BaseRequest) -> web.StreamResponse:
         connection, token, forwarded = _connection_of(request), None, None
         if self._users:
-            if (redirect := tokens.with_slash(request)) is not None:
+            if (redirect := with_slash(request)) is not None:
                 return redirect
-            token, request = tokens.take_token(request)
+            token, request = take_token(request)
         if connection.is_proxy:
             forwarded_for = ",".join(request.headers.getall("X-Forwarded-For", ()))
             forwarded = self._policy.proxies.client_in(forwarded_for)
@@ -301,11 +321,11 @@ class HttpServer:
     ) -> web.Response | None:
         """The answer to a request that lacks its token: a user's, or the one that the guard asks for."""
         if connection.caller is not None:
-            error = tokens.refusal_of(request, connection.caller, is_socket=is_socket)
-            return None if error is None else tokens.refuse_with(error, request, self._policy)
+            error = refusal_of(request, connection.caller, is_socket=is_socket)
+            return None if error is None else refuse_with(error, request, self._policy)
         if self._guard and request.method == "POST" and (reason := self._guard(request)):
             headers = cors_headers(request.headers.get("Origin"), self._policy)
-            return web.Response(status=401, text=reason, headers=headers | tokens.CHALLENGE)
+            return web.Response(status=401, text=reason, headers=headers | CHALLENGE)
         return None
 
     async def _respond(
@@ -332,9 +352,7 @@ class HttpServer:
             return web.Response(status=error.status, text=error.text)
         headers["Content-Type"] = content_type
         if self._users and is_unauthorized(answer):
-            return await _send(
-                request, answer, headers | tokens.CHALLENGE, HTTPStatus.UNAUTHORIZED
-            )
+            return await _send(request, answer, headers | CHALLENGE, HTTPStatus.UNAUTHORIZED)
         return await _send(request, answer, headers)
 
     def _page(self, request: web.BaseRequest) -> web.Response:
@@ -370,7 +388,7 @@ class HttpServer:
         connection.on_socket_data = inbox.add
         users = self._users if connection.user else None
         await Conversation(inbox, outbox, publisher, ask, hold, connection.ending).hold_with(
-            socket, partial(tokens.until_invalid, users, connection) if users else None
+            socket, partial(until_invalid, users, connection) if users else None
         )
         return socket
 
@@ -585,3 +603,83 @@ def _head(request: web.BaseRequest) -> RequestHead:
         headers.get("Content-Encoding"),
         request.content_length,
     )
+
+
+# Where a request that aiohttp has read carries a user's token, and what it gets without a valid one.
+#
+# `/health` and preflight requests need no token, because balancers and browsers send none. Pages need any valid one.
+
+
+def take_token(request: web.BaseRequest) -> tuple[str | None, web.BaseRequest]:
+    """A request's token, and the request with the usual path. A token in the path goes before one in a header."""
+    token, path = split_path(request.rel_url.raw_path)
+    if token is None:
+        return bearer_token(request.headers.get("Authorization")), request
+    return token, request.clone(rel_url=request.rel_url.with_path(path, encoded=True))
+
+
+def refusal_of(request: web.BaseRequest, caller: Caller, *, is_socket: bool) -> RpcError | None:
+    """Why a request is refused before its body is read; None if it isn't."""
+    if is_socket or request.method == "POST":
+        is_allowed = not caller.is_shut_out
+    elif request.path == "/metrics":
+        return caller.refusal(READ_METRICS)
+    else:
+        is_allowed = caller.grant is not None or request.path == "/health"
+    return None if is_allowed else unauthorized(caller.fault)
+
+
+def refuse_with(error: RpcError, request: web.BaseRequest, policy: AccessPolicy) -> web.Response:
+    """The answer 401: JSON-RPC's error for a POST, and otherwise a text."""
+    headers = cors_headers(request.headers.get("Origin"), policy) | CHALLENGE
+    if request.method != "POST":
+        return web.Response(
+            status=HTTPStatus.UNAUTHORIZED, text=f"{error.data}\n", headers=headers
+        )
+    headers["Content-Type"] = "application/json"
+    body = encode_error(None, error)
+    return web.Response(status=HTTPStatus.UNAUTHORIZED, body=body, headers=headers)
+
+
+def with_slash(request: web.BaseRequest) -> web.Response | None:
+    """A redirect if a browser asks for /token/TOKEN. The page's links are relative, and would lose the token."""
+    token, _ = split_path(request.rel_url.raw_path)
+    is_browser = request.method == "GET" and "text/html" in request.headers.get("Accept", "")
+    if token and is_browser and request.rel_url.raw_path.count("/") == 2:
+        return web.Response(status=HTTPStatus.FOUND, headers={"Location": f"./{token}/"})
+    return None
+
+
+async def until_invalid(users: Users, connection: HttpConnection) -> str:
+    """Wait until the token of a WebSocket has expired or is withdrawn, and return which."""
+    while (caller := users.identify(connection.token)).grant is not None:  # noqa: ASYNC110 - files tell nobody
+        await asyncio.sleep(RECHECK_MS / 1000)
+    connection.caller = caller
+    return caller.fault
+
+
+# Compresses a long answer with gzip, piece by piece, as its client reads it.
+#
+# ethers copies all that it has received for each further packet, so its time grows with the square of the bytes sent.
+# A compressed piece stands for one uncompressed piece, so a slow reader keeps an answer no longer than without gzip.
+
+
+def is_long(answer: Reply) -> bool:
+    """Whether an answer is worth compressing."""
+    return not isinstance(answer, bytes) or len(answer) > HTTP_UNCOMPRESSED_BYTES_MAX
+
+
+async def compressed(answer: Reply) -> Stream:
+    """An answer in gzip. No piece is empty."""
+    deflater = zlib.compressobj(
+        zlib.Z_BEST_SPEED, wbits=_GZIP_HEADER + _WINDOW_BITS, memLevel=_MEMORY_LEVEL
+    )
+
+    def deflate(piece: memoryview) -> bytes:
+        return deflater.compress(piece) + deflater.flush(zlib.Z_SYNC_FLUSH)
+
+    async for part in joined([answer]):
+        for start in range(0, len(part), HTTP_PIECE_BYTES):
+            piece = memoryview(part)[start : start + HTTP_PIECE_BYTES]
+            yield await asyncio.get_running_loop().run_in_executor(_THREAD, deflate, piece)
+    yield deflater.flush()

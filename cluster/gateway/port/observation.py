@@ -33,7 +33,7 @@ from quarkparsec.jsonrpc.pubsub.activity import (
 from quarkparsec.jsonrpc.pubsub.census import Census
 from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPosition
 from quarkparsec.jsonrpc.pubsub.reports import Report
-from quarkparsec.queries.activity import SUMMED_ACCOUNTS_MAX, Glance, ReadGlances
+from quarkparsec.shard.queries.activity import SUMMED_ACCOUNTS_MAX, Glance, ReadGlances
 
 
 class LiveNode(Node, Timekeeper, Protocol):

@@ -29,12 +29,12 @@ from cluster.limits import (
     UNREAD_REVIEW_MS,
 )
 from quarkparsec.jsonrpc.limits import SMALL_RESPONSE_BYTES_MAX
-from quarkparsec.jsonrpc.pubsub.frames import message, notifications
 from quarkparsec.jsonrpc.pubsub.kinds import Namespace
+from quarkparsec.jsonrpc.pubsub.reports import message, notifications
 from quarkparsec.jsonrpc.pubsub.subscriptions import Subscription
 from quarkparsec.jsonrpc.quotas import MemoryBudget
 from quarkparsec.jsonrpc.streams import Reply, Stream
-from quarkparsec.structures.duty_cycle import rest_s
+from quarkparsec.primitives.duty_cycle import rest_s
 
 
 class Outbox:

@@ -1,4 +1,4 @@
-"""A page of a contract's storage before a transaction, put together from the shards (`calls.storage_range`).
+"""A page of a contract's storage before a transaction, put together from the shards (`shard.calls.storage_range`).
 
 The shards of the block's time say what it has changed. The present ones have the words from before it.
 """
@@ -10,11 +10,11 @@ from collections.abc import Sequence
 from typing import Final
 
 from cluster.gateway.router import Router
-from quarkparsec.calls.hash_order import first_words
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.jsonrpc.node import StoragePage
-from quarkparsec.queries.accounts import ReadAccount
-from quarkparsec.queries.table import read_response
+from quarkparsec.shard.calls.hash_order import first_words
+from quarkparsec.shard.queries.accounts import ReadAccount
+from quarkparsec.shard.queries.table import read_response
 from quarkparsec.state.account import Account, Spread
 from quarkparsec.state.spreading import prefix_of
 from quarkparsec.types import Lane, ShardId, ShardKey, Slot, home_key, shard_of

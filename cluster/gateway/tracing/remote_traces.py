@@ -15,15 +15,15 @@ from msgspec.structs import replace
 
 from cluster.gateway.remote_calls import RemoteCalls
 from cluster.gateway.router import Router
-from quarkparsec.calls.tips import unpaid_tips
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.codec.quantities import parse_data
 from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.quotas import TraceResults
 from quarkparsec.jsonrpc.views.marks import index_of
-from quarkparsec.queries.blocks import MinedTransaction, ReadReceipts
 from quarkparsec.runners.call_message import CallMessage
+from quarkparsec.shard.calls.tips import unpaid_tips
+from quarkparsec.shard.queries.blocks import MinedTransaction, ReadReceipts
 from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.wire.amounts import to_amount
 from quarkparsec.wire.traces import PastBlock, Trace, TraceOptions, Traces, TraceTransactions

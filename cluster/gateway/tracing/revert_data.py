@@ -13,7 +13,7 @@ from typing import Final
 from cluster.gateway.tracing.remote_traces import RemoteTraces
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.errors import PrunedHistory, QuarkparsecError, Unavailable
-from quarkparsec.structures.cache import Cache
+from quarkparsec.primitives.cache import Cache
 from quarkparsec.types import Hash32, ShardId
 
 REVERT_WAIT_MS: Final = 2_000

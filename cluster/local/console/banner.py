@@ -7,11 +7,11 @@ from typing import Any, Final
 
 from cluster.bus.identity import load_identity
 from cluster.configuration.cluster_file import ClusterConfig
-from cluster.following.keys import DEVNET_KEY
 from cluster.gateway.page.faucet_key import load_faucet_key
 from cluster.gateway.page.playground import page_link
 from cluster.local.directory.layout import DataDirectory
-from cluster.local.sizing.python_build import is_optimised
+from cluster.local.sizing.choice import is_optimised
+from cluster.network.keys import DEVNET_KEY
 from quarkparsec.crypto.mnemonic import TEST_ACCOUNTS, TEST_MNEMONIC, derive_keys, recipient_of
 from quarkparsec.types import home_key, shard_of
 

@@ -26,8 +26,8 @@ from quarkparsec.chain.genesis.file import plain_fields, with_fields, without_pr
 from quarkparsec.chain.genesis.format_2 import ADDED_CONTRACTS, EARLIER_RULES, current_genesis
 from quarkparsec.chain.genesis.values import Fields, read_number
 from quarkparsec.errors import InvalidInput
-from quarkparsec.interfaces.progress import Track
 from quarkparsec.limits import CHOSEN_TIME_S_MAX
+from quarkparsec.primitives.progress import Track
 
 _SETTINGS: Final = (*SETTINGS, "confirmations")
 

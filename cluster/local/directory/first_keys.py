@@ -11,7 +11,8 @@ from pathlib import Path
 from cluster.command_line.keystore import is_keystore
 from cluster.command_line.private_keys import PROMPT, Password, parse_key, read_key, read_secret
 from cluster.disk.durable import delete_file
-from cluster.following.keys import (
+from cluster.gateway.page.faucet_key import FAUCET_FILE, faucet_key_beside
+from cluster.network.keys import (
     DEVNET_KEY,
     KEY_FILE,
     StoredKey,
@@ -20,7 +21,6 @@ from cluster.following.keys import (
     key_beside,
     read_keys,
 )
-from cluster.gateway.page.faucet_key import FAUCET_FILE, faucet_key_beside
 from quarkparsec.chain.genesis import Genesis
 
 FirstKeys = Mapping[str, StoredKey]

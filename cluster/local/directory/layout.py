@@ -58,7 +58,6 @@ from cluster.disk.durable import is_private, make_folder, write_file
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.own_files import configured_names, delete_all, has_cluster, keys_in, own_paths
 from cluster.disk.topology_file import TOPOLOGY_FILE, load_topology
-from cluster.following.keys import KEY_FILE, add_key, read_keys
 from cluster.gateway.page.faucet_key import FAUCET_FILE
 from cluster.local.directory.chosen_chain import continue_chain, new_chain
 from cluster.local.directory.etcd_member import etcd_member_names, mark_as_new
@@ -77,16 +76,16 @@ from cluster.local.directory.shape import (
 from cluster.local.joining.chain import Joining, check_followable, followed_chain
 from cluster.local.options.access_options import give_token_key
 from cluster.local.options.backup_options import check_can_back_up
-from cluster.local.options.changes import with_changes
-from cluster.local.options.pace_override import Override, own_pace, record
+from cluster.local.options.changes import Override, own_pace, record, with_changes
 from cluster.local.sizing.choice import SMALL_MACHINE_CORES, choose
 from cluster.migration.directory import GENESIS_FILE, check_is_current, needs_migration
+from cluster.network.keys import KEY_FILE, add_key, read_keys
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis, edited_since
 from quarkparsec.errors import Corrupt, Incompatible, InvalidInput, QuarkparsecError, Unavailable
-from quarkparsec.following.urls import check_url
-from quarkparsec.interfaces.progress import Track, untracked
-from quarkparsec.root.retention.window import parse_retention
+from quarkparsec.network.urls import check_url
+from quarkparsec.primitives.progress import Track, untracked
+from quarkparsec.root.retention import parse_retention
 from quarkparsec.root.store import RootStore
 from quarkparsec.types import is_shard_count
 

@@ -14,20 +14,20 @@ from typing import Final, Literal, NamedTuple
 import click
 
 from cluster.configuration.genesis_file import DEVNET, read_genesis
-from cluster.following.fetching import ClusterView, NetworkView
-from cluster.following.proving import fetch_anchor
-from cluster.following.source_client import SourceClient, printable
 from cluster.local.directory.chosen_chain import new_chain
+from cluster.network.fetching import ClusterView, NetworkView
+from cluster.network.proving import fetch_anchor
+from cluster.network.source_client import SourceClient, printable
 from quarkparsec.chain.genesis import Genesis, parse_genesis
 from quarkparsec.chain.genesis.file import raw_fields
 from quarkparsec.chain.signed import rules_after
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import InvalidInput, QuarkparsecError, Unavailable
-from quarkparsec.following.urls import shown_url
-from quarkparsec.interfaces.progress import Track
 from quarkparsec.jsonrpc.rpc_error import METHOD_NOT_FOUND, RpcError
-from quarkparsec.root.following.anchor import LATE_MEMBERS
-from quarkparsec.root.following.authority import check_trust
+from quarkparsec.network.urls import shown_url
+from quarkparsec.primitives.progress import Track
+from quarkparsec.root.signers.anchor import LATE_MEMBERS
+from quarkparsec.root.signers.authority import check_trust
 from quarkparsec.types import Hash32, Recipient
 
 SOURCE_RETRY_S: Final = 1.0

@@ -6,10 +6,15 @@ All have the first one's users and certificate.
 
 from __future__ import annotations
 
+import asyncio
+from collections.abc import Iterator, Sequence
 from contextlib import ExitStack
-from typing import Final
+from typing import Any, Final
+
+from rich.console import Console
 
 from cluster.configuration.cluster_file import ClusterConfig
+from cluster.local.directory.admin_port import admin_client
 from cluster.local.directory.layout import DataDirectory, Options, Plan
 from cluster.local.directory.own_urls import public_url
 from cluster.local.directory.ports import PortReservations, reserve_client_ports, reserve_ports
@@ -18,15 +23,19 @@ from cluster.local.directory.shape import LOOPBACK, RpcPorts
 from cluster.local.joining.chain import Joining, check_followable
 from cluster.local.options.access_options import sharing_access
 from cluster.local.settings.starts import record_start
+from cluster.network.keys import MEMBER_KEY_FILE, add_key, read_keys
+from quarkparsec.chain.members.quorum import usual_threshold
 from quarkparsec.codec.quantities import data
-from quarkparsec.errors import InvalidInput
-from quarkparsec.interfaces.progress import untracked
+from quarkparsec.errors import InvalidInput, Rejected, Unavailable
+from quarkparsec.primitives.progress import untracked
 
 PORT_STEP: Final = 10
 """A cluster with five replicas has ten ports for clients."""
 
 TOKEN_S: Final = 10 * 365 * 86_400
 """A follower gets a new token at each start, and that must last until the next."""
+
+_RETRY_S: Final = 0.2
 
 
 def check_can_have_followers(options: Options, count: int, members: int) -> None:
@@ -102,3 +111,59 @@ def prepare_followers(
     for directory, _ in found:
         record_start("run", directory, locks, rollback, applies=_is_passed_on)
     return found
+
+
+# `--members`: the followers on this machine become the members of the first cluster's chain, to try that out.
+#
+# The launcher does what their operators would: it gives each a key, and then names them in a change of rules.
+
+
+async def announce_members(
+    console: Console, first: DataDirectory, followers: Sequence[DataDirectory], timeout_s: float
+) -> None:
+    """Give the chain these members, unless it has some, and print who they are."""
+    try:
+        lines = [*_lines(await _rules_with_members(first, followers, timeout_s), followers)]
+    except (InvalidInput, Rejected, Unavailable, OSError) as error:
+        lines = [f"Warning: the chain has got no members: {error}"]
+    console.print("\n".join(lines), soft_wrap=True, highlight=False, markup=False)
+
+
+async def _rules_with_members(
+    first: DataDirectory, followers: Sequence[DataDirectory], timeout_s: float
+) -> Any:
+    rules = (await _ask(first, timeout_s, "admin_status"))["rules"]
+    for each in (rules, *rules["upcoming"]):
+        if each.get("members"):
+            return rules | each
+    members = []
+    for follower in followers:
+        path = follower.path / MEMBER_KEY_FILE
+        address = data(next(iter(read_keys(path)), None) or add_key(path))
+        await _ask(follower, timeout_s, "admin_beginAttesting", address)
+        members.append({"address": address, "label": follower.path.name})
+    change = {"members": members, "threshold": usual_threshold(len(members))}
+    return (await _ask(first, timeout_s, "admin_changeRules", change))["after"]
+
+
+def _lines(rules: Any, followers: Sequence[DataDirectory]) -> Iterator[str]:
+    paths = [each.path / MEMBER_KEY_FILE for each in followers]
+    files = {data(address): path for path in paths for address in read_keys(path)}
+    for member in sorted(rules["members"], key=lambda each: each["label"]):
+        where = files.get(member["address"], "none of these clusters")
+        yield f"member     {member['label']} {member['address']} (key in {where})"
+    yield f"threshold  {int(rules['threshold'], 16)} of {len(rules['members'])} must sign"
+
+
+async def _ask(directory: DataDirectory, timeout_s: float, method: str, *params: object) -> Any:
+    """A cluster that has just started, or that is catching up, refuses for a while."""
+    clock = asyncio.get_running_loop()
+    deadline_s = clock.time() + timeout_s
+    async with admin_client(directory.path) as admin:
+        while True:
+            try:
+                return await admin.call(method, *params)
+            except (Rejected, Unavailable):
+                if clock.time() > deadline_s:
+                    raise
+            await asyncio.sleep(_RETRY_S)

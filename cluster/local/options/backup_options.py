@@ -14,10 +14,10 @@ from cluster.backups.encryption import Recipients
 from cluster.backups.place import open_place
 from cluster.configuration.cluster_file import Backup, ClusterConfig
 from cluster.local.options.checks import warn
-from quarkparsec.backups.repository import Repository
-from quarkparsec.backups.settings import parse_bucket_url
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import InvalidInput, Unavailable
+from quarkparsec.maintenance.backups.repository import Repository
+from quarkparsec.maintenance.backups.settings import parse_bucket_url
 
 OFF: Final = "off"
 

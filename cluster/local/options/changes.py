@@ -3,19 +3,37 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from contextlib import suppress
 from pathlib import Path
-from typing import Any
+from typing import Any, Final, NamedTuple
 
+import msgspec
 from msgspec import UNSET
 from msgspec.structs import replace
 
-from cluster.configuration.cluster_file import ClusterConfig
+from cluster.configuration.cluster_file import ClusterConfig, GatewayConfig
+from cluster.disk import bounded
+from cluster.disk.durable import delete_file, write_file
+from cluster.local.directory.rollback import Rollback
 from cluster.local.directory.shape import with_gateway_processes
 from cluster.local.options.access_options import with_tls, with_users
 from cluster.local.options.backup_options import with_backup
-from cluster.local.options.client_rules import with_rules
+from cluster.local.options.checks import warn
+from quarkparsec.codec.json_text import read_typed_json
+from quarkparsec.errors import MALFORMED, InvalidInput
+from quarkparsec.jsonrpc.policy import LOCALHOST, is_origin_allowed
 from quarkparsec.operator_limits import DEFAULT_LIMITS, read_limits
-from quarkparsec.root.retention.window import parse_retention
+from quarkparsec.root.retention import parse_retention
+
+OVERRIDE_FILE: Final = "pace-override.json"
+
+_LISTS: Final = {
+    "apis": ("--http.api", "ws_apis"),
+    "ws_apis": ("--ws.api", "apis"),
+    "origins": ("--http.corsdomain", "ws_origins"),
+    "ws_origins": ("--ws.origins", "origins"),
+}
+"""For each list: its flag, and its counterpart for the other protocol."""
 
 
 def with_changes(config: ClusterConfig, changes: Mapping[str, Any], folder: Path) -> ClusterConfig:
@@ -42,3 +60,86 @@ def with_changes(config: ClusterConfig, changes: Mapping[str, Any], folder: Path
     if "max_shards" in rest:
         rest["autopilot"] = True
     return replace(config, **rest)
+
+
+# `--min-epoch-ms` holds for one start, but an operator's own `min_epoch_ms` in cluster.json lasts.
+#
+# The processes read both from that field. So a file beside it remembers the flag's value, and the one that it covers.
+
+
+class Override(NamedTuple):
+    """The flag of one start."""
+
+    flag_ms: int
+    own_ms: int | None
+    """What cluster.json would say without it."""
+
+
+def own_pace(folder: Path, configured_ms: int | None) -> int | None:
+    """The operator's value of `min_epoch_ms`: the configured one, unless the last start's flag has put it there."""
+    with suppress(OSError, InvalidInput, *MALFORMED):
+        last = read_typed_json(bounded.read_file(folder / OVERRIDE_FILE, bounded.NOTE), Override)
+        return last.own_ms if last.flag_ms == configured_ms else configured_ms
+    return configured_ms
+
+
+def record(folder: Path, override: Override | None, rollback: Rollback) -> None:
+    """Remember the flag of this start, or that it has none. Raises OSError."""
+    path = folder / OVERRIDE_FILE
+    if override is not None:
+        rollback.watch(path)
+        write_file(path, msgspec.json.encode(override))
+    elif path.exists():
+        rollback.watch(path)
+        delete_file(path)
+
+
+# Changes who may use the JSON-RPC servers. The lists for HTTP and for WebSockets depend on each other.
+
+
+def with_rules(config: ClusterConfig, rules: dict[str, Any]) -> ClusterConfig:
+    """A copy of the configuration with other rules for its clients. Gateways that a user has added stay as they
+    are."""
+    ours, added = config.gateways[: config.replicas], config.gateways[config.replicas :]
+    narrowed = [_narrowed(gateway, rules) for gateway in ours]
+    for name, kept in dict.fromkeys(each for lists in narrowed for each in lists.items()):
+        flag, other = _LISTS[name]
+        warn(
+            f"{_LISTS[other][0]} also narrows {flag}, to {','.join(kept) or 'nothing'}; "
+            "give both to keep them apart"
+        )
+    changed = [
+        _changed(gateway, rules | lists) for gateway, lists in zip(ours, narrowed, strict=True)
+    ]
+    return msgspec.structs.replace(config, gateways=[*changed, *added])
+
+
+def _narrowed(gateway: GatewayConfig, rules: dict[str, Any]) -> dict[str, Any]:
+    """The stored lists that lose entries, because only their counterpart is given and lacks those.
+
+    Whoever closes something with one flag must not find it open through the other protocol, on the same port.
+    """
+    lists = {}
+    for name, (_, other) in _LISTS.items():
+        stored, given = getattr(gateway, name), rules.get(other, ())
+        is_own = stored and not (name == "origins" and _has_usual_origins(gateway))
+        is_left_out = other in rules and name not in rules
+        if is_own and is_left_out and (kept := _allowed(stored, given)) != stored:
+            lists[name] = tuple(dict.fromkeys(kept + _allowed(given, stored)))
+    return lists
+
+
+def _allowed(entries: tuple[str, ...], by: tuple[str, ...]) -> tuple[str, ...]:
+    """The entries that a list names, or covers with `*` or `localhost`."""
+    listed = frozenset(map(str.lower, by))
+    return tuple([each for each in entries if is_origin_allowed(each, listed)])
+
+
+def _has_usual_origins(gateway: GatewayConfig) -> bool:
+    return gateway.origins == (LOCALHOST,) and gateway.ws_origins is msgspec.UNSET
+
+
+def _changed(gateway: GatewayConfig, rules: dict[str, Any]) -> GatewayConfig:
+    if _has_usual_origins(gateway) and "ws_origins" in rules:
+        rules = {"origins": None} | rules  # HTTP has no list of its own, so it shares this one
+    return msgspec.structs.replace(gateway, **rules)

@@ -9,8 +9,7 @@ from typing import Any
 import click
 
 from quarkparsec.errors import InvalidInput
-from quarkparsec.jsonrpc.policy import ANY, LOCALHOST
-from quarkparsec.jsonrpc.proxies import parse_proxies
+from quarkparsec.jsonrpc.policy import ANY, LOCALHOST, parse_proxies
 from quarkparsec.operator_limits import Written, read_limit
 from quarkparsec.wire.autopilot import check_max_shards
 

@@ -31,7 +31,7 @@ from cluster.local.directory.shape import ADMIN_PORT, LOOPBACK
 from cluster.local.options import checks
 from cluster.local.sizing.choice import SLAVES_MAX
 from cluster.runtime.logs import LEVELS
-from quarkparsec.backups.settings import KEPT_FULL_BACKUPS_MAX
+from quarkparsec.maintenance.backups.settings import KEPT_FULL_BACKUPS_MAX
 from quarkparsec.operator_limits import DEFAULT_LIMITS, SWITCH, TABLE
 
 

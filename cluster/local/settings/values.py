@@ -22,8 +22,8 @@ from cluster.local.directory.shape import ADMIN_PORT, LOOPBACK
 from cluster.local.options.table import SETTINGS
 from cluster.runtime import engine
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.following.urls import shown_url
 from quarkparsec.jsonrpc.policy import LOCALHOST
+from quarkparsec.network.urls import shown_url
 from quarkparsec.operator_limits import TABLE
 
 USUAL_GATEWAY: Final = GatewayConfig(

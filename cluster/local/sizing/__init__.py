@@ -2,6 +2,5 @@
 
 choice         how many processes a new cluster gets
 break_even     from how many cores shards pay
-python_build   whether the interpreter is an optimised one
 huge_pages     larger pages for each process's memory
 """

@@ -7,6 +7,7 @@ processes get the other cores, up to one for each slave. The master needs little
 from __future__ import annotations
 
 import math
+import sysconfig
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 
@@ -79,3 +80,17 @@ def small_machine_notes(shards: int, cores: int) -> Iterator[str]:
 
 def _room_for_slaves(cores: int) -> int:
     return min(max(SLAVES, 2 * cores // 3), SLAVES_MAX)
+
+
+# Whether this Python was compiled with profile-guided optimisation (PGO), which makes the node faster.
+#
+# scripts/environment.py also runs this file in other interpreters, so it imports only the standard library.
+
+
+def is_optimised() -> bool:
+    """What the record of the interpreter's build says."""
+    if sysconfig.get_config_var("Py_DEBUG"):
+        return False
+    # Debian and Ubuntu optimise their executable, but install the record of another build, the shared library's.
+    is_debians = "deb_system" in sysconfig.get_scheme_names()
+    return is_debians or "--enable-optimizations" in str(sysconfig.get_config_var("CONFIG_ARGS"))

@@ -1,6 +1,6 @@
 """Process supervisor: runs child processes and restarts those that exit.
 
-quarkparsec/structures/restarts.py decides how soon. At the end the children get SIGTERM, and SIGKILL if they are
+quarkparsec/primitives/restarts.py decides how soon. At the end the children get SIGTERM, and SIGKILL if they are
 still there after a while. If this process dies before it can stop them, they are killed.
 
 Gateways stop first, then masters, because a single one has a gateway. So running requests still find their shards.
@@ -32,12 +32,11 @@ from cluster.local.directory.layout import DataDirectory
 from cluster.local.supervisor.log_files import LogFile, print_record, uncaught_exception
 from cluster.local.supervisor.readiness import StartFailures
 from cluster.runtime import exit_status
-from cluster.runtime.exit_status import ProcessExit
-from cluster.runtime.lifeline import tied_environment
+from cluster.runtime.exit_status import ProcessExit, explain
 from cluster.runtime.logs import LogOptions
-from cluster.runtime.system_errors import explain
+from cluster.runtime.signals import tied_environment
 from quarkparsec.limits import STALL_MS
-from quarkparsec.structures.restarts import CrashLoop, Restarts
+from quarkparsec.primitives.restarts import CrashLoop, Restarts
 
 STOP_TIMEOUT_MS: Final = 10_000
 """A process that hasn't stopped by then is killed. Nothing acknowledged is lost."""

@@ -22,12 +22,12 @@ from cluster.slave.searching.time_slices import TimeSlices
 from cluster.slave.shard_copy import SendRequest
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.errors import Corrupt, PrunedHistory, Rejected, Unavailable, answer_of
-from quarkparsec.index.indexer import Indexer
-from quarkparsec.index.steps import Steps
-from quarkparsec.index.tracing import callees_in, query_for, untraced_blocks
-from quarkparsec.interfaces.store import Reader, WriteBatch
 from quarkparsec.limits import INDEX_LOOK_MS
+from quarkparsec.primitives.store import Reader, WriteBatch
 from quarkparsec.shard.blocks.building import Callees
+from quarkparsec.shard.index.indexer import Indexer
+from quarkparsec.shard.index.steps import Steps
+from quarkparsec.shard.index.tracing import callees_in, query_for, untraced_blocks
 from quarkparsec.types import Epoch
 from quarkparsec.wire.queries import Encoded
 from quarkparsec.wire.root_queries import ReadRootBlock

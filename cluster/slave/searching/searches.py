@@ -9,8 +9,8 @@ from typing import Final
 from cluster.slave.open_shard import OpenShard
 from cluster.slave.searching.time_slices import TimeSlices
 from quarkparsec.errors import Unavailable
-from quarkparsec.index.searching import search
 from quarkparsec.limits import SEARCH_PAGE_MS
+from quarkparsec.shard.index.searching import search
 from quarkparsec.wire.queries import Involved, LogsResponse, SearchQuery
 
 SEARCHES_MAX: Final = 1_024

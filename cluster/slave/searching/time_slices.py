@@ -11,8 +11,8 @@ from contextlib import closing
 from time import monotonic
 from typing import Final
 
-from quarkparsec.index.steps import Result, Steps
-from quarkparsec.structures.duty_cycle import DutyCycle
+from quarkparsec.primitives.duty_cycle import DutyCycle
+from quarkparsec.shard.index.steps import Result, Steps
 
 SLICE_S: Final = 0.002
 """The messages of an epoch wait no longer than this, and one step."""

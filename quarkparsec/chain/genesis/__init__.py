@@ -7,7 +7,6 @@ fields        what each field of our own format means
 file          our own format
 importing     the formats of other nodes: `ethereum`, `subnet` and `quarkchain` translate them into ours
 subnet_roles  the allow-lists and the minter of subnet-evm
-losses        warnings of what a translation loses
 system_contracts    those of Ethereum, which such files have
 """
 

@@ -26,7 +26,7 @@ from quarkparsec.chain.genesis.values import (
 )
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.interfaces.progress import Track, track_if_many, untracked
+from quarkparsec.primitives.progress import Track, track_if_many, untracked
 from quarkparsec.state.account import Spread, delegate_of
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.spreading import part_of

@@ -53,7 +53,7 @@ from quarkparsec.codec.json_text import genesis_limits, read_typed_json
 from quarkparsec.codec.quantities import data
 from quarkparsec.codec.text import plain_json, with_line
 from quarkparsec.errors import MALFORMED, InvalidInput
-from quarkparsec.interfaces.progress import Track, untracked
+from quarkparsec.primitives.progress import Track, untracked
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.types import (
     RECIPIENT_BYTES,

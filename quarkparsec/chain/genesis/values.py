@@ -19,7 +19,7 @@ from quarkparsec.codec.json_parts import PART_BYTES, LargeObject, Part
 from quarkparsec.codec.json_text import JsonLimits, JsonPastLimit, genesis_limits, read_exact_json
 from quarkparsec.crypto.checksum import is_mistyped
 from quarkparsec.errors import InvalidInput
-from quarkparsec.interfaces.progress import Track, track_if_many, untracked
+from quarkparsec.primitives.progress import Track, track_if_many, untracked
 from quarkparsec.types import RECIPIENT_BYTES, Recipient
 
 T = TypeVar("T")

@@ -13,7 +13,7 @@ from quarkparsec.codec.plurals import counted
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.signatures import signer_of_text
 from quarkparsec.errors import InvalidInput, Rejected
-from quarkparsec.structures.named_only import NamedOnly
+from quarkparsec.primitives.named_only import NamedOnly
 from quarkparsec.types import Epoch, Recipient
 
 MEMBERS_MAX: Final = 64

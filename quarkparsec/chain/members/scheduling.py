@@ -2,7 +2,7 @@
 
 Until a chain has members, its producer schedules what it likes. So nothing may stay scheduled beyond their first
 block. Producers of revision 4 didn't withdraw such changes, and their chains stay valid: there, the members decide
-when one is due (`root.members.inherited`).
+when one is due (`root.members.attester`).
 """
 
 from __future__ import annotations

@@ -6,8 +6,8 @@ from collections.abc import Callable
 from typing import Final, NamedTuple
 
 from quarkparsec.limits import CODE_BYTES_MAX
+from quarkparsec.primitives.named_only import NamedOnly
 from quarkparsec.state.spreading import DEPLOYER_LIST, SENDER_LIST
-from quarkparsec.structures.named_only import NamedOnly
 from quarkparsec.types import RECIPIENT_BYTES, Recipient
 
 AllowList = frozenset[Recipient]

@@ -15,13 +15,14 @@ from typing import Final, TypeVar, Union
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.rules import rules_in_force
+from quarkparsec.chain.serial_order import LANES
 from quarkparsec.errors import InvalidInput, PrunedHistory, QuarkparsecError
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.scalars import parse_bool, parse_count, parse_hash, parse_uint64
 from quarkparsec.jsonrpc.next_block import empty_block
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.rpc_error import SERVER_ERROR, RpcError
-from quarkparsec.types import Epoch, Hash32
+from quarkparsec.types import Epoch, Fingerprint, Hash32
 
 
 class Tag(Enum):
@@ -183,3 +184,34 @@ def _parse_object(value: dict[str, object]) -> BlockReference:
     if number is not None:
         return parse_height(number)
     raise InvalidInput("expected blockHash or blockNumber")
+
+
+# A fingerprint, the position of a transaction in the serial order: {"epoch": …, "lane": …, "n": …}.
+
+
+def parse_fingerprint(value: object) -> Fingerprint:
+    """Read a fingerprint. It has exactly these three fields, which may also be JSON numbers. Raises InvalidInput."""
+    if type(value) is not dict:
+        raise InvalidInput("expected an object with epoch, lane and n")
+    unknown = sorted(value.keys() - set(Fingerprint._fields))
+    if unknown:
+        raise InvalidInput(
+            f"a fingerprint has epoch, lane and n, and no {unknown[0][:_SHOWN_MAX]!r}"
+        )
+    epoch, lane, n = (_number(value, name) for name in Fingerprint._fields)
+    if lane not in LANES:
+        raise InvalidInput(f"no transactions are executed in lane {lane}, only in 1, 2 and 3")
+    return Fingerprint(Epoch(epoch), lane, n)
+
+
+_SHOWN_MAX = 80
+"""Characters of an unknown field's name that are shown in the message."""
+
+
+def _number(value: dict[str, object], name: str) -> int:
+    if value.get(name) is None:
+        raise InvalidInput(f"a fingerprint without {name}")
+    try:
+        return parse_count(value[name])
+    except InvalidInput as error:
+        raise InvalidInput(f"{name}: {error}") from None

@@ -7,7 +7,7 @@ from typing import Final, NamedTuple
 
 from quarkparsec.codec.quantities import quantity
 from quarkparsec.errors import InvalidInput
-from quarkparsec.jsonrpc.arguments.fields import as_list, as_object
+from quarkparsec.jsonrpc.arguments.argument import as_list, as_object
 from quarkparsec.jsonrpc.arguments.scalars import parse_recipient, parse_slot
 from quarkparsec.jsonrpc.limits import FEE_HISTORY_PERCENTILES_MAX, PROOF_SLOTS_MAX
 from quarkparsec.types import Recipient, Slot

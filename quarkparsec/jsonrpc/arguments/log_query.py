@@ -7,8 +7,8 @@ from typing import Final, NamedTuple
 
 from quarkparsec.chain.log import TOPICS_MAX, LogFilter, TopicAlternatives
 from quarkparsec.errors import InvalidInput
+from quarkparsec.jsonrpc.arguments.argument import FieldNames
 from quarkparsec.jsonrpc.arguments.block import Height, Tag, parse_height
-from quarkparsec.jsonrpc.arguments.fields import FieldNames
 from quarkparsec.jsonrpc.arguments.scalars import parse_hash, parse_recipient
 from quarkparsec.jsonrpc.limits import LOG_FILTER_ITEMS_MAX
 from quarkparsec.jsonrpc.rpc_error import invalid_params

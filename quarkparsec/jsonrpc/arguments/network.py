@@ -7,10 +7,10 @@ from base64 import b64decode
 from typing import Final
 
 from quarkparsec.errors import InvalidInput
-from quarkparsec.following.attestation_exchange import SHOWN_MAX
-from quarkparsec.jsonrpc.arguments.fields import as_object
+from quarkparsec.jsonrpc.arguments.argument import as_object
 from quarkparsec.jsonrpc.arguments.scalars import parse_bytes, parse_count
 from quarkparsec.limits import SHARDS_MAX
+from quarkparsec.network.attestation_exchange import SHOWN_MAX
 
 SHORT_BYTES_MAX: Final = 128
 """A signature, a follower's name, or a key of a database."""

@@ -12,8 +12,7 @@ from typing import Any, Final
 
 from quarkparsec.chain.rules import CODE_SIZE_LIMIT_MAX
 from quarkparsec.errors import InvalidInput
-from quarkparsec.jsonrpc.arguments.argument import Argument
-from quarkparsec.jsonrpc.arguments.fields import FieldNames, as_object, optional
+from quarkparsec.jsonrpc.arguments.argument import Argument, FieldNames, as_object, optional
 from quarkparsec.jsonrpc.arguments.scalars import (
     parse_bytes,
     parse_hash,

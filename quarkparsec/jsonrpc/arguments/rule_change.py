@@ -12,7 +12,7 @@ from quarkparsec.chain.rules import ALLOWED_MAX, AllowList, RuleChange
 from quarkparsec.codec.times import TIME_MAX_S
 from quarkparsec.crypto.signatures import SIGNATURE_BYTES, with_usual_parity
 from quarkparsec.errors import InvalidInput
-from quarkparsec.jsonrpc.arguments.fields import as_object, optional
+from quarkparsec.jsonrpc.arguments.argument import as_object, optional
 from quarkparsec.jsonrpc.arguments.network import parse_short_bytes
 from quarkparsec.jsonrpc.arguments.scalars import (
     parse_bool,

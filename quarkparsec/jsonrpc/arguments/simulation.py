@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any, Final, NamedTuple
 
+from quarkparsec.jsonrpc.arguments.argument import FieldNames, as_list, optional
 from quarkparsec.jsonrpc.arguments.call import CallObject, parse_call
-from quarkparsec.jsonrpc.arguments.fields import FieldNames, as_list, optional
 from quarkparsec.jsonrpc.arguments.overrides import parse_block_overrides, parse_state_overrides
 from quarkparsec.jsonrpc.arguments.scalars import parse_bool
 from quarkparsec.jsonrpc.limits import SIMULATED_CALLS_MAX

@@ -42,7 +42,7 @@ from quarkparsec.jsonrpc.views.cluster import (
 )
 from quarkparsec.jsonrpc.views.marks import transaction_count
 from quarkparsec.jsonrpc.views.rules import values_view
-from quarkparsec.queries.accounts import ReadAccount, ReadCode
+from quarkparsec.shard.queries.accounts import ReadAccount, ReadCode
 from quarkparsec.state.account import Account, Spread
 from quarkparsec.types import Epoch, Recipient, ShardId
 from quarkparsec.wire.autopilot import (

@@ -32,7 +32,7 @@ from quarkparsec.jsonrpc.arguments.scalars import (
     parse_index_or_hash,
     parse_recipient,
 )
-from quarkparsec.jsonrpc.arguments.trace_options import (
+from quarkparsec.jsonrpc.arguments.traces import (
     CALL_TRACE_OPTIONS,
     TRACE_OPTIONS,
     CallTraceOptions,
@@ -45,7 +45,7 @@ from quarkparsec.jsonrpc.quotas import TraceResults
 from quarkparsec.jsonrpc.rpc_error import SERVER_ERROR, RpcError
 from quarkparsec.jsonrpc.views.marks import index_of, transaction_count
 from quarkparsec.limits import HISTORY_WINDOW
-from quarkparsec.queries.accounts import ReadStorage
+from quarkparsec.shard.queries.accounts import ReadStorage
 from quarkparsec.state.history_contract import HISTORY_ADDRESS, oldest_in_history
 from quarkparsec.types import Epoch, Hash32, Recipient, Slot
 from quarkparsec.wire.traces import Trace, TraceOptions

@@ -8,13 +8,13 @@ from typing import Any, Final
 from quarkparsec.chain.members.attestations import Certificate
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.errors import answer_of
-from quarkparsec.following.attestation_exchange import answer_from_status, with_signers
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.block import Height, Tag, find_block, number_at, parse_height
 from quarkparsec.jsonrpc.arguments.network import parse_attestations, parse_number
 from quarkparsec.jsonrpc.arguments.scalars import parse_bool
 from quarkparsec.jsonrpc.method import Client, Cost, Method
 from quarkparsec.jsonrpc.node import Node
+from quarkparsec.network.attestation_exchange import answer_from_status, with_signers
 from quarkparsec.root.members.landmarks import landmark_signers
 from quarkparsec.types import Hash32
 from quarkparsec.wire.members import (

@@ -12,9 +12,6 @@ from quarkparsec.chain.rules import upgrade_advice
 from quarkparsec.chain.signed import BlockSignature
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable, answer_of
-from quarkparsec.following.range_assembly import read_roots, without_bodies
-from quarkparsec.following.snap_sync import pack_rows
-from quarkparsec.following.sources import nearest, read_introduction
 from quarkparsec.jsonrpc.arguments.argument import REQUIRED, Argument
 from quarkparsec.jsonrpc.arguments.network import (
     parse_base64,
@@ -27,8 +24,11 @@ from quarkparsec.jsonrpc.method import Client, Cost, Method
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.rpc_error import RpcError, as_rpc_error, invalid_params
 from quarkparsec.limits import RANGE_BLOCKS_MAX
-from quarkparsec.queries.network import ReadStatePage
-from quarkparsec.queries.state_pages import StatePage, merged_page
+from quarkparsec.network.range_assembly import read_roots, without_bodies
+from quarkparsec.network.snap_sync import pack_rows
+from quarkparsec.network.sources import nearest, read_introduction
+from quarkparsec.shard.queries.network import ReadStatePage
+from quarkparsec.shard.queries.state_pages import StatePage, merged_page
 from quarkparsec.state.tables import STORAGE
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire.network import (

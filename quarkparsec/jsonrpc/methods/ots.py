@@ -27,7 +27,7 @@ from quarkparsec.jsonrpc.searches.accounts import AccountSearch
 from quarkparsec.jsonrpc.searches.history import read_history
 from quarkparsec.jsonrpc.views.block import header_view
 from quarkparsec.jsonrpc.views.otterscan import account_page_view, details_view, page_view
-from quarkparsec.queries.accounts import ReadCode
+from quarkparsec.shard.queries.accounts import ReadCode
 from quarkparsec.types import Hash32, Recipient
 from quarkparsec.wire.traces import TraceOptions
 

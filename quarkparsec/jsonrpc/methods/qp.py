@@ -39,9 +39,9 @@ from quarkparsec.jsonrpc.views.cluster import (
 from quarkparsec.jsonrpc.views.load import load_view
 from quarkparsec.jsonrpc.views.rules import rules_view
 from quarkparsec.jsonrpc.views.status import pending_view, ticket_view
-from quarkparsec.queries.accounts import ReadAccount, ReadPendingNonce
-from quarkparsec.queries.blocks import MinedTransaction, ReadBlock, ReadIndexProgress
 from quarkparsec.root.load.advice import unknown
+from quarkparsec.shard.queries.accounts import ReadAccount, ReadPendingNonce
+from quarkparsec.shard.queries.blocks import MinedTransaction, ReadBlock, ReadIndexProgress
 from quarkparsec.state.account import Spread
 from quarkparsec.types import Address, Hash32, Recipient, ShardId, home_key
 from quarkparsec.wire.load import Limit, LoadReport

@@ -7,15 +7,14 @@ from typing import Any, Final
 
 from quarkparsec.errors import QuarkparsecError
 from quarkparsec.jsonrpc.arguments.argument import Argument
-from quarkparsec.jsonrpc.arguments.block import find_block
-from quarkparsec.jsonrpc.arguments.fingerprint import parse_fingerprint
+from quarkparsec.jsonrpc.arguments.block import find_block, parse_fingerprint
 from quarkparsec.jsonrpc.arguments.scalars import parse_bytes, parse_count, parse_hash
 from quarkparsec.jsonrpc.method import Cost, Method
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.rpc_error import invalid_params
 from quarkparsec.jsonrpc.views.marks import index_of, mark
 from quarkparsec.jsonrpc.views.status import acknowledgement_view, execution_view, status_view
-from quarkparsec.queries.blocks import ReadTransaction
+from quarkparsec.shard.queries.blocks import ReadTransaction
 from quarkparsec.types import Fingerprint, Hash32, ShardId, Stage
 
 

@@ -22,8 +22,8 @@ from quarkparsec.jsonrpc.method import Cost, Method
 from quarkparsec.jsonrpc.methods.eth.transactions import get_raw_transaction_by_hash
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.streams import Stream, streamed_list
+from quarkparsec.jsonrpc.views.block import raw_block
 from quarkparsec.jsonrpc.views.marks import log_count, transaction_count
-from quarkparsec.jsonrpc.views.raw import raw_block
 from quarkparsec.types import Hash32
 
 _BLOCK: Final = Argument("block", parse_block)

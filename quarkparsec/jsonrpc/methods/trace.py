@@ -11,8 +11,12 @@ from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.block import BLOCK, BlockReference, find_block, parse_block
 from quarkparsec.jsonrpc.arguments.call import CallObject, parse_call
 from quarkparsec.jsonrpc.arguments.scalars import parse_hash
-from quarkparsec.jsonrpc.arguments.trace_filter import TraceFilter, parse_trace_filter
-from quarkparsec.jsonrpc.arguments.trace_options import CallTraceOptions, parse_replay_parts
+from quarkparsec.jsonrpc.arguments.traces import (
+    CallTraceOptions,
+    TraceFilter,
+    parse_replay_parts,
+    parse_trace_filter,
+)
 from quarkparsec.jsonrpc.method import Client, Cost, Method
 from quarkparsec.jsonrpc.methods import debug
 from quarkparsec.jsonrpc.methods.debug import find_trace, traces_of_block

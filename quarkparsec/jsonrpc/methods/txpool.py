@@ -15,7 +15,7 @@ from quarkparsec.jsonrpc.limits import TXPOOL_BYTES_MAX
 from quarkparsec.jsonrpc.method import Cost, Method, Run
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.views.transaction import pending_transaction_view
-from quarkparsec.queries.pool import ReadPoolSize, ReadWaiting, WaitingTransaction
+from quarkparsec.shard.queries.pool import ReadPoolSize, ReadWaiting, WaitingTransaction
 from quarkparsec.types import Recipient, ShardId
 
 Result = TypeVar("Result")

@@ -14,9 +14,9 @@ from typing import Any, Final, Protocol
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.jsonrpc.views.marks import transaction_count
-from quarkparsec.queries.activity import Glance, ReadGlances, Specimen
-from quarkparsec.queries.receipt_json import optional_recipient
 from quarkparsec.shard.blocks.rows import TransactionPlace
+from quarkparsec.shard.queries.activity import Glance, ReadGlances, Specimen
+from quarkparsec.shard.queries.receipt_json import optional_recipient
 from quarkparsec.types import Epoch, Hash32, ShardId
 
 BLOCKS_MAX: Final = 256

@@ -11,7 +11,7 @@ from typing import Any, Final, NamedTuple
 
 from quarkparsec.chain.block import RootBlock, ShardSummary
 from quarkparsec.codec.quantities import quantity
-from quarkparsec.queries.activity import Subtotal, SumBalances
+from quarkparsec.shard.queries.activity import Subtotal, SumBalances
 from quarkparsec.types import ShardId
 
 

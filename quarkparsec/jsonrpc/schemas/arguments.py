@@ -7,9 +7,13 @@ from types import MappingProxyType
 from typing import Any, Final
 
 from quarkparsec.chain.creation import KEY_CHOICES
-from quarkparsec.jsonrpc.arguments.block import parse_block, parse_explorer_block, parse_height
-from quarkparsec.jsonrpc.arguments.call import parse_call
-from quarkparsec.jsonrpc.arguments.fingerprint import parse_fingerprint
+from quarkparsec.jsonrpc.arguments.block import (
+    parse_block,
+    parse_explorer_block,
+    parse_fingerprint,
+    parse_height,
+)
+from quarkparsec.jsonrpc.arguments.call import parse_call, parse_sending
 from quarkparsec.jsonrpc.arguments.lists import (
     parse_percentiles,
     parse_proof_keys,
@@ -41,13 +45,12 @@ from quarkparsec.jsonrpc.arguments.scalars import (
     parse_text,
     parse_uint64,
 )
-from quarkparsec.jsonrpc.arguments.sending import parse_sending
 from quarkparsec.jsonrpc.arguments.simulation import parse_simulation
-from quarkparsec.jsonrpc.arguments.trace_filter import parse_trace_filter
-from quarkparsec.jsonrpc.arguments.trace_options import (
+from quarkparsec.jsonrpc.arguments.traces import (
     TRACERS,
     parse_call_trace_options,
     parse_replay_parts,
+    parse_trace_filter,
     parse_trace_options,
 )
 from quarkparsec.jsonrpc.schemas.notation import (

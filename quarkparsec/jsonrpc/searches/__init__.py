@@ -1,4 +1,4 @@
-"""Searches over many blocks, from the gateway's side. It merges the pages of all shards (`quarkparsec.index`).
+"""Searches over many blocks, from the gateway's side. It merges the pages of all shards (`quarkparsec.shard.index`).
 
 deadline    the time for a search, and a range that it would have been enough for
 logs        eth_getLogs

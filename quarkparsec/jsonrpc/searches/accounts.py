@@ -18,9 +18,8 @@ from quarkparsec.jsonrpc.method import Client, Cost
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.quotas import TraceResults
 from quarkparsec.jsonrpc.views.marks import log_count, transaction_count
-from quarkparsec.queries.accounts import ReadCode
-from quarkparsec.queries.blocks import BlockId, MinedTransaction
-from quarkparsec.queries.nonces import FindNonce
+from quarkparsec.shard.queries.accounts import FindNonce, ReadCode
+from quarkparsec.shard.queries.blocks import BlockId, MinedTransaction
 from quarkparsec.state.account import delegate_of
 from quarkparsec.types import Epoch, Hash32, Recipient, ShardKey, home_key
 from quarkparsec.wire.traces import Trace, TraceOptions

@@ -6,7 +6,7 @@ from typing import Final
 
 from quarkparsec.errors import PrunedHistory, TooManyResults
 from quarkparsec.jsonrpc.arguments.block import check_kept
-from quarkparsec.jsonrpc.arguments.trace_filter import TraceFilter
+from quarkparsec.jsonrpc.arguments.traces import TraceFilter
 from quarkparsec.jsonrpc.method import Client, Cost
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.quotas import TraceResults

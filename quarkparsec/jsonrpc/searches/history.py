@@ -17,7 +17,7 @@ from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.quotas import TraceResults
 from quarkparsec.jsonrpc.searches.involved import Found, InvolvedBlocks
 from quarkparsec.jsonrpc.views.marks import index_of
-from quarkparsec.queries.blocks import MinedTransaction, ReadWithoutLogs
+from quarkparsec.shard.queries.blocks import MinedTransaction, ReadWithoutLogs
 from quarkparsec.types import Epoch, Recipient, ShardId
 from quarkparsec.wire.traces import CallFilter, TraceOptions
 

@@ -11,10 +11,10 @@ from typing import Any
 from quarkparsec.chain.block import BodyEntry, RootBlock
 from quarkparsec.chain.header import Header
 from quarkparsec.chain.transaction import decode_transaction
+from quarkparsec.codec import rlp
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.jsonrpc.views.marks import mark
-from quarkparsec.jsonrpc.views.raw import raw_block
 from quarkparsec.jsonrpc.views.transaction import transaction_view
 
 
@@ -69,3 +69,27 @@ def _transaction_views(block: RootBlock, entries: Iterable[BodyEntry]) -> list[d
         transaction_view(decode_transaction(entry.raw, entry.sender), block_mark, index)
         for index, entry in enumerate(entries)
     ]
+
+
+# Blocks and receipts in RLP, as Ethereum encodes them.
+#
+# They agree with the JSON of the same blocks. So keccak256 of the header is the block's hash, and in a true block the
+# header's roots are those of these lists.
+
+
+def raw_block(header: Header, raws: Iterable[bytes]) -> bytes:
+    """rlp([header, transactions, ommers, withdrawals]), from the raw transactions."""
+    transactions = b"".join(map(as_item, raws))
+    return transactions.join(around_transactions(header, len(transactions)))
+
+
+def around_transactions(header: Header, size_bytes: int) -> tuple[bytes, bytes]:
+    """What a block has before and after its transactions, which have this size as items."""
+    no_ommers = no_withdrawals = b"\xc0"
+    before, after = header.encode() + rlp.list_prefix(size_bytes), no_ommers + no_withdrawals
+    return rlp.list_prefix(len(before) + size_bytes + len(after)) + before, after
+
+
+def as_item(raw: bytes) -> bytes:
+    """A transaction as encoded in a block. Legacy ones are lists, typed ones are byte strings (EIP-2718)."""
+    return raw if raw[0] >= 0xC0 else rlp.encode_bytes(raw)

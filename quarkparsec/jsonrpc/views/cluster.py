@@ -11,10 +11,10 @@ from quarkparsec.chain.block import RootBlock, ShardBlock
 from quarkparsec.chain.live_spreading import Spreading
 from quarkparsec.chain.rules import ChainRules, rules_in_force
 from quarkparsec.codec.quantities import data, quantity
-from quarkparsec.following.urls import shown_url
 from quarkparsec.jsonrpc.node import ClusterView, SlaveStatus
 from quarkparsec.jsonrpc.views.block import header_view, transaction_hashes
 from quarkparsec.jsonrpc.views.rules import rules_view
+from quarkparsec.network.urls import shown_url
 from quarkparsec.types import Address, ShardId, ShardKey, shard_of
 from quarkparsec.wire.autopilot import AutopilotView, SpreadingView
 from quarkparsec.wire.health import BackupStatus, ClusterHealth, ProcessView, ReplicaView, Starving

@@ -9,8 +9,8 @@ from __future__ import annotations
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.header import Header
 from quarkparsec.codec.quantities import data, quantity
-from quarkparsec.queries.blocks import BlockId
-from quarkparsec.queries.receipt_json import BlockMark
+from quarkparsec.shard.queries.blocks import BlockId
+from quarkparsec.shard.queries.receipt_json import BlockMark
 from quarkparsec.types import ShardId
 
 

@@ -11,7 +11,7 @@ from quarkparsec.codec.quantities import quantity
 from quarkparsec.jsonrpc.views.marks import index_of, mark
 from quarkparsec.jsonrpc.views.receipt import mined_receipt_view
 from quarkparsec.jsonrpc.views.transaction import transaction_view
-from quarkparsec.queries.blocks import MinedTransaction
+from quarkparsec.shard.queries.blocks import MinedTransaction
 
 _SELECTOR_TEXT_SIZE: Final = 10
 """0x and four bytes: which function was called."""

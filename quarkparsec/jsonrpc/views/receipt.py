@@ -1,4 +1,4 @@
-"""The receipts of a block in JSON (`queries.receipt_json`), with Besu's `revertReason`."""
+"""The receipts of a block in JSON (`shard.queries.receipt_json`), with Besu's `revertReason`."""
 
 from __future__ import annotations
 
@@ -11,8 +11,8 @@ from quarkparsec.chain.receipt import Receipt
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.jsonrpc.views.marks import mark
-from quarkparsec.queries.blocks import MinedTransaction
-from quarkparsec.queries.receipt_json import (
+from quarkparsec.shard.queries.blocks import MinedTransaction
+from quarkparsec.shard.queries.receipt_json import (
     receipt_view,
     start_after,
 )

@@ -9,13 +9,11 @@ from quarkparsec.chain.log import Log
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.jsonrpc.revert import revert_message
-from quarkparsec.jsonrpc.rpc_error import REVERTED
-from quarkparsec.jsonrpc.views.block import header_view
+from quarkparsec.jsonrpc.rpc_error import REVERTED, revert_message
+from quarkparsec.jsonrpc.views.block import header_view, raw_block
 from quarkparsec.jsonrpc.views.marks import mark_of
-from quarkparsec.jsonrpc.views.raw import raw_block
 from quarkparsec.jsonrpc.views.transaction import transaction_view
-from quarkparsec.queries.receipt_json import BlockMark, log_view
+from quarkparsec.shard.queries.receipt_json import BlockMark, log_view
 from quarkparsec.wire.simulation import SimulatedBlock, SimulatedCall
 
 EXECUTION_REVERTED: Final = "execution reverted"

@@ -14,9 +14,9 @@ from quarkparsec.chain.serial_order import SerialPosition
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.jsonrpc.node import Acknowledged, TransactionStatus
 from quarkparsec.jsonrpc.views.receipt import mined_receipt_view
-from quarkparsec.migration.blocks import old_leg_views
-from quarkparsec.queries.blocks import MinedTransaction
-from quarkparsec.queries.receipt_json import BlockMark
+from quarkparsec.maintenance.migration.blocks import old_leg_views
+from quarkparsec.shard.queries.blocks import MinedTransaction
+from quarkparsec.shard.queries.receipt_json import BlockMark
 from quarkparsec.types import Fingerprint, ShardId, Stage
 
 

@@ -22,7 +22,7 @@ from quarkparsec.chain.transaction import (
     legacy_v,
 )
 from quarkparsec.codec.quantities import data, quantity
-from quarkparsec.queries.receipt_json import BlockMark, optional_recipient
+from quarkparsec.shard.queries.receipt_json import BlockMark, optional_recipient
 from quarkparsec.types import ShardKey
 
 

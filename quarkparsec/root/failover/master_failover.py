@@ -16,7 +16,7 @@ from __future__ import annotations
 from typing import Final, NamedTuple, Union
 
 from quarkparsec.errors import Corrupt, Rejected
-from quarkparsec.interfaces.store import Reader
+from quarkparsec.primitives.store import Reader
 from quarkparsec.root.failover.leader_transfer import Reach, Transferee
 from quarkparsec.root.root_log import Position, beginning, read_position
 

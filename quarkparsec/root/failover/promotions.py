@@ -18,10 +18,10 @@ from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple
 
 from quarkparsec.errors import Rejected
-from quarkparsec.interfaces.effects import WakeAt
+from quarkparsec.primitives.effects import WakeAt
 from quarkparsec.root.failover.eligibility import Eligibility
-from quarkparsec.root.failover.failure_detector import FailureDetector
 from quarkparsec.root.failover.shard_failover import (
+    FailureDetector,
     is_close,
     misplaced,
     next_leader,

@@ -8,8 +8,7 @@ from quarkparsec.codec.quantities import data
 from quarkparsec.root.load.minute import PAYMENT_US, Period
 from quarkparsec.state.missing import is_variable
 from quarkparsec.types import RECIPIENT_BYTES, Slot
-from quarkparsec.wire.load import Limit
-from quarkparsec.wire.routing import OTHER_CONTRACTS
+from quarkparsec.wire.load import OTHER_CONTRACTS, Limit
 
 WORK_PER_RUN: Final = 2
 """A slave spends as much again on a call as its run takes."""

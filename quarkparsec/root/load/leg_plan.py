@@ -14,7 +14,7 @@ from math import ceil
 from typing import Final
 
 from quarkparsec.types import ShardId
-from quarkparsec.wire.census import NO_GROUP, SEVERAL_GROUPS, Census, LegPlan
+from quarkparsec.wire.load import NO_GROUP, SEVERAL_GROUPS, Census, LegPlan
 
 SUMMED_CALLS_MIN: Final = 16
 """Fewer calls in an epoch take tickets, which concern only the shards that they need."""

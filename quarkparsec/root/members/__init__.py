@@ -4,10 +4,8 @@ certificates   the certificates that a root chain has stored
 pool           the attestations that wait for a threshold
 certifier      makes certificates of them, and finds members that lag or lie
 attester       decides which blocks this cluster's own members sign
-expiries       keeps them from signing a block that records a proposal too late
-inherited      keeps them from signing a change that was scheduled before they came
 landmarks      the members' certificate of what a pruned chain keeps, for snap sync
 answers        what gateways and light clients are told
 
-`following.attestation_exchange` takes attestations to other clusters. Nothing here delays a block.
+`network.attestation_exchange` takes attestations to other clusters. Nothing here delays a block.
 """

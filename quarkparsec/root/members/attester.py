@@ -21,19 +21,24 @@ import msgspec
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.members.attestations import Attestation, Statement
+from quarkparsec.chain.members.proposals import approved_in
+from quarkparsec.chain.rules import RuleChange
 from quarkparsec.codec.quantities import data
+from quarkparsec.codec.times import time_text
 from quarkparsec.errors import Corrupt, Rejected, malformed_as
-from quarkparsec.interfaces.effects import Effects
-from quarkparsec.interfaces.store import Reader
+from quarkparsec.primitives.effects import Effects
+from quarkparsec.primitives.store import Reader
+from quarkparsec.root.members.certificates import Certificates
 from quarkparsec.root.members.certifier import Certifier
-from quarkparsec.root.members.expiries import Expiries, accepting
-from quarkparsec.root.members.inherited import InheritedChanges
 from quarkparsec.root.members.pool import roundings
 from quarkparsec.root.store import ATTESTED_ROW, HELD_KEYS_ROW, RootStore
-from quarkparsec.types import Recipient
+from quarkparsec.types import Epoch, Recipient
 
 ATTEST_MS: Final = 334
 """The pause between a member's rounds of signing. It bounds what members cost a chain with many blocks."""
+
+GRACE_S: Final = 300
+"""How long after the expiry a member still signs. Clocks differ, and a block takes time to arrive."""
 
 
 class MaySign(NamedTuple):
@@ -261,3 +266,131 @@ class Attester:
         return self._effects.persist(
             {ATTESTED_ROW: msgspec.msgpack.encode(self._signed)}, sync=True
         )
+
+
+# Inherited changes: those that a producer of revision 4 has scheduled beyond its first members' block.
+#
+# Nobody has approved them, but such a chain is valid, and may well be honest. So the members decide when one is due.
+# None signs the last block before it, or any later one, until its operator accepts the change, or the others have
+# certified that block.
+#
+# Other members could appoint a producer even while nothing is certified. So if the change sets the members or the
+# threshold, a follower doesn't import that block either, until it is accepted or certified.
+
+
+class InheritedChanges:
+    """The inherited changes of one root chain."""
+
+    def __init__(self, reader: Reader, certificates: Certificates) -> None:
+        self._chain: Final = RootStore(reader)
+        self._certificates: Final = certificates
+        self._changes: dict[Epoch, RuleChange] | None = None
+
+    def obstacle(self, signed: int) -> str:
+        """Why a key that has signed this block signs no later one; "" if it may."""
+        return next((self.objection(each) for each in self.due() if each.number > signed), "")
+
+    def objection(self, block: RootBlock) -> str:
+        """What an operator is told about the last block before an inherited change."""
+        return (
+            f"{self.description(block)}. A member that wants the change runs {accepting(block.number)}; if too few "
+            f"do, run `quarkparsec pause`, rewind to block {block.number - 1} if there are later ones, and appoint "
+            "another producer"
+        )
+
+    def description(self, block: RootBlock) -> str:
+        """The inherited change after a block, in words."""
+        return (
+            f"block {block.number + 1} changes {' and '.join(self._rules_in(block))} as the producer has scheduled "
+            "before the members came, without their approval"
+        )
+
+    def replaces_members(self, block: RootBlock) -> bool:
+        """Whether an inherited change sets the members or the threshold after this block."""
+        return not {"members", "threshold"}.isdisjoint(self._rules_in(block))
+
+    def accept(self, number: int, held: RootBlock | None) -> bool:
+        """The operator agrees to a block, which may be `held` before its import. Returns whether a change was due."""
+        if is_due := any(each and each.number == number for each in (*self.due(), held)):
+            self._unaccepted().pop(Epoch(number), None)
+        return is_due
+
+    def due(self) -> list[RootBlock]:
+        """The last blocks before the changes that the chain has reached, and that are neither certified nor
+        accepted."""
+        certified = self._certificates.certified
+        blocks = (self._chain.block(each) for each in self._unaccepted() if certified < each)
+        return [each for each in blocks if each and self._rules_in(each)]
+
+    def _rules_in(self, block: RootBlock) -> list[str]:
+        """The rules that an inherited change sets after a block, unless the members have withdrawn it."""
+        change = self._unaccepted().get(block.number)
+        if change is None or not block.upcoming or block.upcoming[0].block != change.block:
+            return []
+        return [name for name in change.values if name in block.upcoming[0].values]
+
+    def _unaccepted(self) -> dict[Epoch, RuleChange]:
+        """The changes, each by the last block before it."""
+        if self._changes is None and (first := self._certificates.authority.introduction):
+            later = self._chain.require(first.number).upcoming[1:]
+            self._changes = {Epoch(each.block - 1): each for each in later}
+        return self._changes or {}
+
+
+# Checks the expiry of recorded proposals against a member's own clock.
+#
+# The producer chooses the timestamps, and may keep them in the past. So a valid block can record a proposal long
+# after its expiry. A member doesn't help to certify a block that may be one of those. It can't tell it from an honest
+# block that it was away for, so it goes on once the others have certified the block, or its operator accepts it.
+
+
+def accepting(number: int) -> str:
+    """What an operator runs to accept a block at which its member waits."""
+    return f"`quarkparsec add-key member` again with `--accept {number}`"
+
+
+class Expiries:
+    """The blocks of one leading master's chain that record a proposal with an expiry."""
+
+    def __init__(self, reader: Reader, certifier: Certifier) -> None:
+        self.clock_s: int | None = None
+        """The wall clock's time, once it has been read."""
+        self._chain: Final = RootStore(reader)
+        self._certifier: Final = certifier
+        self._searched = 0
+        self._expiries: Final[dict[int, int]] = {}
+
+    def obstacle(self, signed: int) -> str:
+        """Why a key that has signed this block signs no later one; "" if it may."""
+        for number in self._late():
+            if number > signed:
+                return (
+                    f"block {number} records a proposal that expired at {time_text(self._expiries[number])}, before "
+                    "this member could sign it, so the block may be backdated. If the change is still wanted, run "
+                    f"{accepting(number)}; if not, appoint another producer before that block"
+                )
+        return ""
+
+    def accept(self, number: int) -> bool:
+        """The operator agrees to a block. Returns whether that was late."""
+        if is_late := number in self._late():
+            del self._expiries[number]
+        return is_late
+
+    def _late(self) -> list[int]:
+        self._search()
+        return sorted(
+            number
+            for number, expires in self._expiries.items()
+            if number > self._certifier.certificates.certified
+            and (self.clock_s is None or self.clock_s >= expires + GRACE_S)
+        )
+
+    def _search(self) -> None:
+        """New rules begin after each block that records a proposal, so only their last blocks are read."""
+        number: int = self._certifier.head
+        while number > self._searched and (block := self._chain.block(Epoch(number))):
+            if (change := approved_in(block.upcoming)) and change.expires:
+                self._expiries[number] = change.expires
+            number = min(number, block.rules.since) - 1 if block.rules else 0
+        self._searched = self._certifier.head

@@ -18,8 +18,8 @@ import msgspec
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.members.attestations import Certificate
 from quarkparsec.errors import MALFORMED, Corrupt, InvalidInput
-from quarkparsec.interfaces.store import Reader, WriteBatch, prefix_stop
-from quarkparsec.root.following.tenures import stored_authority
+from quarkparsec.primitives.store import Reader, WriteBatch, prefix_stop
+from quarkparsec.root.signers.tenures import stored_authority
 from quarkparsec.root.store import BOUNDARIES_ROW, CERTIFIED_ROW, CHECKPOINT
 from quarkparsec.types import Epoch
 

@@ -18,12 +18,12 @@ from quarkparsec.chain.members.attestations import Attestation, Certificate, Sta
 from quarkparsec.chain.members.quorum import ChainMember, Quorum
 from quarkparsec.chain.signed import SignedBlock
 from quarkparsec.errors import Rejected
-from quarkparsec.interfaces.effects import Effects
-from quarkparsec.interfaces.store import Reader, WriteBatch
+from quarkparsec.primitives.cache import Cache
+from quarkparsec.primitives.effects import Effects
+from quarkparsec.primitives.store import Reader, WriteBatch
 from quarkparsec.root.members.certificates import CHECKPOINT_BLOCKS, Certificates
 from quarkparsec.root.members.pool import AttestationPool
 from quarkparsec.root.store import BOUNDARIES_ROW, CERTIFIED_ROW, RootStore
-from quarkparsec.structures.cache import Cache
 from quarkparsec.types import Epoch, Hash32, Recipient
 from quarkparsec.wire.members import MemberProgress
 

@@ -7,7 +7,7 @@ each checkpoint, the members also sign a digest of these:
     QuarkParsec chain 0x…, members of block 0: the landmarks up to block 1024 are 0x…
 
 A cluster keeps every root block from its last such certificate on, even if it prunes. So it can prove all that snap
-sync needs for any later block (`following.certified_chain`). The digest is of certified blocks, so no member can sign
+sync needs for any later block (`network.certified_chain`). The digest is of certified blocks, so no member can sign
 two by accident.
 """
 
@@ -26,8 +26,8 @@ from quarkparsec.chain.revisions import CERTIFIED_LANDMARKS
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.signatures import signer_of_text
-from quarkparsec.interfaces.effects import Effects
-from quarkparsec.interfaces.store import Reader, WriteBatch
+from quarkparsec.primitives.effects import Effects
+from quarkparsec.primitives.store import Reader, WriteBatch
 from quarkparsec.root.block_rows import is_landmark
 from quarkparsec.root.members.certificates import Certificates
 from quarkparsec.root.store import LINKED_ROW, SCANNED_ROW, RootStore, linked_batch

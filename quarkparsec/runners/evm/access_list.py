@@ -5,7 +5,7 @@ that it has produced, until the list doesn't grow any more. What is warm anyway 
 precompiled contracts, coinbase, and accounts that delegate with this transaction. But their slots are.
 
 *The order decides where a new contract lives.* A creation gets the shard key of the first contract in its access list
-(gateway/placement.py). So contracts come first, and among them the one of which the call uses the most slots. Entries
+(gateway/routing.py). So contracts come first, and among them the one of which the call uses the most slots. Entries
 that the caller has given stay in front, because it may have chosen the key with them.
 """
 

@@ -5,7 +5,6 @@
     machine       which function of a contract runs, and what its caller sees
     script        a contract's source, translated once by the parts in translation/
     interface     functions, events and errors; abi has the types of their values
-    runtime       runs a program, with the parts in execution/; bridge connects the two languages
     library       what programs can use by name: storage, calls, events and more
     values        numbers with 256 bits in Lua; arithmetic, conversion
     prices        what everything costs

@@ -17,8 +17,8 @@ from typing import Final, NamedTuple
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import InvalidInput
 from quarkparsec.limits import SIGNATURES_MAX
+from quarkparsec.primitives.cache import Cache
 from quarkparsec.runners.lua.abi import AbiType, type_named
-from quarkparsec.structures.cache import Cache
 from quarkparsec.types import Hash32
 
 LINE_BYTES_MAX: Final = 1_000

@@ -14,6 +14,7 @@ from typing import Final, NamedTuple
 
 from quarkparsec.errors import InvalidInput
 from quarkparsec.limits import SCRIPTS_MAX
+from quarkparsec.primitives.cache import Cache
 from quarkparsec.runners.evm.faults import OutOfGas
 from quarkparsec.runners.host import Host
 from quarkparsec.runners.lua.bridge import Bridge
@@ -29,7 +30,6 @@ from quarkparsec.runners.lua.prices import (
     prices_in,
 )
 from quarkparsec.runners.lua.spares import Spares
-from quarkparsec.structures.cache import Cache
 
 
 class Script(NamedTuple):

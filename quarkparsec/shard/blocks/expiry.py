@@ -7,22 +7,28 @@ the first kept block, which has the root of the oldest state.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from itertools import pairwise
 from typing import Final
 
-from quarkparsec.interfaces.store import Reader, WriteBatch
 from quarkparsec.limits import PRUNED_ROWS_MAX
+from quarkparsec.primitives.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.shard.blocks.rows import (
     BLOOM,
     ENTRY,
     HEADER,
+    INDEX,
+    decode_header_row,
     deletion_batch,
     epoch_key,
     epoch_of,
 )
-from quarkparsec.state.stored import decode_flat_keys, read_first_kept, read_head
-from quarkparsec.state.tables import CHANGED, diff_keys
+from quarkparsec.state.saved_tries import copying_epochs, forgetting_batch
+from quarkparsec.state.stored import decode_flat_keys, read_finalized, read_first_kept, read_head
+from quarkparsec.state.tables import CHANGED, DIFF, OLD_NODE, OLD_NODES, diff_keys
+
+_TABLES: Final = ((HEADER,), (BLOOM,), (ENTRY, INDEX), (CHANGED, DIFF), (OLD_NODES, OLD_NODE))
+"""Each table that is ordered by epochs, followed by any other that grows in step with it."""
 
 
 class ShardPruner:
@@ -54,3 +60,57 @@ class ShardPruner:
         for table, start in list(self._next.items()) if first_kept else ():
             rows = self._reader.scan(start, epoch_key(table, first_kept))
             yield from (earlier for earlier, _ in pairwise(rows)) if table == HEADER else rows
+
+
+# Deletes the saved tries (`state.saved_tries`) that are older than the window of proofs, a limited piece at a time.
+#
+# The window ends at the time of the shard's last block, so no clock of this machine deletes anything. Every replica
+# does this by itself, as it prunes. What a proof of the finalized state needs stays, however old it is.
+
+
+class ProofWindow:
+    """The window of one database. It remembers how far it is, because LevelDB is slow to skip deleted rows."""
+
+    def __init__(self, reader: Reader, window_ms: int) -> None:
+        self._reader: Final = reader
+        self._window_ms: Final = window_ms
+        self._next = 0
+
+    def last_work(self) -> int:
+        """The shard's last block."""
+        return read_head(self._reader).epoch
+
+    def next_batch(self) -> WriteBatch:
+        """The next rows to delete; empty if there are none at present. Raises Corrupt."""
+        batch: WriteBatch = {}
+        now_ms, finalized = None, read_finalized(self._reader)
+        for epoch, listed in copying_epochs(self._reader, self._next):
+            if finalized is not None and epoch > finalized:
+                break
+            now_ms = now_ms or self._time_ms(self.last_work())
+            if len(batch) >= PRUNED_ROWS_MAX or now_ms - self._time_ms(epoch) <= self._window_ms:
+                break
+            batch |= forgetting_batch(epoch, listed)
+            self._next = epoch + 1
+        return batch
+
+    def _time_ms(self, epoch: int) -> int:
+        """The time of a block. If pruning or a split has deleted it, that of the next one."""
+        for _, row in self._reader.scan(epoch_key(HEADER, epoch), prefix_stop(HEADER)):
+            return 1000 * decode_header_row(row, self._reader).header.timestamp
+        return 0
+
+
+# Estimates the disk space that a shard can't free until the members certify more blocks.
+
+
+def unfinalized_bytes(reader: Reader, size_between: Callable[[bytes, bytes], int]) -> int:
+    """The size of the blocks after the finalized one, with their reverse diffs and saved tries; 0 without members."""
+    if (finalized := read_finalized(reader)) is None:
+        return 0
+    total = 0
+    for tables in _TABLES:
+        if later := size_between(epoch_key(tables[0], finalized + 1), prefix_stop(tables[0])):
+            sizes = [size_between(each, prefix_stop(each)) for each in tables]
+            total += sum(sizes) * later // max(later, sizes[0])
+    return total

@@ -7,9 +7,9 @@ from quarkparsec.chain.header import ZERO_HASH, Header
 from quarkparsec.chain.log import EMPTY_BLOOM
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
 from quarkparsec.errors import Corrupt
-from quarkparsec.interfaces.store import Store
+from quarkparsec.primitives.store import Store
 from quarkparsec.shard.blocks.rows import header_batch
-from quarkparsec.state.first_rows import put_first_rows
+from quarkparsec.state.first_state import put_first_rows
 from quarkparsec.state.place import Place
 from quarkparsec.state.shard_state import ShardState, create_state, is_created
 from quarkparsec.types import Epoch, Gas, Hash32, ShardId

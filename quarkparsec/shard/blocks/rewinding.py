@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quarkparsec.chain.block import ShardSummary
-from quarkparsec.interfaces.store import Reader, WriteBatch, prefix_stop
+from quarkparsec.primitives.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.shard.blocks import rows
 from quarkparsec.state.shard_state import ShardState
 from quarkparsec.state.stored import StateHead

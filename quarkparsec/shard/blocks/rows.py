@@ -17,7 +17,7 @@ Each transaction has its own row, so a receipt can be read without decoding the 
 positions are big-endian, so scans return them in order.
 
 No header commits to CALLEES. The row is missing if a release before 0.7.0 has executed the block, until
-`quarkparsec.index` has traced it.
+`quarkparsec.shard.index` has traced it.
 
 A shard that was split off starts with the rows of its sibling. Those up to BORN are garbage here (`pruning`), and the
 sibling serves them. The one exception is the header of the last block, because the shard's own first block follows
@@ -43,8 +43,8 @@ from quarkparsec.chain.serial_order import SerialOrder, serial_order
 from quarkparsec.codec import columns, rlp
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Corrupt, InvalidInput
-from quarkparsec.interfaces.store import Reader, WriteBatch
 from quarkparsec.limits import ROOT_HASHES_KEPT
+from quarkparsec.primitives.store import Reader, WriteBatch
 from quarkparsec.shard.blocks.building import BuiltBlock, Callees
 from quarkparsec.shard.blocks.sealed_record import SealedRecord
 from quarkparsec.state.stored import read_first_kept

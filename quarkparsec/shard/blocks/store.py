@@ -17,7 +17,7 @@ from quarkparsec.chain.legs import Crossings
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.rules import ChainRules, decode_rules
 from quarkparsec.errors import Corrupt, PrunedHistory
-from quarkparsec.interfaces.store import Reader, prefix_stop
+from quarkparsec.primitives.store import Reader, prefix_stop
 from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.blocks.rows import StoredHeader, StoredTransaction, TransactionPlace
 from quarkparsec.shard.blocks.sealed_record import SealedRecord

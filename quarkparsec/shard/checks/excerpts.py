@@ -11,7 +11,7 @@
     a recipient who was paid away from home    its home                  that it is no contract
 
 A follower's shards make them from their own legs, so they needn't be checked. The master passes them on without
-reading them (`root.following.relay`). A shard checks by itself what concerns one that takes no part.
+reading them (`root.importing.relay`). A shard checks by itself what concerns one that takes no part.
 """
 
 from __future__ import annotations

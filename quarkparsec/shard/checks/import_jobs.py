@@ -3,7 +3,7 @@
 Decoding a transaction and recovering its sender take a fifth of an import, and need no state. A shard waits about as
 long at the barriers of an epoch. So it does that work then, in short jobs, for the block that it will execute next.
 A result depends only on the transaction's bytes. So a `Preview` that is lost, late or of another block costs only
-time. The same holds for the excerpts of a previewed block (`root.following.previews`).
+time. The same holds for the excerpts of a previewed block (`root.importing.importer`).
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import ExecutionFault
-from quarkparsec.interfaces.effects import Effects, Job, JobDone
+from quarkparsec.primitives.effects import Effects, Job, JobDone
 from quarkparsec.shard.blocks.building import BuiltBlock
 from quarkparsec.shard.checks.importing import (
     Divided,

@@ -18,8 +18,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final
 
-from quarkparsec.interfaces.effects import STOPPED, Stopwatch
 from quarkparsec.limits import BLOCK_TIME_MS, PACED_TIME_MS_MAX
+from quarkparsec.primitives.effects import STOPPED, Stopwatch
 from quarkparsec.shard.candidate import Kind
 from quarkparsec.types import Demand
 

@@ -11,11 +11,11 @@ from collections.abc import Sequence
 from typing import Final
 
 from quarkparsec.chain.transaction import Transaction
+from quarkparsec.primitives.cache import Cache
 from quarkparsec.runners.patterns.pattern import Pattern, Sample
 from quarkparsec.runners.patterns.study import Study
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.state.word_table import WordTable
-from quarkparsec.structures.cache import Cache
 from quarkparsec.types import RECIPIENT_BYTES, SELECTOR_BYTES, WORD_MAX, LockType, Recipient
 from quarkparsec.wire.borrowing import Need, code_key_of
 

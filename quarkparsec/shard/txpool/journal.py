@@ -26,7 +26,7 @@ from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.shard.txpool.stranded import Stranded, copy_of
 from quarkparsec.types import Hash32, Recipient, ShardKey
-from quarkparsec.wire.pools import TransactionCopy
+from quarkparsec.wire.replication import TransactionCopy
 
 FRAME_TRANSACTIONS_MAX: Final = 8
 """Transactions that share a checksum, and are lost together if it fails."""

@@ -5,15 +5,20 @@ from __future__ import annotations
 from typing import Final
 
 from quarkparsec.chain.block import BodyEntry
-from quarkparsec.chain.transaction import Transaction
+from quarkparsec.chain.fork import PRECOMPILES
+from quarkparsec.chain.transaction import Transaction, warm_keys
 from quarkparsec.ordering.messages import TransactionCandidate
+from quarkparsec.ordering.program import NO_KEYS, WHOLE_SHARD, Key, Keys, Label
 from quarkparsec.shard.candidate import Candidate
-from quarkparsec.shard.txpool.labels import label_of
 from quarkparsec.shard.txpool.rules import AdmissionRules
-from quarkparsec.types import Epoch, Hash32
+from quarkparsec.state.journal import Journal
+from quarkparsec.types import Epoch, Hash32, Recipient
 
 NO_RANK: Final = 2**62
 """Behind every place in line."""
+
+ALWAYS_WARM: Final[Key] = b""
+"""The accounts of the coinbase and of the precompiled contracts."""
 
 
 class Pooled(TransactionCandidate, frozen=True, gc=False):
@@ -70,3 +75,63 @@ class Pooled(TransactionCandidate, frozen=True, gc=False):
         """The transaction as an entry of a block's body."""
         transaction = self.transaction
         return BodyEntry(transaction.raw, transaction.sender, self.candidate.frame_key)
+
+
+# Labels: which keys of the shard's state a transaction of lane 1 declares before it runs.
+#
+#     payment to an account       sender and recipient
+#     call with an access list    sender, target, and the listed accounts and slots
+#     anything else               the whole shard
+#
+# A key is a recipient (its account and code) or recipient ‖ slot. The coinbase and the precompiled contracts are warm
+# in every transaction, so the journal doesn't record access to them. One key represents all their accounts, and every
+# transaction that runs code under a label of keys has that key.
+#
+# A label is made when the transaction enters the pool, from nothing but the transaction and the chain's rules.
+# So it is a guess, and a wrong guess isn't punished: a transaction that touches more keys gets another place (R16),
+# and so does a payment whose recipient turns out to be a contract. As in Ethereum, an incomplete access list only
+# costs more gas. A block may have time for only one run, so a transaction that has missed keeps the whole shard as
+# its label.
+
+
+def label_of(candidate: Candidate, rules: AdmissionRules) -> Label:
+    """The label for a candidate's first run."""
+    transaction, runs_code = candidate.transaction, candidate.runs_code
+    to = transaction.to
+    if to is None or transaction.authorizations or candidate.misses:
+        return WHOLE_SHARD
+    if transaction.access_list:
+        return _listed(transaction, to)
+    if runs_code or to in PRECOMPILES[rules.fork]:
+        return WHOLE_SHARD
+    keys = frozenset[Key]((transaction.sender, to))
+    if rules.coinbase in keys:
+        keys |= {ALWAYS_WARM}
+    return Label(eager=keys, may=keys)
+
+
+def is_payment(label: Label) -> bool:
+    """Whether no code may run under this label."""
+    return not label.is_whole and ALWAYS_WARM not in label.may
+
+
+def keys_beyond(journal: Journal, label: Label) -> Keys:
+    """The keys outside its label that the last transaction touched."""
+    if label.is_whole or not journal.accessed:
+        return NO_KEYS
+    return journal.accessed.difference(label.eager)
+
+
+def with_keys(label: Label, keys: Keys) -> Label:
+    """The label extended by these keys."""
+    return label.join(_touching(keys))
+
+
+def _touching(keys: Keys) -> Label:
+    """A label for reading and perhaps writing these keys."""
+    return Label(eager=keys, may=keys)
+
+
+def _listed(transaction: Transaction, to: Recipient) -> Label:
+    listed = [warm_keys(recipient, slots) for recipient, slots in transaction.access_list]
+    return _touching(frozenset((transaction.sender, to, ALWAYS_WARM)).union(*listed))

@@ -16,7 +16,7 @@ from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.shard.txpool.rules import is_raised
 from quarkparsec.types import Hash32, Recipient
-from quarkparsec.wire.pools import TransactionCopy
+from quarkparsec.wire.replication import TransactionCopy
 
 
 class Stranded(NamedTuple):

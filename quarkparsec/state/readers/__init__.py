@@ -9,7 +9,6 @@ protocols   what a journal asks of its readers
 history     the history contract, which every shard derives from the hashes of the root blocks
 spread      the slots of a spread contract are those of its parts
 borrowed    accounts of other shards, for one transaction or execution leg
-stand_ins   guesses for what is missing, so that one run finds all of it
 shard       this shard's own entries
 
 `state.working_state` puts them together.

@@ -21,8 +21,8 @@ from cluster.access.rpc_client import RpcClient
 from cluster.disk.binding import plyvel
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected, Unavailable
-from quarkparsec.index.segments import INDEX
-from quarkparsec.interfaces.store import prefix_stop
+from quarkparsec.primitives.store import prefix_stop
+from quarkparsec.shard.index.segments import INDEX
 
 START: Final = "the start"
 INDEX_POLL_S: Final = 0.25

@@ -2,6 +2,5 @@
 
 program      installs and runs anvil
 loads        what the nodes get
-lone_client  clients that wait for each answer
 command      the command line and the tables
 """

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import platform
 import sys
 import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, contextmanager
 from functools import partial
 from http.client import HTTPConnection
+from pathlib import Path
 from typing import Any, Final
 
 import click
@@ -15,8 +17,8 @@ import orjson
 
 from benchmarks.anvil.program import find_anvil, install_anvil
 from benchmarks.cpu_time import cpu_meter
-from benchmarks.development.hardhat import hardhat_command
 from benchmarks.local_cluster import HOST, LAUNCHER, Node, free_port, running, scratch_folder
+from benchmarks.npm import run_npm
 from benchmarks.options import count_option, shards_option
 from benchmarks.results import Results, benchmark, console
 from benchmarks.rounds import summary
@@ -26,6 +28,9 @@ from quarkparsec.errors import Rejected
 from quarkparsec.types import Recipient
 
 PAYEE: Final = Recipient(bytes.fromhex("b1" * 20))
+
+VERSION: Final = "3.18.0"
+NODE_VERSION: Final = "22.24.0"
 
 
 class Suite:
@@ -138,3 +143,36 @@ def _cpu_ms(node: Node, step: Callable[[Suite], object], steps: int) -> float:
             step(suite)
         time.sleep(0.3)  # what a node does after its answers counts, too
         return 1_000 * sum(spent_s().values()) / steps
+
+
+# Installs hardhat's node, with a Node.js that is new enough for it.
+
+
+def hardhat_command() -> list[object]:
+    """The command that starts the node. It is installed if it is missing. Raises Unavailable."""
+    folder = Path(sys.prefix) / f"hardhat-{VERSION}"
+    system = f"linux-{'x64' if platform.machine() == 'x86_64' else 'arm64'}"
+    config, modules = folder / "hardhat.config.js", folder / "node_modules"
+
+    def install(package: str) -> None:
+        advice = "the comparison needs hardhat; install Node.js with npm"
+        run_npm("install", package, "--prefix", str(folder), without_npm=advice)
+
+    if not config.exists():
+        folder.mkdir(exist_ok=True)
+        (folder / "package.json").write_text('{"type": "module"}')
+        install(f"hardhat@{VERSION}")
+        install(f"node-{system}@{NODE_VERSION}")
+        # On an older Node.js, npm leaves out hardhat's engine.
+        engine = orjson.loads((modules / "@nomicfoundation/edr/package.json").read_bytes())
+        install(f"{engine['name']}-{system}-gnu@{engine['version']}")
+        config.write_text("export default {};")
+    # hardhat runs only within its project.
+    return [
+        "env",
+        "-C",
+        folder,
+        modules / f"node-{system}/bin/node",
+        modules / "hardhat/dist/src/cli.js",
+        "node",
+    ]

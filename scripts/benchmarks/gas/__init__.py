@@ -2,6 +2,5 @@
 
 loops      a loop for each opcode and precompiled contract, with the worst arguments
 programs   the same for contracts in Lua: each operation, library function and kind of source
-measuring  one loop, run until the gas is gone
 command    the command line
 """

@@ -16,9 +16,8 @@ from benchmarks.ordinary.dapps import DEPLOYER, Dapp
 from benchmarks.ordinary.loads import FEE_CAP, TIP, Load, Order, Traffic
 from cluster.access.rpc_client import RpcClient
 from cluster.commands import new_genesis
-from cluster.commands.loadtest.fees import Fees
 from cluster.commands.loadtest.funding import POLL_S, RECEIPT_TIMEOUT_S
-from cluster.commands.loadtest.workload import CommonFields, unsigned
+from cluster.commands.loadtest.workload import CommonFields, Fees, unsigned
 from cluster.commands.sending.asking import wait_for_receipt
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected

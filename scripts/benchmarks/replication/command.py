@@ -2,12 +2,18 @@
 
 from __future__ import annotations
 
+import shutil
+import signal
+import subprocess
+import time
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import contextmanager
+from pathlib import Path
 from typing import Final, NamedTuple
 
 from benchmarks.local_cluster import running_cluster, scratch_folder
 from benchmarks.options import count_option, shards_option
 from benchmarks.replication.recovery import measure_recovery
-from benchmarks.replication.storage import count_syncs, traced, written_bytes
 from benchmarks.results import Results, benchmark, console, percentiles
 from benchmarks.rounds import middle
 from cluster.commands.loadtest.options import transactions_option
@@ -21,6 +27,9 @@ TRACED_SHARE: Final = 5
 """Counting synced writes slows a cluster down, so that has a load of its own: a fifth of the other."""
 SHARE_MIN: Final = 0.5
 """The lowest share of the rate with one replica."""
+
+SYNCS: Final = ("fsync", "fdatasync", "msync")
+ATTACH_POLL_S: Final = 0.01
 
 
 class ReplicaCost(NamedTuple):
@@ -105,3 +114,44 @@ def _show_costs(results: Results, one: ReplicaCost, three: ReplicaCost) -> None:
     )
     if three.load.committed_per_s < SHARE_MIN * rate:
         results.misses.append("three replicas have less than half the rate of one")
+
+
+# What processes do to the disks.
+#
+# The kernel counts the bytes that each of them sends to storage, which are more than the rows: LevelDB and etcd write
+# logs first, and rewrite their tables. strace shows the synced writes, for each of which a process waits.
+
+
+def written_bytes(processes: Iterable[int]) -> int:
+    """What the processes have written to storage so far."""
+    lines = [Path(f"/proc/{pid}/io").read_text().splitlines() for pid in processes]
+    fields = [line.split(": ") for each in lines for line in each]
+    return sum(int(count) for name, count in fields if name == "write_bytes")
+
+
+@contextmanager
+def traced(processes: Sequence[int], trace: Path) -> Iterator[None]:
+    """Write down the synced writes of processes in the file `trace`. Without strace, there is no such file."""
+    if shutil.which("strace") is None:
+        yield
+        return
+    command = ["strace", "-f", "-qq", "-e", f"trace={','.join(SYNCS)}", "-o", str(trace)]
+    command += [argument for pid in processes for argument in ("-p", str(pid))]
+    tracer = subprocess.Popen(command, stderr=subprocess.DEVNULL)
+    try:
+        while tracer.poll() is None and not all(map(_is_traced, processes)):
+            time.sleep(ATTACH_POLL_S)
+        yield
+    finally:
+        tracer.send_signal(signal.SIGINT)
+        tracer.wait()
+
+
+def count_syncs(trace: Path) -> int:
+    """How often the traced processes have waited for the disk."""
+    with trace.open() as lines:
+        return sum(any(f"{call}(" in line for call in SYNCS) for line in lines)
+
+
+def _is_traced(process: int) -> bool:
+    return "TracerPid:\t0\n" not in Path(f"/proc/{process}/status").read_text()

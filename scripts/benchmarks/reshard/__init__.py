@@ -1,7 +1,6 @@
 """What it costs to double the shards of a cluster under load.
 
 watching   when each root block was heard of
-gaps       what that says of a split
 measuring  a cluster, a load, one doubling after the other
 command    the command line
 """

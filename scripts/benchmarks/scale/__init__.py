@@ -3,8 +3,8 @@
 virtual          event loops, threads and sockets whose clocks advance by the CPU time of their work
 stand_ins        puts those in the place of the real ones
 virtual_cluster  the node's processes on them
-measuring        such a cluster under a load
-growing          such a cluster while further slaves start
+measuring        such a cluster under a load, also while further slaves start
+setting          what a run is given, and what it returns
 model            one run, in a process of its own
 running          starts those processes
 check            the same loads on real, pinned processes

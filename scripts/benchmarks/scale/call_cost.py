@@ -16,8 +16,8 @@ from benchmarks.ordinary.loads import LOADS
 from benchmarks.results import Results, benchmark
 from benchmarks.scale.check import on_processes
 from benchmarks.scale.command import ROUND_TRIP_MS, Sizing, compared, sizes_option
-from benchmarks.scale.model import Setting
 from benchmarks.scale.running import run_all
+from benchmarks.scale.setting import Setting
 from cluster.access.rpc_client import CALLS_PER_BATCH
 
 BLOCKS_DIFFERENCE_MAX: Final = 0.15

@@ -23,7 +23,7 @@ from benchmarks.ordinary.flood import rate_of
 from benchmarks.ordinary.keys import addresses
 from benchmarks.ordinary.loads import LOADS
 from benchmarks.ordinary.real_run import SignedLoad
-from benchmarks.scale.model import Modelled, Setting
+from benchmarks.scale.setting import Modelled, Setting
 from quarkparsec.errors import Rejected, Unavailable
 
 CASES: Final = (("coin", 1), ("coin", 2), ("swaps", 1), ("swaps", 2))

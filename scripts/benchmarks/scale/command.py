@@ -17,8 +17,8 @@ from benchmarks.ordinary.loads import LOADS, Load
 from benchmarks.results import Results, benchmark
 from benchmarks.scale.chart import draw
 from benchmarks.scale.check import CASES, Checked, check
-from benchmarks.scale.model import Modelled, Setting
 from benchmarks.scale.running import run_all
+from benchmarks.scale.setting import Modelled, Setting
 from cluster import ROOT
 from cluster.command_line.options import NumberRange, UserPath
 from cluster.commands.loadtest.options import Decorator

@@ -14,7 +14,7 @@ import msgspec
 
 from benchmarks.local_cluster import scratch_folder, with_output
 from benchmarks.results import console
-from benchmarks.scale.model import Modelled, Setting
+from benchmarks.scale.setting import Modelled, Setting
 from cluster import ROOT
 from quarkparsec.errors import Unavailable
 

@@ -19,9 +19,8 @@ from pathlib import Path
 from typing import Any, Final
 from unittest.mock import patch
 
-from benchmarks.scale.virtual import costs
-from benchmarks.scale.virtual.threads import VirtualPool
-from benchmarks.scale.virtual.world import World
+from benchmarks.scale.virtual import speed
+from benchmarks.scale.virtual.world import VirtualPool, World
 
 SIGNATURE_MARK: Final = b"\x2a\x5c\xa1\xe0"
 """How s begins in a stand-in signature. Its r ends with the user's number, which is also the public key."""
@@ -75,7 +74,7 @@ def replace_in_node(world: World, *, has_etcd: bool = False) -> Counter[int]:
     def recover(digest: bytes, signature: bytes) -> bytes | None:
         if signature[32:36] != SIGNATURE_MARK:
             return recover_public_key(digest, signature)
-        world.charge(costs.RECOVERY_S)
+        world.charge(speed.RECOVERY_S)
         return signature[28:32].rjust(64, b"\0")
 
     def check(
@@ -97,8 +96,8 @@ def replace_in_node(world: World, *, has_etcd: bool = False) -> Counter[int]:
         _recover_in_kernel(recover)
         _count_batches(runs)
     with suppress(ModuleNotFoundError):  # a baseline may be too old to measure its cores
-        from cluster.runtime.core_meter import CoreMeter
-        from quarkparsec.wire.routing import CoreUse
+        from cluster.runtime.cores import CoreMeter
+        from quarkparsec.wire.load import CoreUse
 
         measure = _core_meter(world)
         patch.object(CoreMeter, "read", lambda _: CoreUse(*measure())).start()

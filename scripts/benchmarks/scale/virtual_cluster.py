@@ -15,15 +15,14 @@ import aiohttp
 import orjson
 from msgspec.structs import replace
 
-from benchmarks.scale.virtual.loop import VirtualProcess
-from benchmarks.scale.virtual.world import World
+from benchmarks.scale.virtual.world import VirtualProcess, World
 from cluster.access.rpc_client import RpcClient
 from cluster.bus.identity import Identity, load_identity
-from cluster.following.keys import DEVNET_KEY
 from cluster.gateway.process import run_gateway
 from cluster.local.directory.admin_port import admin_client
 from cluster.local.supervisor.adding import add_slave
 from cluster.master.process import run_master
+from cluster.network.keys import DEVNET_KEY
 from cluster.slave.process import run_slave
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.versions import DATA_FORMAT

@@ -13,7 +13,7 @@ from typing import Any, Final
 from unittest.mock import patch
 
 from benchmarks.ordinary.flood import Flood
-from benchmarks.scale.model import Setting
+from benchmarks.scale.setting import Setting
 from cluster.access.rpc_client import RpcClient
 
 DECISION_MS: Final = 3_000
@@ -42,7 +42,7 @@ class Warming:
         windows = ["backlog.WINDOW_MS", "autopilot.WINDOW_MS"] if setting.joining else []
         with suppress(ImportError, AttributeError):  # a baseline may be too old to spread
             for name in (*windows, "spreading.LASTING_MS") if setting.is_hurried else ():
-                patch(f"quarkparsec.placement.{name}", decision_ms).start()
+                patch(f"quarkparsec.replication.placement.{name}", decision_ms).start()
 
     async def watch(self, client: RpcClient) -> None:
         """Run until cancelled."""

@@ -7,7 +7,7 @@ import shutil
 import subprocess
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 from typing import Any, Final
 
@@ -16,14 +16,13 @@ import orjson
 from benchmarks.distant.command import COMMAND
 from benchmarks.distant.namespaces import TIMEOUT_S, Network, address
 from benchmarks.local_cluster import connect, processes_in, with_output
-from benchmarks.soak.etcd_warm_up import warm_up
 from benchmarks.soak.faults import MEMBERS, PRODUCERS, Fault, Kind
 from benchmarks.soak.samples import CACHE_SIZE
 from cluster.access.rpc_client import Call
 from cluster.commands.operating.diagnosis import diagnose
 from cluster.configuration.cluster_file import CONFIG_FILE, load_config
-from cluster.following.keys import add_key
-from cluster.master.etcd import load_access
+from cluster.master.consensus.etcd_client import Access, Etcd, load_access, put, was_created
+from cluster.network.keys import add_key
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected, Unavailable
 
@@ -33,6 +32,14 @@ KEPT_S: Final = 600
 POLL_S: Final = 0.5
 
 _SETTINGS: Final = f"--genesis ../genesis.json --keep-blocks {KEPT_S}s --cache.size {CACHE_SIZE}"
+
+ENTRIES: Final = 8_000
+"""Go's heap settles some time after the log is full."""
+ENTRY_BYTES: Final = 2_600
+"""The mean under the default load. The real entries replace these, so larger ones would hide a leak."""
+TIMEOUT_MS: Final = 60_000
+
+_KEY: Final = "warm-up"
 
 
 def url_of(host: int) -> str:
@@ -147,3 +154,16 @@ async def _trouble(host: int, finalized: int) -> str:
     if problems := diagnose(view, time.time()):
         return " ".join(problems)
     return "" if int(block["number"], 16) >= finalized else f"block {finalized} isn't finalized"
+
+
+# Fills etcd's memory before a soak run.
+#
+# A member keeps its last 6,000 Raft entries in memory. With a block a second, that would grow for nearly the whole
+# run, and a leak couldn't be told from it.
+
+
+def warm_up(access: Access) -> None:
+    """Send transactions whose condition fails: Raft logs them, but they change no key. Raises Unavailable."""
+    with closing(Etcd(access)) as etcd:
+        for _ in range(ENTRIES):
+            etcd.commit([was_created(_KEY, 1)], [put(_KEY, bytes(ENTRY_BYTES))], [], TIMEOUT_MS)

@@ -2,7 +2,6 @@
 
 hot_spots, payouts         transactions that want the same accounts or slots
 one_token                  transfers of a token that senders of other shards use
-till                       the contract that they call
 uniswap, uniswap_code      swaps with Uniswap's own contracts
 separate_pairs, safes      independent children of one factory
 deploying                  creates contracts in chosen shards

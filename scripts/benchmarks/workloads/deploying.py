@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from itertools import cycle
 from typing import Final, TypeVar
 
-from cluster.commands.loadtest.placement import home_shard
+from cluster.commands.loadtest.home_shards import home_shard
 from cluster.commands.loadtest.signing import CREATION, Wallet
 from cluster.commands.loadtest.workload import Action, Stage, Step
 from quarkparsec.codec.quantities import data

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from benchmarks.workloads import till
+from benchmarks.workloads import payouts
 from cluster.commands.loadtest.workload import (
     TRANSFER_GAS,
     VALUE,
@@ -36,7 +36,7 @@ class OneContract(Workload):
     """All senders call one contract, and none of them is on its shard."""
 
     name = "all call one contract on another shard"
-    gas_limit = till.CALL_GAS
+    gas_limit = payouts.CALL_GAS
 
     def senders(self, count: int, shards: Sequence[ShardId]) -> dict[ShardId, int]:
         _, *others = spread_senders(count, shards, 2)
@@ -44,11 +44,11 @@ class OneContract(Workload):
 
     def contract(self, shard_id: ShardId, senders: ByShard) -> Contract | None:
         is_there = shard_id == min(senders)
-        return Contract(till.CREATION_CODE, till.DEPLOY_GAS) if is_there else None
+        return Contract(payouts.CREATION_CODE, payouts.DEPLOY_GAS) if is_there else None
 
     def script(self, shard_id: ShardId, population: Population) -> Script:
         (contract,) = population.contracts.values()
-        return always(Action(contract, till.CALL_GAS))
+        return always(Action(contract, payouts.CALL_GAS))
 
 
 @dataclass(frozen=True)

@@ -9,8 +9,8 @@ from __future__ import annotations
 
 import random
 from dataclasses import dataclass
+from typing import Final
 
-from benchmarks.workloads import till
 from cluster.commands.loadtest.workload import (
     Action,
     ByShard,
@@ -20,7 +20,27 @@ from cluster.commands.loadtest.workload import (
     Workload,
     share,
 )
-from quarkparsec.types import ShardId
+from quarkparsec.types import Recipient, ShardId
+
+_RUNTIME: Final = bytes.fromhex(
+    "60015f54015f55"  # slot 0 += 1
+    "36600c57"  # is there data? go on at 0x0c
+    "00"  # stop
+    "5b5f5f5f5f60015f355af1"  # call the recipient with 1 wei and all gas
+    "601d57"  # it went well? go on at 0x1d
+    "5f5ffd"  # revert
+    "5b00"  # stop
+)
+
+CREATION_CODE: Final = bytes((0x60, len(_RUNTIME), *bytes.fromhex("8060095f395ff3"))) + _RUNTIME
+"""Copies what comes after its nine bytes, and returns it."""
+
+DEPLOY_GAS: Final = 150_000
+CALL_GAS: Final = 90_000
+"""21,000; 22,100 for a slot that was zero; 36,600 for a payout to somebody new; and its data."""
+
+PAYOUT: Final = 1
+"""Wei."""
 
 
 @dataclass(frozen=True)
@@ -28,7 +48,7 @@ class Payouts(Workload):
     """Calls to a till on another shard, a share of which need an account that is locked."""
 
     conflict_percent: int
-    gas_limit = till.CALL_GAS
+    gas_limit = CALL_GAS
 
     @property
     def name(self) -> str:
@@ -36,7 +56,7 @@ class Payouts(Workload):
 
     def contract(self, shard_id: ShardId, senders: ByShard) -> Contract | None:
         is_there = shard_id in sorted(senders)[:2]
-        return Contract(till.CREATION_CODE, till.DEPLOY_GAS) if is_there else None
+        return Contract(CREATION_CODE, DEPLOY_GAS) if is_there else None
 
     def script(self, shard_id: ShardId, population: Population) -> Script:
         first, second = sorted(population.contracts)
@@ -45,9 +65,20 @@ class Payouts(Workload):
 
         def call(nonce: int, source: random.Random) -> Action:
             if shard_id == first:
-                return Action(population.contracts[second], till.CALL_GAS)
+                return Action(population.contracts[second], CALL_GAS)
             pays_out = conflicts(nonce, source)
-            payout = till.payout_call(source.choice(busy)) if pays_out else b""
-            return Action(population.contracts[first], till.CALL_GAS, till.PAYOUT, payout)
+            payout = payout_call(source.choice(busy)) if pays_out else b""
+            return Action(population.contracts[first], CALL_GAS, PAYOUT, payout)
 
         return call
+
+
+# A contract that counts its calls and pays out what they brought: all that a remote call needs to meet others.
+#
+# Called without data it adds one to its only slot. Called with a recipient, as a word, it also sends that one
+# a wei, and fails if it hasn't got it.
+
+
+def payout_call(payee: Recipient) -> bytes:
+    """Calldata that has a wei sent to `payee`."""
+    return payee.rjust(32, b"\0")

@@ -5,7 +5,7 @@ from contextlib import suppress
 import msgspec
 import pytest
 
-from cluster.following.proving import _Certificate
+from cluster.network.proving import _Certificate
 from quarkparsec.chain.members.attestations import Certificate, Statement
 from quarkparsec.chain.members.quorum import ChainMember, Quorum
 from quarkparsec.codec.quantities import parse_data

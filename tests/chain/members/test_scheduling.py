@@ -7,10 +7,10 @@ import pytest
 from quarkparsec.chain.members.scheduling import scheduled
 from quarkparsec.chain.rules import ChainRules, RuleChange
 from quarkparsec.errors import Rejected
-from quarkparsec.interfaces.effects import Effects
 from quarkparsec.jsonrpc.views.rules import member_view
-from quarkparsec.root.following.importer import root_fault
-from quarkparsec.root.following.successor import check_successor, plan_of
+from quarkparsec.primitives.effects import Effects
+from quarkparsec.root.importing.importer import root_fault
+from quarkparsec.root.importing.successor import check_successor, plan_of
 from quarkparsec.root.rule_changes import RuleChanges
 from tests.root.idle_chain import IdleChain
 from tests.simulation.clusters.consortium import members_named, with_approvers
@@ -53,7 +53,7 @@ def test_a_producer_schedules_nothing_beyond_the_first_members_in_either_order(v
 @pytest.mark.parametrize("revision", [4, 5])
 def test_a_follower_refuses_what_the_first_members_would_inherit(values, revision):
     found = faults(chain(7, [(4, BANKS), (6, values)], revision))
-    if revision == 4:  # valid, but see tests/root/members/test_inherited.py
+    if revision == 4:  # valid, but see tests/root/members/test_attester_inherited.py
         assert found == {}
     else:
         assert list(found) == [3]

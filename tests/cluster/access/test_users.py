@@ -8,7 +8,7 @@ import pytest
 from cluster.access import tokens, users
 from cluster.access.users import Users
 from cluster.configuration.cluster_file import Authentication
-from cluster.gateway.port.tokens import until_invalid
+from cluster.gateway.port.http_server import until_invalid
 from tests.cluster.access.keys import foreign_token, private_key, public_pem
 
 SETTINGS = Authentication(public_key="public.pem", algorithm="ES256")

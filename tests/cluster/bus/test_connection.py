@@ -238,7 +238,7 @@ def test_requests_fail_when_the_connection_is_lost() -> None:
 
 def test_requests_over_the_limit_are_refused_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(bus, "CONNECTION_REQUESTS_MAX", 3)
-    monkeypatch.setattr("cluster.bus.open_requests.CONNECTION_REQUESTS_MAX", 3)
+    monkeypatch.setattr("cluster.bus.connection.CONNECTION_REQUESTS_MAX", 3)
 
     async def scene() -> None:
         async with connected(Recorder(never)) as connection:

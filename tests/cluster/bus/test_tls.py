@@ -17,8 +17,7 @@ import pytest
 
 from cluster.bus import certificate
 from cluster.bus import connection as bus
-from cluster.bus.complaints import Complaints
-from cluster.bus.connection import connect, listen
+from cluster.bus.connection import Complaints, connect, listen
 from cluster.bus.tls import Tunnel, tls_context
 from quarkparsec.errors import QuarkparsecError
 from quarkparsec.wire.queries import Encoded, Nothing

@@ -12,8 +12,8 @@ from cluster.command_line.private_keys import PROMPT, Password, parse_key, read_
 from cluster.commands.entry import main
 from cluster.commands.sending.command import VARIABLE, read_private_key
 from cluster.configuration.genesis_file import DEVNET
-from cluster.following.keys import KeyFile, read_keys
 from cluster.local.directory.layout import DataDirectory
+from cluster.network.keys import KeyFile, read_keys
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import InvalidInput, Unavailable
 from tests.cluster.command_line.keystores import KEY, OF_CAST, WORDS
@@ -110,7 +110,7 @@ def test_a_keystore_in_a_data_directory_is_explained():
         ("send --url localhost:1 --data 0x00", "sending.command._send"),
         ("loadtest --url localhost:1", "loadtest.command.Wallet"),
         ("add-key producer", "members.add_key.add_key"),
-        ("handover", "following.handover.sign_text"),
+        ("handover", "producer.handover.sign_text"),
     ],
 )
 def test_a_command_uses_the_key_of_a_keystore(line, user, monkeypatch):
@@ -120,7 +120,7 @@ def test_a_command_uses_the_key_of_a_keystore(line, user, monkeypatch):
     DataDirectory(Path("data")).prepare(ORDINARY._replace(rpc_port=0, admin_port=0))
     monkeypatch.setattr(f"cluster.commands.{user}", use)
     monkeypatch.setattr(
-        "cluster.commands.following.handover.ask_admin", lambda *_: {"epoch": "0x0", "rules": {}}
+        "cluster.commands.producer.handover.ask_admin", lambda *_: {"epoch": "0x0", "rules": {}}
     )
     line += f" --keystore {saved('key', OF_CAST)}"
     assert command(line) == (2, "Error: has the key: True\n")

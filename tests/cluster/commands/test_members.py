@@ -4,10 +4,10 @@ import click
 import pytest
 from click.testing import CliRunner
 
-from cluster.commands.following import handover
 from cluster.commands.members.approving import Expiry
 from cluster.commands.members.consequences import notes, threshold_warning
 from cluster.commands.members.options import edited_members
+from cluster.commands.producer import handover
 from quarkparsec.errors import InvalidInput, Rejected
 
 A, B, C = ({"address": f"0x{label}", "label": label} for label in "abc")

@@ -3,8 +3,8 @@
 import pytest
 from eth_account import Account
 
-from cluster.commands.following.proof_text import receipt_lines
-from cluster.commands.following.proofs import ProvenReceipt
+from cluster.commands.verifying.proofs import ProvenReceipt
+from cluster.commands.verifying.verify import receipt_lines
 from quarkparsec.chain.permissions.roles import MINTER
 from quarkparsec.crypto.keccak import keccak
 from tests.simulation.theft.joining import truth

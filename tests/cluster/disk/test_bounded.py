@@ -11,7 +11,7 @@ import pytest
 from click.testing import CliRunner
 
 from cluster import ROOT
-from cluster.access.trust import client_context, load_client_certificate
+from cluster.access.certificates import client_context, load_client_certificate
 from cluster.commands.entry import main
 from cluster.commands.members.approving import read_proposal, read_signature
 from cluster.disk import bounded

@@ -11,11 +11,10 @@ from typing import NoReturn
 
 import pytest
 
-from cluster.disk import checkpoint, splitting
-from cluster.disk.checkpoint import copy_database
+from cluster.disk import checkpoint
+from cluster.disk.checkpoint import BORN, copy_database, open_database, split_database
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.manifest import logs_of
-from cluster.disk.splitting import BORN, open_database, split_database
 from quarkparsec.errors import Corrupt, Unavailable
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.place import Place
@@ -233,7 +232,7 @@ def test_a_half_does_not_exist_before_it_is_complete(
 
     store = a_shard(tmp_path / "db")
     with monkeypatch.context() as patch:
-        patch.setattr(splitting, step, cut)
+        patch.setattr(checkpoint, step, cut)
         with pytest.raises(KeyboardInterrupt):
             split_database(store.path, tmp_path / "half", Epoch(7))
     assert not (tmp_path / "half").exists()

@@ -14,7 +14,7 @@ from cluster.disk.manifest import CURRENT, logs_of, read_manifest
 from cluster.disk.records import read_records
 from cluster.disk.write_log import WriteLog, synced_bytes
 from quarkparsec.errors import Damaged, DiskFull
-from quarkparsec.interfaces.store import Reader
+from quarkparsec.primitives.store import Reader
 
 ROWS: Final = {b"%04d" % number: b"%04d" % number * 25 for number in range(400)}
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.range_cache import RANGE_BYTES_MAX, RANGES_MAX, RangeCache, Row
-from quarkparsec.interfaces.store import MemoryStore, WriteBatch
+from quarkparsec.primitives.store import MemoryStore, WriteBatch
 
 
 class Cached:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from cluster.disk.shard_folders import ShardFolders
-from quarkparsec.moving.arrival import Whole
+from quarkparsec.replication.moves.arrival import Whole
 from quarkparsec.types import ShardId
 from quarkparsec.wire.moves import MoveId
 

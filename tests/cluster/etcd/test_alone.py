@@ -4,9 +4,8 @@ from contextlib import closing
 
 import pytest
 
-from cluster.etcd.alone import copy_alone
-from cluster.etcd.wal import commit_tail
-from cluster.master.etcd import Etcd, get, put
+from cluster.etcd.alone import commit_tail, copy_alone
+from cluster.master.consensus.etcd_client import Etcd, get, put
 from tests.cluster.one_loop import make_identity
 from tests.cluster.running_etcd import ANSWER_MS, running_etcd
 

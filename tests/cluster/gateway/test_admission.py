@@ -133,7 +133,7 @@ def test_a_single_transaction_does_not_wait_behind_batches(
 def strict_backpressure(monkeypatch: pytest.MonkeyPatch) -> None:
     """After two transactions, batches pause until the next block."""
     for name, value in (("INTAKE_MS", 0), ("FREE_TRANSACTIONS", 2), ("PAUSE_MS", 3_600_000)):
-        monkeypatch.setattr(f"quarkparsec.gateway.backpressure.BACKPRESSURE_{name}", value)
+        monkeypatch.setattr(f"quarkparsec.jsonrpc.gateway.admission.BACKPRESSURE_{name}", value)
 
 
 @pytest.mark.usefixtures("strict_backpressure")

@@ -18,15 +18,15 @@ from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.jsonrpc.methods import txpool
 from quarkparsec.jsonrpc.pages import page
-from quarkparsec.queries.accounts import (
+from quarkparsec.runners.call_message import CallMessage
+from quarkparsec.shard.queries.accounts import (
     Prove,
     ReadAccount,
     ReadCode,
     ReadPendingNonce,
     ReadStorage,
 )
-from quarkparsec.queries.pool import ReadWaiting
-from quarkparsec.runners.call_message import CallMessage
+from quarkparsec.shard.queries.pool import ReadWaiting
 from quarkparsec.state.account import Account
 from quarkparsec.types import (
     Address,

@@ -8,7 +8,7 @@ import pytest
 
 from cluster.gateway import range_server
 from cluster.limits import LARGE_PIECE_BYTES
-from quarkparsec.following.block_range import BlockRange
+from quarkparsec.network.block_range import BlockRange
 
 
 @pytest.mark.parametrize(

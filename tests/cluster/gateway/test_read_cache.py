@@ -21,9 +21,9 @@ from quarkparsec.jsonrpc.call_errors import ExecutionReverted
 from quarkparsec.jsonrpc.method import Client
 from quarkparsec.jsonrpc.methods.table import METHODS
 from quarkparsec.jsonrpc.service import Service
-from quarkparsec.queries.accounts import AccountInfo, ReadAccount, info_of
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.runners.evm import call as evm_call
+from quarkparsec.shard.queries.accounts import AccountInfo, ReadAccount, info_of
 from quarkparsec.types import Gas, Recipient
 from tests.cluster.one_loop import (
     ALICE,

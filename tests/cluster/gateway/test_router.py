@@ -16,12 +16,12 @@ from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import Elsewhere, InvalidInput, Unavailable
-from quarkparsec.gateway.search import likely_slaves
+from quarkparsec.jsonrpc.gateway.search import likely_slaves
 from quarkparsec.limits import DEPENDENCIES_MAX
-from quarkparsec.queries.accounts import ReadAccount
-from quarkparsec.queries.table import encode_query, read_response
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.runners.lua import deployable
+from quarkparsec.shard.queries.accounts import ReadAccount
+from quarkparsec.shard.queries.table import encode_query, read_response
 from quarkparsec.state.account import DELEGATION_PREFIX
 from quarkparsec.types import Epoch, Gas, Recipient, ShardId, ShardKey, home_key
 from quarkparsec.wire.queries import Admitted, Nothing, QueryRequest, Response

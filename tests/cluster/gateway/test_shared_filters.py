@@ -9,7 +9,7 @@ import pytest
 from cluster.gateway.shared_filters import SharedFilters
 from cluster.gateway.slaves import Slaves
 from quarkparsec.errors import Unavailable
-from quarkparsec.gateway.filter_store import FilterStore
+from quarkparsec.jsonrpc.gateway.filter_store import FilterStore
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.queries import FilterResponse, ReadFilter, StoredFilter, WriteFilter, Written
 from tests.cluster.steady_loop import run_steadily

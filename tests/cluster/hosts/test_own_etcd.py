@@ -12,7 +12,7 @@ from cluster.configuration.cluster_file import load_config
 from cluster.hosts.own_etcd import leave_to_operator, prepare, supervises, take_charge
 from cluster.local.directory.rollback import Rollback
 from quarkparsec.errors import Rejected
-from quarkparsec.placement.control_plane import Learner
+from quarkparsec.replication.placement.control_plane import Learner
 
 
 @pytest.mark.parametrize("is_wanted", [True, False])

@@ -6,11 +6,11 @@ import pytest
 
 from cluster.access.rpc_client import RpcClient
 from cluster.bus.address_book import hosts_of
-from cluster.hosts import own_address, replacing
+from cluster.hosts import joining, replacing
 from cluster.hosts.joining import NewHost
 from cluster.local.directory.hosts import config_of_hosts
 from cluster.local.directory.shape import RpcPorts
-from cluster.master.roster import Roster
+from cluster.master.consensus.roster import Roster
 from quarkparsec.errors import InvalidInput, Rejected
 
 HOSTS, NEW = ("10.0.0.1", "10.0.0.2", "10.0.0.3"), "10.0.0.5"
@@ -27,7 +27,7 @@ def replace_third(monkeypatch):
             return {"trouble": None, "processes": [slave, {"name": "slave-0", "awaySince": None}]}
 
         monkeypatch.setattr(replacing, "answers", lambda host, _: host in answering)
-        monkeypatch.setattr(own_address, "is_ours", lambda host: host == own)
+        monkeypatch.setattr(joining, "is_ours", lambda host: host == own)
         monkeypatch.setattr(replacing, "NOTICED_MS", -1)
         monkeypatch.setattr(RpcClient, "call", view)
         own = replacing._checked_address(Path(), CONFIG, HOSTS[2], NewHost(own, None, None, 1))

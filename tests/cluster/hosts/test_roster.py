@@ -10,10 +10,10 @@ from msgspec.structs import replace
 from cluster.bus.address_book import hosts_of
 from cluster.bus.identity import load_identity
 from cluster.configuration.cluster_file import SlaveConfig, load_config, save_config
-from cluster.master.etcd import etcd_access
-from cluster.master.roster import Change, Roster, RosterStore, new_hosts, with_hosts
+from cluster.master.consensus.etcd_client import etcd_access
+from cluster.master.consensus.roster import Change, Roster, RosterStore, new_hosts, with_hosts
 from quarkparsec.errors import Corrupt, Unavailable
-from quarkparsec.placement.control_plane import FinishMove, Learner, MoveMaster
+from quarkparsec.replication.placement.control_plane import FinishMove, Learner, MoveMaster
 from tests.cluster.one_loop import make_identity
 from tests.cluster.running_etcd import running_etcd
 

@@ -13,7 +13,7 @@ from cluster.hosts.outlook import described
 from cluster.hosts.presence import check_all_upgraded, check_grants_wishes, check_releases
 from cluster.local.directory.hosts import config_of_hosts
 from cluster.local.directory.shape import RpcPorts
-from cluster.master.roster import Roster
+from cluster.master.consensus.roster import Roster
 from quarkparsec.errors import Rejected
 from quarkparsec.root.topology import first_topology
 

@@ -2,15 +2,15 @@
 
 import pytest
 
-from cluster.following.proving import Prover
-from cluster.local.joining import root_blocks
-from cluster.local.joining.root_blocks import UNPROVED, RootFetcher
+from cluster.local.joining import snap_sync
+from cluster.local.joining.snap_sync import UNPROVED, RootFetcher
+from cluster.network.proving import Prover
 from quarkparsec.errors import InvalidInput, Unavailable
-from quarkparsec.following import root_download
-from quarkparsec.following.root_download import Landmarks, RootDownload, pack_certified
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.network import root_download
+from quarkparsec.network.root_download import Landmarks, RootDownload, pack_certified
+from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.root.store import RootStore
-from tests.cluster.following.stored_source import StoredSource
+from tests.cluster.network.stored_source import StoredSource
 from tests.cluster.steady_loop import run_steadily
 from tests.simulation.theft.joining import LAST, require_all, require_members, truth
 
@@ -31,7 +31,7 @@ def test_all_is_proved_page_by_page_even_by_an_old_source_that_has_not_pruned(
     young, lacks, monkeypatch
 ):
     monkeypatch.setattr(root_download, "LANDMARK_PAGE_BYTES", 3_000)
-    monkeypatch.setattr(root_blocks, "SUMMARIES_AT_ONCE", 5)
+    monkeypatch.setattr(snap_sync, "SUMMARIES_AT_ONCE", 5)
     fetch, store, warnings = fetching(young, lacks)
     fetch()
     require_all(store, truth(young), "snap sync")
@@ -48,7 +48,7 @@ def test_a_source_cannot_pass_for_an_old_one_with_a_block_of_the_present_revisio
 def test_an_old_pruned_chain_is_joined_with_a_warning_once_other_sources_have_been_tried(
     monkeypatch,
 ):
-    monkeypatch.setattr(root_blocks, "CERTIFIED_LANDMARKS", 100)
+    monkeypatch.setattr(snap_sync, "CERTIFIED_LANDMARKS", 100)
     fetch, store, warnings = fetching(False, OLD)
     with pytest.raises(Unavailable, match="haven't certified its landmarks"):
         fetch()
@@ -64,7 +64,7 @@ def test_the_certified_block_is_the_pivot_if_the_source_cannot_send_it_for_an_im
 
 
 def test_no_signed_page_goes_on_from_a_page_that_nobody_has_signed(monkeypatch):
-    monkeypatch.setattr(root_blocks, "CERTIFIED_LANDMARKS", 100)
+    monkeypatch.setattr(snap_sync, "CERTIFIED_LANDMARKS", 100)
     true, (fetch, store, _) = truth(False), fetching(False, OLD)
     false = true.forge.child(true.blocks[0], after_s=1)
     page = pack_certified(

@@ -12,7 +12,7 @@ from cluster.configuration.cluster_file import Backup, ClusterConfig
 from cluster.master import backup_supervisor
 from cluster.master.backup_supervisor import BackupSupervisor
 from quarkparsec.root.health import NOBODY
-from quarkparsec.root.retention.window import Window
+from quarkparsec.root.retention import Window
 from quarkparsec.wire.health import BackupStatus, ClusterHealth, ProcessView, Upkeep
 from tests.patience import PATIENCE_S
 from tests.root.idle_chain import IdleChain

@@ -6,7 +6,7 @@ import pytest
 
 from cluster.master import copy_stamp
 from cluster.master.copy_stamp import CopyStamp, copied_term
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.root.store import ATTESTED_ROW, term_batch
 from tests.patience import wait_for
 

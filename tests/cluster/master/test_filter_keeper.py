@@ -10,7 +10,7 @@ from cluster.master import filter_keeper
 from cluster.master.filter_keeper import FilterKeeper
 from quarkparsec.chain.genesis import parse_genesis
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.root import contract_filter
 from quarkparsec.root.contract_filter import ContractFilter
 from quarkparsec.root.directory import Directory

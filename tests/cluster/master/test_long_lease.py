@@ -4,9 +4,9 @@ from contextlib import suppress
 
 import pytest
 
-from cluster.master.etcd import Access, Etcd, get
-from cluster.master.etcd_log import Deposed
-from cluster.master.leadership import GRACE_MS, STEADY_MS, LeaderLease
+from cluster.master.consensus.etcd_client import Access, Etcd, get
+from cluster.master.consensus.etcd_log import Deposed
+from cluster.master.consensus.leadership import GRACE_MS, STEADY_MS, LeaderLease
 from quarkparsec.errors import Unavailable
 from quarkparsec.root.failover.leader_transfer import REACH, Reach
 from tests.simulation.replicas.etcd import EtcdMembers

@@ -11,11 +11,12 @@ from msgspec.structs import replace
 
 from cluster.bus.links import PeerLink
 from cluster.configuration.cluster_file import Endpoint, EtcdConfig, MasterConfig
-from cluster.master import etcd_health, loss_watch, slave_probe
-from cluster.master.etcd import Access
+from cluster.master import loss_watch, standby
+from cluster.master.consensus import etcd_health
+from cluster.master.consensus.etcd_client import Access
 from cluster.master.health import HealthMonitor
 from cluster.master.loss_watch import TRANSFER_REST_MS, LossWatch
-from cluster.master.slave_probe import CLOSE_BEATS, SlaveProbe
+from cluster.master.standby import CLOSE_BEATS, SlaveProbe
 from quarkparsec.errors import Unavailable
 from quarkparsec.root.failover.packet_loss import LOSS_WINDOW_MS, LOSSY_LOOKS, Packets
 from quarkparsec.root.topology import SlavePlace, first_topology
@@ -157,8 +158,8 @@ def test_a_standby_counts_losses_while_it_waits_and_sends_more_beside_etcds_lead
         monkeypatch.setattr(f"{module}.now_ms", lambda: 0)
     monkeypatch.setattr(PeerLink, "notify", lambda link, _: sent.append(link.name))
     monkeypatch.setattr(PeerLink, "take_packets", take_packets)
-    monkeypatch.setattr(slave_probe, "REPORT_MS", 10)
-    monkeypatch.setattr(slave_probe.RootStore, "topology", lambda _: TOPOLOGY)
+    monkeypatch.setattr(standby, "REPORT_MS", 10)
+    monkeypatch.setattr(standby.RootStore, "topology", lambda _: TOPOLOGY)
 
     async def scene():
         watch = LossWatch()

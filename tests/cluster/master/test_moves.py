@@ -20,9 +20,9 @@ from cluster.runtime.exit_status import Removed
 from cluster.slave.process import run_slave
 from cluster.slave.shard_copy import ShardCopy
 from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
-from quarkparsec.moving.states import Deferred
-from quarkparsec.placement.autopilot import Autopilot
-from quarkparsec.placement.planner import Step
+from quarkparsec.replication.moves.states import Deferred
+from quarkparsec.replication.placement.autopilot import Autopilot
+from quarkparsec.replication.placement.planner import Step
 from quarkparsec.root.topology import Move
 from quarkparsec.types import Hash32
 from quarkparsec.wire import session
@@ -120,7 +120,7 @@ def test_an_order_waits_for_a_shard_that_is_held_for_a_leader_transfer(
 @pytest.mark.slow
 def test_only_an_order_that_can_succeed_cancels_the_autopilots_copy(tmp_path, monkeypatch):
     step = Step(Move(2, "slave-1"), "slave-0", "it is a test")
-    monkeypatch.setattr("quarkparsec.placement.autopilot.ARRIVAL_MS", 0)
+    monkeypatch.setattr("quarkparsec.replication.placement.autopilot.ARRIVAL_MS", 0)
     monkeypatch.setattr(Autopilot, "_choose", Mock(side_effect=chain([step], repeat(""))))
     monkeypatch.setattr(ShardCopy, "make", lambda _: asyncio.Event().wait())
 
@@ -222,7 +222,7 @@ def test_a_slave_that_was_not_added_waits_and_holds_nothing(tmp_path: Path) -> N
 
 @pytest.mark.slow
 def test_a_move_waits_for_a_leader_transfer_that_begins_while_it_copies(tmp_path, monkeypatch):
-    monkeypatch.setattr("quarkparsec.moving.mover.MOVE_DEFERRAL_MS", 1_000 * PATIENCE_S)
+    monkeypatch.setattr("quarkparsec.replication.moves.mover.MOVE_DEFERRAL_MS", 1_000 * PATIENCE_S)
 
     async def scene():
         async with running(make_identity(tmp_path, min_epoch_ms=20)) as cluster:
@@ -242,8 +242,8 @@ def test_a_move_waits_for_a_leader_transfer_that_begins_while_it_copies(tmp_path
 @pytest.mark.slow
 def test_a_move_goes_on_after_its_shards_leader_was_deposed(tmp_path, monkeypatch):
     for name in (
-        "quarkparsec.moving.mover.REJOIN_MS",
-        "quarkparsec.moving.mover.MOVE_DEFERRAL_MS",
+        "quarkparsec.replication.moves.mover.REJOIN_MS",
+        "quarkparsec.replication.moves.mover.MOVE_DEFERRAL_MS",
     ):
         monkeypatch.setattr(name, 1_000 * PATIENCE_S)
 

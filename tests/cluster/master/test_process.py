@@ -14,7 +14,7 @@ import pytest
 
 from cluster.bus.connection import Connection, connect
 from cluster.bus.identity import Identity
-from cluster.disk import free_space as disk_room
+from cluster.disk import faults as disk_room
 from cluster.disk.leveldb import LevelDBStore
 from cluster.master.leading import STRANGE_SLAVES_MAX
 from quarkparsec.errors import Corrupt, DiskFull, Rejected

@@ -16,10 +16,10 @@ import pytest
 from cluster.bus.identity import Identity
 from cluster.configuration.cluster_file import CONFIG_FILE, MasterConfig, save_config
 from cluster.disk.leveldb import LevelDBStore
-from cluster.master.etcd import Etcd, delete, load_access
-from cluster.master.etcd_log import Deposed, EtcdLog
+from cluster.master.consensus.etcd_client import Etcd, delete, load_access
+from cluster.master.consensus.etcd_log import Deposed, EtcdLog
+from cluster.master.consensus.log_tools import leave_log, refill_log
 from cluster.master.health import HealthMonitor
-from cluster.master.log_tools import leave_log, refill_log
 from cluster.master.loss_watch import LossWatch
 from cluster.master.process import run_master
 from cluster.master.standby import Standby
@@ -48,7 +48,7 @@ def _log_everything(caplog: pytest.LogCaptureFixture) -> None:
 @pytest.fixture
 def _lasting_lease(monkeypatch: pytest.MonkeyPatch) -> None:
     """The first master keeps the lead, even if the machine stands still for seconds."""
-    monkeypatch.setattr("cluster.master.leadership.LEASE_S", 30)
+    monkeypatch.setattr("cluster.master.consensus.leadership.LEASE_S", 30)
 
 
 @pytest.fixture
@@ -275,7 +275,7 @@ def test_a_master_that_leads_again_knows_since_when_slaves_are_away(identity, mo
             await until(lambda: any(each.latest.processes for each in monitors[:-1]))
 
     monkeypatch.setattr("cluster.master.process.HealthMonitor", monitor)
-    monkeypatch.setattr("cluster.master.leadership.Leadership.keep", lose_the_lease)
+    monkeypatch.setattr("cluster.master.consensus.leadership.Leadership.keep", lose_the_lease)
     run_steadily(scene())
     slaves = [each for each in inherited[-1].processes if each.kind == "slave"]
     assert [bool(each.away_since_s) for each in slaves] == [True, True]
@@ -298,8 +298,8 @@ def test_a_slow_takeover_leaves_the_new_master_a_whole_lease(identity, monkeypat
         async with running(identity, "master-0"):
             await until(lambda: lefts_ms)
 
-    monkeypatch.setattr("cluster.master.leadership.LEASE_S", 30)
-    monkeypatch.setattr("cluster.master.leadership.awake_or_asleep_ms", lambda: clock.ms)
+    monkeypatch.setattr("cluster.master.consensus.leadership.LEASE_S", 30)
+    monkeypatch.setattr("cluster.master.consensus.leadership.awake_or_asleep_ms", lambda: clock.ms)
     monkeypatch.setattr("cluster.master.process._lead", lead)
     monkeypatch.setattr(owner, step, slow)
     run_steadily(scene())

@@ -3,7 +3,7 @@
 import asyncio
 from contextlib import suppress
 
-from cluster.master.leadership import Leadership
+from cluster.master.consensus.leadership import Leadership
 from quarkparsec.errors import Unavailable
 from quarkparsec.root.failover.leader_transfer import LeaderTransfer
 from tests.cluster.running_etcd import RunningEtcd

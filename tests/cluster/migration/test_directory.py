@@ -15,8 +15,8 @@ from cluster.disk.leveldb import LevelDBStore
 from cluster.local.directory.layout import DataDirectory, Options
 from cluster.migration.directory import migrate, needs_migration
 from quarkparsec.errors import Corrupt, Incompatible, InvalidInput, Rejected
-from quarkparsec.interfaces.progress import untracked
-from quarkparsec.migration.transition import MigrationBlock
+from quarkparsec.maintenance.migration.transition import MigrationBlock
+from quarkparsec.primitives.progress import untracked
 from quarkparsec.state.tables import FIRST_STATE
 from tests.releases.stored import files_of, unpack
 from tests.system.processes.running_cluster import ROOT

@@ -14,7 +14,7 @@ import pytest
 from cluster.runtime import driver as driver_module
 from cluster.runtime.driver import Driver, clock_ahead_ms, now_ms
 from quarkparsec.errors import Corrupt, InvariantBroken, Rejected, Unavailable
-from quarkparsec.interfaces.effects import (
+from quarkparsec.primitives.effects import (
     JobDone,
     Persist,
     Persisted,
@@ -24,7 +24,7 @@ from quarkparsec.interfaces.effects import (
     Tick,
     WakeAt,
 )
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.primitives.store import MemoryStore
 from tests.cluster.steady_loop import run_steadily
 from tests.patience import PATIENCE_S
 

@@ -13,8 +13,8 @@ from quarkparsec.errors import Unavailable
 from quarkparsec.root.topology import Move, first_topology
 from quarkparsec.types import ShardId
 from quarkparsec.versions import PROTOCOL
-from quarkparsec.wire.pools import SyncWanted
 from quarkparsec.wire.queries import Admit, Submission
+from quarkparsec.wire.replication import SyncWanted
 from quarkparsec.wire.session import Peer, Role
 from tests.cluster.moving_cluster import until
 from tests.cluster.one_loop import ALICE, make_identity

@@ -15,8 +15,8 @@ from cluster.slave import calls as calls_module
 from cluster.slave import sandbox as sandbox_module
 from cluster.slave.calls import Calls
 from cluster.slave.sandbox import AskCluster
-from quarkparsec.calls import fair_queue
 from quarkparsec.errors import Elsewhere, Rejected, Unavailable
+from quarkparsec.shard.calls import fair_queue
 from quarkparsec.types import Recipient, Wei, home_key
 from quarkparsec.wire.borrowing import EntryCopy
 from quarkparsec.wire.envelope import Message

@@ -8,7 +8,7 @@ import pytest
 
 from cluster.slave import calls as calls_module
 from cluster.slave.calls import FETCHES_MAX, LoopCalls
-from quarkparsec.calls.small_calls import SmallCalls
+from quarkparsec.shard.calls.small_calls import SmallCalls
 from quarkparsec.wire.queries import Nothing, QueryRequest
 from tests.cluster.sandboxed import CHAIN, SEVEN, creation, fresh_store, no_other_shard
 from tests.cluster.steady_loop import run_steadily

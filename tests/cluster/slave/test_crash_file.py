@@ -8,7 +8,7 @@ import pytest
 from cluster.slave import journal_file
 from cluster.slave.crash_file import CRASH_FILE
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.waiting.crash_guard import BANNED, CRASHES_MAX
+from quarkparsec.replication.txpools.crash_guard import BANNED, CRASHES_MAX
 from quarkparsec.wire.lanes import LaneMessages, Submit, Submitted
 from quarkparsec.wire.session import Peer, Role
 from tests.cluster.moving_cluster import until

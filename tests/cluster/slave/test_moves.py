@@ -15,10 +15,10 @@ from cluster.slave.leader_shard import LeaderShard
 from cluster.slave.snapshots import Snapshots
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import Corrupt, Rejected, Unavailable
-from quarkparsec.queries.accounts import ReadAccount
-from quarkparsec.queries.table import read_response
+from quarkparsec.replication.state_sync.block_replayer import BlockReplayer
 from quarkparsec.root.topology import Move
-from quarkparsec.sync.block_replayer import BlockReplayer
+from quarkparsec.shard.queries.accounts import ReadAccount
+from quarkparsec.shard.queries.table import read_response
 from quarkparsec.types import ShardId
 from tests.cluster.moving_cluster import MovingCluster, running, until
 from tests.cluster.one_loop import ALICE, BOB, admit, make_identity, transfer

@@ -18,15 +18,14 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import DiskFull, Elsewhere, InvariantBroken, Rejected, Unavailable
 from quarkparsec.operator_limits import DEFAULT_LIMITS
-from quarkparsec.queries.accounts import ReadAccount, ReadPendingNonce
-from quarkparsec.queries.pool import ReadPoolSize, ReadWaiting
-from quarkparsec.queries.table import encode_query, read_response
+from quarkparsec.replication.txpools.crash_guard import BANNED
 from quarkparsec.shard import failure
-from quarkparsec.waiting.crash_guard import BANNED
+from quarkparsec.shard.queries.accounts import ReadAccount, ReadPendingNonce
+from quarkparsec.shard.queries.pool import ReadPoolSize, ReadWaiting
+from quarkparsec.shard.queries.table import encode_query, read_response
 from quarkparsec.wire.operations import Cleared, ClearPools
-from quarkparsec.wire.pools import SYNC_PROTOCOL, AwaitCollected
 from quarkparsec.wire.queries import Admit, FindTransaction, Nothing, QueryRequest, Submission
-from quarkparsec.wire.replication import AwaitPool, PoolPassedOn
+from quarkparsec.wire.replication import SYNC_PROTOCOL, AwaitCollected, AwaitPool, PoolPassedOn
 from tests.cluster.moving_cluster import until
 from tests.cluster.one_loop import ALICE
 from tests.cluster.slave.first_slave import GATEWAY
@@ -352,7 +351,7 @@ async def test_what_an_operator_has_cleared_does_not_come_back_after_a_crash(sce
 async def test_a_pool_is_filled_in_steps_and_shown_only_after_the_last(scene):
     await scene.send(*map(payment, range(20)))
     scene.stop()
-    scene.patch.setattr("quarkparsec.waiting.machine.FILL_STEPS_MAX", 2)
+    scene.patch.setattr("quarkparsec.replication.txpools.replicator.FILL_STEPS_MAX", 2)
     scene.patch.setattr(pool_keeper, "SYNC_MS", 10**9)
     machine, sizes = (await scene.start()).registry.pools.machine, set()
     for _ in range(100):

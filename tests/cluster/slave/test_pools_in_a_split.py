@@ -10,8 +10,8 @@ from cluster.slave.shard_registry import ShardRegistry
 from cluster.slave.transaction_lookup import TransactionLookup
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.mnemonic import recipient_of
-from quarkparsec.queries.pool import ReadWaiting
-from quarkparsec.queries.table import read_response
+from quarkparsec.shard.queries.pool import ReadWaiting
+from quarkparsec.shard.queries.table import read_response
 from quarkparsec.shard.shard_chain import ShardChain
 from quarkparsec.types import home_key, shard_of
 from quarkparsec.wire.queries import FindStatus, FindTransaction

@@ -17,9 +17,9 @@ from cluster.limits import LONG_CALL_MS, QUICK_READS_MAX
 from cluster.slave import sandbox as sandbox_module
 from cluster.slave.sandbox import ForkServerLink, Sandbox, Stopped, fork_server
 from cluster.slave.sandbox_process import ForkServer
-from quarkparsec.calls.messages import WAITED_TOO_LONG
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.operator_limits import DEFAULT_LIMITS
+from quarkparsec.shard.calls.messages import WAITED_TOO_LONG
 from quarkparsec.wire.envelope import Failure
 from quarkparsec.wire.queries import CallResponse
 from tests.cluster.alive import is_alive

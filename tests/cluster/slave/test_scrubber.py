@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from cluster.disk.leveldb import LevelDBStore
-from cluster.slave.maintenance.scrubber import SCRUB_ROWS, Scrubber, read_on
+from cluster.slave.background.scrubber import SCRUB_ROWS, Scrubber, read_on
 from cluster.slave.secondary_shard import SecondaryShard
 from quarkparsec.errors import Corrupt
 from tests.cluster.slave.lone_leader import GENESIS, SHARD

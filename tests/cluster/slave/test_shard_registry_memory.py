@@ -2,10 +2,10 @@
 
 from cluster.disk import leveldb
 from cluster.slave.process import Slave
+from quarkparsec.primitives.cache import SHARDS_AT_EASE
 from quarkparsec.root.topology import first_topology
 from quarkparsec.shard.lanes.caches import DEALT_MAX
 from quarkparsec.state.missing import STALE_WORDS_MAX
-from quarkparsec.structures.cache import SHARDS_AT_EASE
 from quarkparsec.wire.borrowing import EntryCopy
 from tests.cluster.one_loop import make_identity
 from tests.cluster.slave.first_slave import open_slave

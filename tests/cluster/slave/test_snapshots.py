@@ -9,11 +9,11 @@ import pytest
 
 from cluster.slave.snapshots import Snapshots
 from quarkparsec.errors import Unavailable
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.primitives.store import MemoryStore
+from quarkparsec.replication.state_sync.block_replayer import BlockReplayer
 from quarkparsec.root.genesis import genesis_root_block
 from quarkparsec.root.orders import welcome_order
 from quarkparsec.root.shard_tracker import TrackedShard
-from quarkparsec.sync.block_replayer import BlockReplayer
 from quarkparsec.wire.copies import ReadRows, Rows, unpack_rows
 from quarkparsec.wire.epoch import Join, Welcome
 from quarkparsec.wire.moves import MoveId

@@ -10,7 +10,7 @@ import pytest
 from cluster.disk.leveldb import LevelDBStore
 from cluster.slave.verification import verify
 from quarkparsec.errors import Corrupt
-from quarkparsec.interfaces.store import prefix_stop
+from quarkparsec.primitives.store import prefix_stop
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.state.tables import ACCOUNT, ACCOUNT_NODE
 from quarkparsec.types import Hash32, ShardId

@@ -5,8 +5,8 @@ from base64 import b64decode, b64encode
 import pytest
 
 from quarkparsec.chain.signed import BlockSignature
-from quarkparsec.following.block_range import BlockRange
-from quarkparsec.following.snap_sync import pack_rows
+from quarkparsec.network.block_range import BlockRange
+from quarkparsec.network.snap_sync import pack_rows
 from quarkparsec.wire.network import (
     NetworkStatus,
     ReadLandmarks,

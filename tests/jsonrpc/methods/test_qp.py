@@ -7,7 +7,7 @@ import pytest
 from quarkparsec.chain.rules import LATEST_REVISION, RuleChange
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.operator_limits import Limits
-from quarkparsec.queries.blocks import BlockId
+from quarkparsec.shard.queries.blocks import BlockId
 from quarkparsec.types import Address, Nonce, Recipient, ShardKey, Wei, home_key
 from quarkparsec.wire.load import BusyContract, BusySlot, Limit, LoadReport
 from quarkparsec.wire.network import NetworkStatus

@@ -11,7 +11,7 @@ from quarkparsec.jsonrpc.pubsub.activity import (
     glances_at,
     reported_epochs,
 )
-from quarkparsec.queries.activity import Glance
+from quarkparsec.shard.queries.activity import Glance
 from quarkparsec.types import ShardId, ShardKey, Wei
 from tests.cluster.gateway.port.live_cluster import LiveCluster
 from tests.jsonrpc.cluster import BOB, Did, sign

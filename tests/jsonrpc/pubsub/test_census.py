@@ -7,15 +7,15 @@ from dataclasses import replace
 import pytest
 
 from quarkparsec.errors import Unavailable
-from quarkparsec.interfaces.store import Store
 from quarkparsec.jsonrpc.pubsub.census import Census
-from quarkparsec.queries.activity import SUMMED_ACCOUNTS_MAX, SumBalances
-from quarkparsec.queries.shard import Shard
+from quarkparsec.primitives.store import Store
+from quarkparsec.shard.queries.activity import SUMMED_ACCOUNTS_MAX, SumBalances
+from quarkparsec.shard.queries.shard import Shard
 from quarkparsec.state.shard_state import ShardState
 from quarkparsec.state.tables import account_key
 from quarkparsec.types import Epoch, ShardId, Wei, home_key
-from tests.calls.cluster_in_memory import first_stores, genesis_with
 from tests.jsonrpc.cluster import MemoryCluster
+from tests.shard.calls.cluster_in_memory import first_stores, genesis_with
 from tests.state.opening import commit, transact
 from tests.state.words import SHARD_ID, at_home, away, new_account
 

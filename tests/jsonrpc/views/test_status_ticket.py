@@ -7,7 +7,7 @@ from quarkparsec.chain.legs import ExecutionLeg, Legs, TicketLeg, WriteSet
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.serial_order import SerialPosition
 from quarkparsec.jsonrpc.views.status import pending_view, ticket_view
-from quarkparsec.queries.blocks import BlockId, MinedTransaction
+from quarkparsec.shard.queries.blocks import BlockId, MinedTransaction
 from quarkparsec.types import Epoch, Fingerprint, Gas, Recipient, ShardId, ShardKey, Wei
 from quarkparsec.wire.borrowing import EntryCopy
 from tests.chain.blocks import header

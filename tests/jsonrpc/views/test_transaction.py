@@ -10,7 +10,7 @@ from quarkparsec.chain.header import Header
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.codec import rlp
 from quarkparsec.jsonrpc.views.transaction import pending_transaction_view, transaction_view
-from quarkparsec.queries.receipt_json import BlockMark
+from quarkparsec.shard.queries.receipt_json import BlockMark
 from quarkparsec.types import Wei
 from tests.chain.signed import sign_native
 from tests.jsonrpc import execution_apis

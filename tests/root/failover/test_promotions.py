@@ -3,7 +3,6 @@
 from collections import defaultdict
 
 from quarkparsec.root.failover.eligibility import Eligibility
-from quarkparsec.root.failover.failure_detector import CALM_MS, LEADER_STUCK_MS
 from quarkparsec.root.failover.promotions import (
     FAILOVER_POLL_MS,
     REPLICA_RESPONSE_MS,
@@ -15,6 +14,7 @@ from quarkparsec.root.failover.promotions import (
     ReplicaPromoted,
     RootStepped,
 )
+from quarkparsec.root.failover.shard_failover import CALM_MS, LEADER_STUCK_MS
 from quarkparsec.root.states import LinkDown
 from quarkparsec.wire.health import Condition
 from quarkparsec.wire.replication import ReplicaState

@@ -5,7 +5,7 @@ from __future__ import annotations
 from quarkparsec.root.load.advice import report_load
 from quarkparsec.root.load.minute import LastMinute
 from quarkparsec.root.topology import SlavePlace, first_topology
-from quarkparsec.wire.routing import CoreUse, Tally
+from quarkparsec.wire.load import CoreUse, Tally
 from tests.root.two_shards import GENESIS
 
 EPOCH_MS = 250

@@ -7,8 +7,7 @@ from msgspec.structs import replace
 
 from quarkparsec.root.load.divisibility import slot_name
 from quarkparsec.root.load.minute import LastMinute
-from quarkparsec.wire.load import Limit
-from quarkparsec.wire.routing import CoreUse
+from quarkparsec.wire.load import CoreUse, Limit
 from tests.root.load.scenes import COIN, COUNTER, POOL, TREASURY, Scene, calls
 
 ENTRY = COIN + b"\xee" * 32

@@ -7,7 +7,7 @@ from random import Random
 import pytest
 
 from quarkparsec.root.load.leg_plan import SUMMED_CALLS_MIN, plan_legs
-from quarkparsec.wire.census import NO_GROUP, SEVERAL_GROUPS, Census
+from quarkparsec.wire.load import NO_GROUP, SEVERAL_GROUPS, Census
 
 GAS = 50_000
 ROOM = 600 * GAS

@@ -6,8 +6,7 @@ import tracemalloc
 
 from quarkparsec.root.load.advice import ROWS_MAX
 from quarkparsec.root.load.minute import CONTRACTS_MAX, SLOTS_MAX
-from quarkparsec.wire.load import BusyContract, BusySlot
-from quarkparsec.wire.routing import OTHER_CONTRACTS
+from quarkparsec.wire.load import OTHER_CONTRACTS, BusyContract, BusySlot
 from tests.root.load.scenes import COIN, COUNTER, POOL, TREASURY, Scene, calls
 
 ENTRY = COIN + b"\xee" * 32

@@ -6,9 +6,9 @@ from types import SimpleNamespace
 import pytest
 
 from quarkparsec.chain.members.attestations import Statement
-from quarkparsec.following.attestation_exchange import AttestationExchange, with_signers
-from quarkparsec.interfaces.effects import Effects
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.network.attestation_exchange import AttestationExchange, with_signers
+from quarkparsec.primitives.effects import Effects
+from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.root.members.attester import Attester
 from quarkparsec.root.members.certificates import Certificates
 from quarkparsec.root.members.pool import roundings

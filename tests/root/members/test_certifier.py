@@ -5,8 +5,8 @@ import pytest
 from quarkparsec.chain.members.attestations import Attestation, Statement
 from quarkparsec.chain.rules import RuleChange
 from quarkparsec.errors import Rejected
-from quarkparsec.interfaces.effects import Effects
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.primitives.effects import Effects
+from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.root.members import certificates, certifier
 from quarkparsec.root.members.answers import certification
 from quarkparsec.root.members.certifier import MISSING_AFTER_MS

@@ -3,11 +3,11 @@
 import pytest
 
 from quarkparsec.errors import InvalidInput
-from quarkparsec.following.certified_chain import check_certified
+from quarkparsec.network.certified_chain import check_certified
 from quarkparsec.root import store as rows
 from quarkparsec.root.members import certificates, landmarks
 from quarkparsec.root.members.landmarks import LandmarkScan, landmark_signers
-from quarkparsec.root.retention.pruner import RootPruner
+from quarkparsec.root.retention import RootPruner
 from tests.root.idle_chain import prune
 from tests.simulation.clusters.node import address_of
 from tests.simulation.theft.blocks import APPOINTED, HONEST, LIAR

@@ -12,7 +12,7 @@ from quarkparsec.crypto.mnemonic import TEST_MNEMONIC, derive_keys, recipient_of
 from quarkparsec.crypto.signatures import CURVE_ORDER, sign
 from quarkparsec.runners.lua.abi import AbiValue, decode, encode
 from quarkparsec.runners.lua.interface import types_of
-from quarkparsec.runners.lua.runtime import Runtime
+from quarkparsec.runners.lua.machine import Runtime
 from tests.runners.lua.small_world import (
     ALICE,
     BLOCK,

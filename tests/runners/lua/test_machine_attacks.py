@@ -13,8 +13,8 @@ from lupa.lua54 import LuaError
 
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.limits import SPARE_RUNTIME_BYTES_MAX
+from quarkparsec.runners.lua.machine import Runtime
 from quarkparsec.runners.lua.prices import PRICES
-from quarkparsec.runners.lua.runtime import Runtime
 from quarkparsec.runners.lua.script import _SCRIPTS, Translation, Translator, translate
 from quarkparsec.runners.lua.spares import Spares
 from quarkparsec.types import Hash32

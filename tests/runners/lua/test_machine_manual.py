@@ -15,8 +15,8 @@ from quarkparsec.runners.lua import PREFIX, deployable, prices
 from quarkparsec.runners.lua.abi import encode
 from quarkparsec.runners.lua.interface import types_of
 from quarkparsec.runners.lua.library import FACTS, SERVICES
+from quarkparsec.runners.lua.machine import Runtime
 from quarkparsec.runners.lua.prices import PRICES
-from quarkparsec.runners.lua.runtime import Runtime
 from quarkparsec.runners.lua.script import Translator
 from tests.runners.lua.small_world import ALICE, BOB, CAROL, SmallWorld, number
 

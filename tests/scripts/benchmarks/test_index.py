@@ -4,7 +4,7 @@ from unittest.mock import patch
 
 import pytest
 
-from quarkparsec.index import indexer
+from quarkparsec.shard.index import indexer
 from tests.scripts.benchmarks.small_run import results_of
 
 

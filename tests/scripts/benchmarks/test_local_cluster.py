@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from benchmarks.local_cluster import funders, running_cluster, write_genesis
 
-from cluster.commands.loadtest.placement import home_shard
+from cluster.commands.loadtest.home_shards import home_shard
 from cluster.configuration.genesis_file import DEVNET
 from quarkparsec.chain.genesis import parse_genesis
 from quarkparsec.errors import InvalidInput, Unavailable

@@ -12,8 +12,8 @@ from msgspec import structs
 
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.errors import Corrupt
-from quarkparsec.interfaces.effects import JobDone, Run, Stopwatch
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.primitives.effects import JobDone, Run, Stopwatch
+from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.blocks.replay import replay
 from quarkparsec.shard.lanes.opening import Opening, open_block_again

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from quarkparsec.chain.block import SWEEP_BEGINS
-from quarkparsec.index.log_search import find_logs
-from quarkparsec.index.steps import finish
-from quarkparsec.replication.applied_position import read_applied_position, read_replica
+from quarkparsec.replication.stream import read_applied_position, read_replica
 from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.blocks.splitting import child_batch, half_batch
 from quarkparsec.shard.blocks.store import BlockStore
+from quarkparsec.shard.index.searching import find_logs
+from quarkparsec.shard.index.steps import finish
 from quarkparsec.state.place import Place
 from quarkparsec.state.stored import read_head, read_place
 from quarkparsec.types import Epoch, Hash32, ShardId

@@ -6,8 +6,8 @@ import pytest
 
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Corrupt
-from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.limits import ROOT_HASHES_KEPT
+from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.blocks.rows import TransactionPlace
 from quarkparsec.shard.blocks.store import BlockStore

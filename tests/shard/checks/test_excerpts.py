@@ -4,7 +4,7 @@ import pytest
 
 from quarkparsec.chain.legs import Credit, CreditsFrom, ExecutionLeg, Legs, WriteSet
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT
-from quarkparsec.root.following.relay import relay
+from quarkparsec.root.importing.relay import relay
 from quarkparsec.shard.checks.excerpts import KnownLegs, OwnLegs
 from quarkparsec.shard.checks.legs import LegAgreement
 from quarkparsec.state.account import Account

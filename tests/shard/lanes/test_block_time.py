@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from quarkparsec.interfaces.effects import Stopwatch
 from quarkparsec.limits import BLOCK_TIME_MS
+from quarkparsec.primitives.effects import Stopwatch
 from quarkparsec.shard.candidate import HEAVY_GAS_MIN, PAYMENT_GAS_MAX, Kind, kind_of
 from quarkparsec.shard.lanes.block_time import (
     LATER_LANE_TIME_MS,

@@ -9,7 +9,7 @@ import pytest
 from quarkparsec.chain.creation import create2_address, create_address
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.interfaces.effects import Stopwatch
+from quarkparsec.primitives.effects import Stopwatch
 from quarkparsec.runners.evm import forks
 from quarkparsec.runners.evm.call_data import CallData
 from quarkparsec.runners.evm.rules import Precompile

@@ -3,7 +3,7 @@
 import pytest
 
 from quarkparsec.shard.lanes import tallies
-from quarkparsec.wire.routing import OTHER_CONTRACTS
+from quarkparsec.wire.load import OTHER_CONTRACTS
 from tests.runners.assembler import assemble
 from tests.shard.lanes.ledgers import COIN, COLLECTION, CONTRACTS, Ledgers, entry
 from tests.shard.neighbours import PEOPLE, Neighbours, contract_at, sign

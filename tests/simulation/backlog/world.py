@@ -14,8 +14,8 @@ from typing import NamedTuple
 from unittest.mock import patch
 
 from quarkparsec.broker.lock_table import LockTable
-from quarkparsec.interfaces.effects import Stopwatch
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.primitives.effects import Stopwatch
+from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.root.genesis import first_batch
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.states import EpochCommitted

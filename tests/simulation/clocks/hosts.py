@@ -2,11 +2,11 @@
 
 from collections import deque
 
-from quarkparsec.interfaces.effects import Persist, Persisted, Send
-from quarkparsec.interfaces.store import MemoryStore
-from quarkparsec.root.following.role import NetworkSettings
+from quarkparsec.primitives.effects import Persist, Persisted, Send
+from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.root.genesis import first_batch
 from quarkparsec.root.machine import RootMachine
+from quarkparsec.root.signers.role import NetworkSettings
 from quarkparsec.root.states import ClockRead
 from quarkparsec.root.store import RootStore
 from quarkparsec.wire import epoch as wire

@@ -1,9 +1,9 @@
 """Bugs in the keeping of time, each with the reason by which the checker must name it."""
 
-from quarkparsec.root.clock import chain_clock
-from quarkparsec.root.clock.chain_clock import ChainClock
-from quarkparsec.root.following.importer import Importer
-from quarkparsec.root.retention.window import Leaps
+from quarkparsec.root import clock
+from quarkparsec.root.clock import ChainClock
+from quarkparsec.root.importing.importer import Importer
+from quarkparsec.root.retention import Leaps
 
 FOR_EVER = 10**15
 
@@ -27,10 +27,10 @@ def _never_follows(read=ChainClock.read):
 
 FUTURE = "a block is from the future"
 PLANTED = {
-    "follows every jump": (chain_clock, "STEP_MS_MAX", FOR_EVER, f"{FUTURE}|gives no warning"),
-    "follows any number of steps": (chain_clock, "STEP_RECOVERY", 0.01, FUTURE),
-    "believes any clock at its start": (chain_clock, "PAUSE_MS_MAX", FOR_EVER, FUTURE),
-    "believes no pause": (chain_clock, "PAUSE_MS_MAX", 600_000, "producer needs an operator"),
+    "follows every jump": (clock, "STEP_MS_MAX", FOR_EVER, f"{FUTURE}|gives no warning"),
+    "follows any number of steps": (clock, "STEP_RECOVERY", 0.01, FUTURE),
+    "believes any clock at its start": (clock, "PAUSE_MS_MAX", FOR_EVER, FUTURE),
+    "believes no pause": (clock, "PAUSE_MS_MAX", 600_000, "producer needs an operator"),
     "forgets its doubt in a restart": (ChainClock, "_note_jump", _nothing, FUTURE),
     "takes no time over": (ChainClock, "read", _reading_without(inherited=None), FUTURE),
     "doubts a suspension": (

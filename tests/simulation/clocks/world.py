@@ -6,7 +6,7 @@ Last, an operator confirms a wrong clock. The chain is then ahead for good, and 
 from random import Random
 
 from quarkparsec.chain.signed import SignedBlock
-from quarkparsec.root.retention.window import Retention
+from quarkparsec.root.retention import Retention
 from tests.serializability.violation import require
 from tests.simulation.clocks.checker import TimeChecker
 from tests.simulation.clocks.hosts import Host, IdleCluster

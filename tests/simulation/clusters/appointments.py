@@ -18,15 +18,15 @@ from dataclasses import replace as with_fields
 
 from msgspec.structs import replace
 
-from quarkparsec.audit.rewinding import Rewind
 from quarkparsec.chain.signed import is_appointed
 from quarkparsec.crypto.signatures import hash_message, sign_hash
 from quarkparsec.errors import Rejected, Unavailable
-from quarkparsec.following.signed_chain import SignedChain
-from quarkparsec.interfaces.store import prefix_stop
 from quarkparsec.limits import RANGE_BLOCKS_MAX
-from quarkparsec.root.following.authority import Appointment
-from quarkparsec.root.following.tenures import Tenures
+from quarkparsec.maintenance.audit.rewinding import Rewind
+from quarkparsec.network.signed_chain import SignedChain
+from quarkparsec.primitives.store import prefix_stop
+from quarkparsec.root.signers.authority import Appointment
+from quarkparsec.root.signers.tenures import Tenures
 from quarkparsec.root.states import LinkUp
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.tables import ACCOUNT, CODE, STORAGE

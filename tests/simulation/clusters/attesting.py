@@ -4,7 +4,7 @@ from functools import partial
 
 from quarkparsec.chain.members.attestations import Attestation
 from quarkparsec.crypto.signatures import sign_text
-from quarkparsec.following.attestation_exchange import (
+from quarkparsec.network.attestation_exchange import (
     RECALL,
     AttestationExchange,
     answer_to,

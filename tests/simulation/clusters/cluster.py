@@ -4,8 +4,8 @@ from heapq import heappop, heappush
 from itertools import count
 from random import Random
 
-from quarkparsec.interfaces.effects import STOPPED
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.primitives.effects import STOPPED
+from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.root.genesis import first_batch
 from quarkparsec.root.states import LinkDown, LinkUp
 from quarkparsec.shard.blocks.genesis import open_shard

@@ -17,17 +17,17 @@ from dataclasses import replace as with_fields
 
 from msgspec.structs import replace
 
-from quarkparsec.audit.rewinding import Rewind
 from quarkparsec.chain.members.proposals import Proposal
 from quarkparsec.chain.members.quorum import ChainMember, Quorum
 from quarkparsec.chain.rules import RuleChange
 from quarkparsec.chain.signed import BlockSignature, SignedBlock, rules_after
 from quarkparsec.crypto.signatures import sign_text
 from quarkparsec.errors import Rejected
-from quarkparsec.following.member_evidence import against_member
-from quarkparsec.root.following.role import restored_batch
+from quarkparsec.maintenance.audit.rewinding import Rewind
+from quarkparsec.network.evidence import against_member
 from quarkparsec.root.members.certificates import Certificates
 from quarkparsec.root.members.pool import roundings
+from quarkparsec.root.signers.role import restored_batch
 from quarkparsec.root.states import LinkUp
 from quarkparsec.root.store import ATTESTED_ROW, RootStore
 from quarkparsec.shard.blocks.store import BlockStore

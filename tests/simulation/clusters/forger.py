@@ -7,17 +7,17 @@ from functools import cache
 from itertools import count
 from random import Random
 
-from quarkparsec.audit.findings import Findings
-from quarkparsec.audit.replaying import ClusterReplay
 from quarkparsec.chain.block import extra_data_of
 from quarkparsec.chain.commitments import list_roots, root_state_root
 from quarkparsec.chain.signed import BlockSignature, SignedBlock
 from quarkparsec.errors import QuarkparsecError
-from quarkparsec.following.block_range import BlockRange
-from quarkparsec.following.sources import Answer
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.maintenance.audit.findings import Findings
+from quarkparsec.maintenance.audit.replaying import ClusterReplay
+from quarkparsec.network.block_range import BlockRange
+from quarkparsec.network.sources import Answer
+from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.root.blocks import root_header
-from quarkparsec.root.following.successor import plan_of
+from quarkparsec.root.importing.successor import plan_of
 from quarkparsec.root.store import RootStore, term_batch
 from quarkparsec.shard.blocks.building import build_block, with_list_parts
 from quarkparsec.shard.blocks.replay import own_faults, run_lanes

@@ -9,20 +9,20 @@ from functools import cache, partial
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import InvalidInput, Unavailable
-from quarkparsec.following.evidence import Evidence
-from quarkparsec.following.follower import Follower
-from quarkparsec.following.range_assembly import read_range, read_roots, without_bodies
-from quarkparsec.following.signed_chain import SignedChain
-from quarkparsec.following.sources import Answer, read_answer
-from quarkparsec.following.tenure_exchange import exchange, pack_succession, read_succession, tell
-from quarkparsec.queries.shard import Shard
+from quarkparsec.network.evidence import Evidence
+from quarkparsec.network.follower import Follower
+from quarkparsec.network.range_assembly import read_range, read_roots, without_bodies
+from quarkparsec.network.signed_chain import SignedChain
+from quarkparsec.network.sources import Answer, read_answer
+from quarkparsec.network.tenure_exchange import exchange, pack_succession, read_succession, tell
 from quarkparsec.root.directory import Directory
-from quarkparsec.root.following.role import NetworkSettings
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.members.attester import MaySign
 from quarkparsec.root.members.certifier import Equivocated
+from quarkparsec.root.signers.role import NetworkSettings
 from quarkparsec.root.states import ClockRead, EpochCommitted, Refuted
 from quarkparsec.root.store import RootStore
+from quarkparsec.shard.queries.shard import Shard
 from tests.serializability.violation import require
 from tests.simulation.clusters.attesting import Attesting
 

@@ -14,7 +14,7 @@ from random import Random
 from quarkparsec.chain.rules import RuleChange
 from quarkparsec.chain.signed import rules_after
 from quarkparsec.errors import Rejected
-from quarkparsec.interfaces.store import prefix_stop
+from quarkparsec.primitives.store import prefix_stop
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.tables import ACCOUNT, STORAGE
 from tests.serializability.violation import require

@@ -9,7 +9,7 @@ from itertools import count
 from math import ceil
 from random import Random
 
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.root.genesis import first_batch
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.states import EpochCommitted

@@ -6,9 +6,9 @@ message of the master. The slaves' part in a move is modelled: the target's copy
 
 from collections import deque
 
-from quarkparsec.interfaces.effects import Tick
-from quarkparsec.moving import states as moving
+from quarkparsec.primitives.effects import Tick
 from quarkparsec.replication.leader import Leader
+from quarkparsec.replication.moves import states as moving
 from quarkparsec.replication.secondary import Secondary
 from quarkparsec.root.failover.promotions import AskReplica
 from quarkparsec.shard.states import Absent, Joining

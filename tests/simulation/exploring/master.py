@@ -3,10 +3,10 @@
 from contextlib import suppress
 
 from quarkparsec.errors import Rejected
-from quarkparsec.interfaces.effects import Persist, Persisted, Send
-from quarkparsec.interfaces.store import MemoryStore
-from quarkparsec.moving.mover import Mover
-from quarkparsec.moving.states import (
+from quarkparsec.primitives.effects import Persist, Persisted, Send
+from quarkparsec.primitives.store import MemoryStore
+from quarkparsec.replication.moves.mover import Mover
+from quarkparsec.replication.moves.states import (
     HoldShard,
     Rearrange,
     RejectedByRoot,

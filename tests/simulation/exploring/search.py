@@ -10,9 +10,9 @@ from itertools import count
 from typing import NamedTuple
 from unittest.mock import patch
 
-from quarkparsec.moving import mover
 from quarkparsec.replication import lifecycle, stream
-from quarkparsec.root.failover import failure_detector
+from quarkparsec.replication.moves import mover
+from quarkparsec.root.failover import shard_failover
 from tests.serializability.violation import require
 from tests.simulation.exploring.cluster import NAMES, PLACES, Cluster
 from tests.simulation.exploring.interning import forget_all, intern
@@ -20,9 +20,9 @@ from tests.simulation.exploring.master import Master
 from tests.simulation.exploring.slave import MASTER, Slave
 
 WAITS = (
-    (failure_detector, "LEADER_GRACE_MS"),
-    (failure_detector, "FIRST_LEADER_GRACE_MS"),
-    (failure_detector, "CALM_MS"),
+    (shard_failover, "LEADER_GRACE_MS"),
+    (shard_failover, "FIRST_LEADER_GRACE_MS"),
+    (shard_failover, "CALM_MS"),
     (lifecycle, "REPLICA_RETRY_MS"),
     (mover, "MOVE_RETRY_MS"),
     (stream, "RESEND_MS"),

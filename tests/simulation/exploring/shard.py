@@ -2,9 +2,9 @@
 
 from functools import cached_property
 
-from quarkparsec.interfaces.effects import STOPPED, JobDone, Persist, Run, Send, Tick
-from quarkparsec.interfaces.store import MemoryStore
-from quarkparsec.replication.applied_position import read_applied_position, read_replica
+from quarkparsec.primitives.effects import STOPPED, JobDone, Persist, Run, Send, Tick
+from quarkparsec.primitives.store import MemoryStore
+from quarkparsec.replication.stream import read_applied_position, read_replica
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.machine import ShardMachine

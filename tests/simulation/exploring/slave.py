@@ -4,7 +4,7 @@ A leader's write is a step of its own, and so are catching up and copying. All e
 """
 
 from quarkparsec.errors import Corrupt, Unavailable
-from quarkparsec.interfaces.effects import Persist, Persisted, Send, Tick
+from quarkparsec.primitives.effects import Persist, Persisted, Send, Tick
 from quarkparsec.replication.leader import Leader, Regrouped, ReplicaSaid, lead
 from quarkparsec.replication.lifecycle import (
     CloseReplica,
@@ -19,9 +19,9 @@ from quarkparsec.replication.lifecycle import (
     ReplayBlocks,
 )
 from quarkparsec.replication.secondary import FellBehind, Secondary
+from quarkparsec.replication.state_sync.block_replayer import BlockReplayer
 from quarkparsec.replication.stream import ToReplica
 from quarkparsec.shard.states import Idle
-from quarkparsec.sync.block_replayer import BlockReplayer
 from quarkparsec.wire.epoch import Down
 from quarkparsec.wire.replication import FromLeader
 from tests.serializability.violation import require

@@ -8,7 +8,7 @@ from collections import deque
 from functools import partial
 
 from quarkparsec.chain.signed import BlockSignature, SignedBlock
-from quarkparsec.interfaces.effects import (
+from quarkparsec.primitives.effects import (
     STOPPED,
     JobDone,
     Persist,
@@ -18,10 +18,10 @@ from quarkparsec.interfaces.effects import (
     Tick,
     WakeAt,
 )
-from quarkparsec.interfaces.store import prefix_stop
+from quarkparsec.primitives.store import prefix_stop
 from quarkparsec.root.blocks import is_swept
-from quarkparsec.root.following.role import NetworkSettings
 from quarkparsec.root.machine import RootMachine
+from quarkparsec.root.signers.role import NetworkSettings
 from quarkparsec.root.states import ClockRead, LinkUp, Refuted
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks.genesis import open_shard

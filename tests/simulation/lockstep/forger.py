@@ -26,9 +26,9 @@ from quarkparsec.chain.header import Header
 from quarkparsec.chain.legs import Credit, CreditsFrom, ExecutionLeg, Legs, WriteSet
 from quarkparsec.codec import rlp
 from quarkparsec.errors import InvalidInput
-from quarkparsec.following.block_range import BlockRange
+from quarkparsec.network.block_range import BlockRange
 from quarkparsec.root.blocks import root_header
-from quarkparsec.root.following.successor import plan_of
+from quarkparsec.root.importing.successor import plan_of
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks.building import build_block, with_list_parts
 from quarkparsec.shard.blocks.genesis import open_shard

@@ -6,7 +6,7 @@ from inspect import CO_GENERATOR
 from pathlib import Path
 
 import quarkparsec
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.root.states import Refuted
 from quarkparsec.state import journal
 from tests.serializability.violation import require

@@ -14,7 +14,7 @@ from quarkparsec.chain.legs import Credit, ExecutionLeg
 from quarkparsec.chain.rules import CHECKED_PLACES
 from quarkparsec.development.sequencer import Sequencer, _Lender
 from quarkparsec.errors import InvalidBlock, Rejected
-from quarkparsec.root.following.successor import plan_of
+from quarkparsec.root.importing.successor import plan_of
 from quarkparsec.runners.outcome import Done
 from quarkparsec.runners.trial import FIRST_TRIAL
 from quarkparsec.shard.blocks import replay

@@ -5,8 +5,8 @@ from itertools import islice
 
 from msgspec.structs import replace
 
-from quarkparsec.audit.all_accounts import AllAccounts
 from quarkparsec.chain.genesis import sum_up
+from quarkparsec.maintenance.audit.all_accounts import AllAccounts
 from quarkparsec.root.states import EpochCommitted
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.spreading import gather, outbox_of, part_of

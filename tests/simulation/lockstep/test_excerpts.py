@@ -5,7 +5,7 @@ from unittest.mock import Mock
 import msgspec
 import pytest
 
-from quarkparsec.root.following import importer
+from quarkparsec.root.importing import importer
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.shard.blocks import replay
 from quarkparsec.shard.checks import importing

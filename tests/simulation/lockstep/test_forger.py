@@ -8,10 +8,10 @@ from typing import NamedTuple
 
 import pytest
 
-from quarkparsec.audit.importing import EpochImport
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
 from quarkparsec.errors import ExecutionFault, InvalidInput
-from quarkparsec.following.block_range import BlockRange, authenticate
+from quarkparsec.maintenance.audit.importing import EpochImport
+from quarkparsec.network.block_range import BlockRange, authenticate
 from quarkparsec.root.states import Refuted
 from quarkparsec.shard.checks import importing, legs, loans
 from quarkparsec.shard.lanes.draft import BlockDraft

@@ -6,13 +6,13 @@ from functools import cache
 import orjson
 import pytest
 
-from quarkparsec.calls.messages import parameters_of
-from quarkparsec.calls.row_cache import RowCache
-from quarkparsec.calls.state_reader import StateReader
-from quarkparsec.calls.tracing import trace_again
 from quarkparsec.chain.creation import create_address
 from quarkparsec.runners import dispatch
 from quarkparsec.runners.block_context import BlockContext
+from quarkparsec.shard.calls.messages import parameters_of
+from quarkparsec.shard.calls.row_cache import RowCache
+from quarkparsec.shard.calls.state_reader import StateReader
+from quarkparsec.shard.calls.tracing import trace_again
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.checks import importing, loans
 from quarkparsec.shard.lanes.tickets.decider import Decider

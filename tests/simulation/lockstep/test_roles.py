@@ -13,8 +13,8 @@ from quarkparsec.chain.rules import RuleChange
 from quarkparsec.chain.transaction import check_permitted
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Rejected
-from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.limits import SUPPLY_MAX
+from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.root import rule_changes
 from quarkparsec.runners.evm import outermost
 from quarkparsec.state.entry import GenesisEntry

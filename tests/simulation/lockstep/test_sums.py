@@ -4,7 +4,7 @@ from random import Random
 
 import pytest
 
-from quarkparsec.interfaces.effects import Send
+from quarkparsec.primitives.effects import Send
 from quarkparsec.root.load import leg_plan
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.wire.sums import Copies, Deal, Outcomes, Promise, Words

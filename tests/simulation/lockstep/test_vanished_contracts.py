@@ -11,7 +11,7 @@ import pytest
 
 from quarkparsec.chain.creation import create_address
 from quarkparsec.chain.rules import LATEST_REVISION, ChainRules
-from quarkparsec.gateway.placement import Placement
+from quarkparsec.jsonrpc.gateway.routing import Placement
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.candidate import candidates_of

@@ -6,14 +6,14 @@ the shards' true states, and uses none of the block's legs.
 
 from collections import Counter
 
-from quarkparsec.audit.importing import EpochImport
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.development.sequencer import Sequencer
 from quarkparsec.errors import InvalidInput
-from quarkparsec.following.block_range import BlockRange, authenticate
-from quarkparsec.following.evidence import invalid_block
-from quarkparsec.root.following.importer import root_fault
-from quarkparsec.root.following.successor import plan_of
+from quarkparsec.maintenance.audit.importing import EpochImport
+from quarkparsec.network.block_range import BlockRange, authenticate
+from quarkparsec.network.evidence import invalid_block
+from quarkparsec.root.importing.importer import root_fault
+from quarkparsec.root.importing.successor import plan_of
 from tests.serializability.violation import Violation, require
 from tests.simulation.lockstep.cluster import MASTER, Cluster, state_in
 from tests.simulation.lockstep.forger import Forger

@@ -7,10 +7,10 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from quarkparsec.interfaces.effects import Tick, WakeAt
-from quarkparsec.moving import states as master_side
-from quarkparsec.moving.mover import Mover
-from quarkparsec.moving.states import Reported, SlaveUp
+from quarkparsec.primitives.effects import Tick, WakeAt
+from quarkparsec.replication.moves import states as master_side
+from quarkparsec.replication.moves.mover import Mover
+from quarkparsec.replication.moves.states import Reported, SlaveUp
 from quarkparsec.root.states import Held, Rearranged
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import ShardId

@@ -7,9 +7,9 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from quarkparsec.moving import arrival as target_side
-from quarkparsec.moving import departure as source_side
-from quarkparsec.moving.arrival import (
+from quarkparsec.replication.moves import arrival as target_side
+from quarkparsec.replication.moves import departure as source_side
+from quarkparsec.replication.moves.arrival import (
     Arrival,
     Given,
     HasCome,
@@ -19,7 +19,7 @@ from quarkparsec.moving.arrival import (
     MasterUp,
     Whole,
 )
-from quarkparsec.moving.departure import Departure, IsClosed
+from quarkparsec.replication.moves.departure import Departure, IsClosed
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import ShardId
 from quarkparsec.wire.moves import MoveId

@@ -12,8 +12,8 @@ from collections.abc import Callable, Set
 from random import Random
 from typing import Any, Final, NamedTuple
 
-from quarkparsec.moving.mover import Mover
-from quarkparsec.moving.states import SlaveDown
+from quarkparsec.replication.moves.mover import Mover
+from quarkparsec.replication.moves.states import SlaveDown
 from quarkparsec.root.topology import SlavePlace, first_topology
 from quarkparsec.types import ShardId
 from tests.simulation.moving.facts import MASTER, SHARDS, SLAVES, Wrong, require

@@ -3,8 +3,8 @@
 from collections import Counter
 from random import Random
 
-from quarkparsec.placement.autopilot import Split
-from tests.moving.topologies import on_hosts
+from quarkparsec.replication.placement.autopilot import Split
+from tests.replication.moves.topologies import on_hosts
 from tests.simulation.checker import require
 from tests.simulation.placement.world import Load, World
 

@@ -15,13 +15,13 @@ from cluster.configuration.cluster_file import Endpoint, SlaveConfig
 from cluster.hosts.replacing import replaced
 from cluster.local.directory.hosts import config_of_hosts
 from cluster.local.directory.shape import RpcPorts
-from cluster.master.roster import Change, Roster
+from cluster.master.consensus.roster import Change, Roster
 from quarkparsec.errors import Rejected, Unavailable
-from quarkparsec.moving.plan import next_to_grow
-from quarkparsec.placement import control_plane as changes
-from quarkparsec.placement.control_plane import Member
-from quarkparsec.placement.forecast import Cluster, of_growth, of_retirement
-from quarkparsec.placement.survey import Survey
+from quarkparsec.replication.moves.plan import next_to_grow
+from quarkparsec.replication.placement import control_plane as changes
+from quarkparsec.replication.placement.control_plane import Member
+from quarkparsec.replication.placement.forecast import Cluster, of_growth, of_retirement
+from quarkparsec.replication.placement.survey import Survey
 from quarkparsec.root.health import ProcessId, Site
 from quarkparsec.root.survival import majority
 from quarkparsec.root.topology import SlavePlace
@@ -214,7 +214,7 @@ class Hosts(World):
             self._start_member(host)
 
     def _start_member(self, host):
-        """What cluster/etcd/joining.py does for a member without usable data, one request in each tick."""
+        """What cluster/etcd/member.py does for a member without usable data, one request in each tick."""
         etcd, entry = self.etcd, self.etcd.entries.get(host)
         if entry and etcd.data.get(host) == entry.id:
             return

@@ -5,7 +5,11 @@ from functools import cache, partial
 from itertools import combinations
 from typing import NamedTuple
 
-from quarkparsec.placement.control_plane import AbandonMove, BeginMove, MembershipChange
+from quarkparsec.replication.placement.control_plane import (
+    AbandonMove,
+    BeginMove,
+    MembershipChange,
+)
 from quarkparsec.root.survival import majority
 from tests.simulation.checker import require
 from tests.simulation.placement.hosts import PATIENCE_S, Hosts

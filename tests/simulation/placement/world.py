@@ -7,10 +7,10 @@ from collections import Counter, defaultdict
 from random import Random
 from typing import NamedTuple
 
-from quarkparsec.interfaces.effects import Tick
-from quarkparsec.moving import states
-from quarkparsec.moving.movers import Movers
-from quarkparsec.placement.autopilot import Autopilot, Situation, Split
+from quarkparsec.primitives.effects import Tick
+from quarkparsec.replication.moves import states
+from quarkparsec.replication.moves.movers import Movers
+from quarkparsec.replication.placement.autopilot import Autopilot, Situation, Split
 from quarkparsec.root.health import NOBODY, HealthTracker, ProcessId, Site
 from quarkparsec.root.load.minute import LastMinute
 from quarkparsec.root.states import Held, Rearranged
@@ -24,7 +24,7 @@ from quarkparsec.wire.health import (
     SlaveReport,
     Upkeep,
 )
-from quarkparsec.wire.routing import CoreUse, Tally
+from quarkparsec.wire.load import CoreUse, Tally
 
 TICK_S = 10
 MB = 2**20

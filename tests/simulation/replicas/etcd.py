@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from cluster.master.etcd import Access, Etcd, encode
+from cluster.master.consensus.etcd_client import Access, Etcd, encode
 from quarkparsec.errors import Unavailable
 from quarkparsec.root.root_log import FIRST, LAST, LEADER
 from tests.serializability.violation import require

@@ -12,12 +12,12 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from cluster.limits import COPIED_BLOCKS_BYTES_MAX, LEASE_RENEWAL_MS, REPORT_MS
-from cluster.master.etcd_log import STANDBY_WAIT_MS, Deposed, EtcdLog, LogStore
-from cluster.master.leadership import LeaderLease
+from cluster.master.consensus.etcd_log import STANDBY_WAIT_MS, Deposed, EtcdLog, LogStore
+from cluster.master.consensus.leadership import LeaderLease
 from cluster.master.standby import STANDBY_POLL_MS
 from quarkparsec.errors import DiskFault, Unavailable
-from quarkparsec.interfaces.effects import Persist, Persisted, WakeAt
 from quarkparsec.limits import RESPONSE_TIMEOUT_MS
+from quarkparsec.primitives.effects import Persist, Persisted, WakeAt
 from quarkparsec.root.failover.eligibility import Eligibility
 from quarkparsec.root.failover.leader_transfer import LeaderTransfer, Transferee, reach_of
 from quarkparsec.root.failover.master_failover import CopyChain, LogState, Wait

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from typing import Any, Final
 
-from cluster.master import etcd_log
-from cluster.master.etcd import was_created
-from cluster.master.etcd_log import Claim, EtcdLog
+from cluster.master.consensus import etcd_log
+from cluster.master.consensus.etcd_client import was_created
+from cluster.master.consensus.etcd_log import Claim, EtcdLog
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.interfaces.store import Reader, Store, WriteBatch
+from quarkparsec.primitives.store import Reader, Store, WriteBatch
 from quarkparsec.replication import leader
 from quarkparsec.replication.leader import Leader
 from quarkparsec.root import machine as root_machine
@@ -19,7 +19,7 @@ from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.root_log import FIRST, LAST, LEADER, Position
 from quarkparsec.root.topology import ShardGroup, Topology
 from quarkparsec.shard import shard_chain
-from quarkparsec.shard.blocks.pruning import collect
+from quarkparsec.shard.blocks.splitting import collect
 from quarkparsec.shard.machine import ShardMachine
 from quarkparsec.types import Hash32, ShardId
 from tests.simulation.sabotage_lanes import Patch

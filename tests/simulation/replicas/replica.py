@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from quarkparsec.errors import Corrupt, DiskFault, Unavailable
-from quarkparsec.interfaces.effects import Persist, Persisted
-from quarkparsec.interfaces.store import MemoryStore, Store
+from quarkparsec.primitives.effects import Persist, Persisted
+from quarkparsec.primitives.store import MemoryStore, Store
 from quarkparsec.replication.leader import lead
 from quarkparsec.replication.lifecycle import (
     CloseReplica,
@@ -19,11 +19,11 @@ from quarkparsec.replication.lifecycle import (
     Task,
 )
 from quarkparsec.replication.secondary import Secondary
+from quarkparsec.replication.state_sync.block_replayer import BlockReplayer
 from quarkparsec.root.topology import ShardGroup
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.stored import read_place
-from quarkparsec.sync.block_replayer import BlockReplayer
 from quarkparsec.types import Epoch, Hash32, ShardId
 from tests.serializability.violation import require
 from tests.simulation.disk import Disk

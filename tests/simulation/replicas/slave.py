@@ -10,9 +10,8 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from cluster.limits import DISK_LOOK_MS, RECONNECT_DELAY_MS, REPORT_MS
-from quarkparsec.interfaces.effects import Tick
-from quarkparsec.interfaces.store import MemoryStore
-from quarkparsec.replication.applied_position import read_replica
+from quarkparsec.primitives.effects import Tick
+from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.replication.leader import Regrouped
 from quarkparsec.replication.lifecycle import (
     Event,
@@ -22,6 +21,7 @@ from quarkparsec.replication.lifecycle import (
     Regroup,
     Task,
 )
+from quarkparsec.replication.stream import read_replica
 from quarkparsec.root.topology import Topology
 from quarkparsec.shard.blocks.splitting import half_batch
 from quarkparsec.shard.events import DatabaseSplit, SplitDatabase

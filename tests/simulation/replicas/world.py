@@ -18,18 +18,17 @@ from random import Random
 from typing import Any, Final, NamedTuple
 from unittest.mock import patch
 
-from cluster.master import etcd_log
-from cluster.master.etcd_log import EtcdLog
+from cluster.master.consensus import etcd_log
+from cluster.master.consensus.etcd_log import EtcdLog
 from quarkparsec.chain.block import RootBlock, ShardBlock
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.replication import lifecycle, stream
-from quarkparsec.replication.applied_position import read_applied_position
 from quarkparsec.replication.leader import Leader
 from quarkparsec.replication.secondary import FellBehind
-from quarkparsec.replication.stream import ToReplica
+from quarkparsec.replication.stream import ToReplica, read_applied_position
 from quarkparsec.root import root_log
 from quarkparsec.root import states as root_states
-from quarkparsec.root.failover import failure_detector, promotions
+from quarkparsec.root.failover import promotions, shard_failover
 from quarkparsec.root.genesis import first_batch
 from quarkparsec.root.log_replayer import LogReplayer
 from quarkparsec.root.root_log import read_position
@@ -74,8 +73,8 @@ SMALL_LIMITS: Final = (
     (lifecycle, "REPLICA_RETRY_MS", (1,)),
     (promotions, "REPLICA_RESPONSE_MS", (100,)),
     (promotions, "TRANSFER_MS", (30, 300)),
-    (failure_detector, "LEADER_GRACE_MS", (0,)),
-    (failure_detector, "LEADER_STUCK_MS", (200, 1_000)),
+    (shard_failover, "LEADER_GRACE_MS", (0,)),
+    (shard_failover, "LEADER_STUCK_MS", (200, 1_000)),
     (root_log, "LOG_ENTRIES_MAX", (4,)),
     (root_log, "TRIM_INTERVAL", (2,)),
     (root_log, "LOG_PART_BYTES", (500,)),

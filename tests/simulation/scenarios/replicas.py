@@ -3,7 +3,7 @@
 from unittest.mock import patch
 
 from quarkparsec.chain.rules import RuleChange
-from quarkparsec.interfaces.effects import Tick
+from quarkparsec.primitives.effects import Tick
 from quarkparsec.replication import stream
 from quarkparsec.replication.leader import ReplicaSaid
 from quarkparsec.replication.secondary import FellBehind

@@ -5,7 +5,7 @@ from contextlib import suppress
 from quarkparsec.chain.block import SWEPT
 from quarkparsec.chain.rules import LATEST_REVISION, RuleChange
 from quarkparsec.errors import Rejected
-from quarkparsec.interfaces.effects import Persisted
+from quarkparsec.primitives.effects import Persisted
 from quarkparsec.root.states import AllUpgraded, WritingRootBlock
 from quarkparsec.shard.events import BlockCommitted, SplitDatabase, SplitPool
 from quarkparsec.versions import FIRST_MARK, TRUE_BLOCKS_MARK

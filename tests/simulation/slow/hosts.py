@@ -10,7 +10,7 @@ from random import Random
 from typing import Any, Final, NamedTuple
 from unittest.mock import patch
 
-from quarkparsec.interfaces.effects import Stopwatch
+from quarkparsec.primitives.effects import Stopwatch
 from quarkparsec.runners import dispatch
 from quarkparsec.runners.batch import Batches
 from quarkparsec.runners.outcome import Failed

@@ -12,7 +12,7 @@ from random import Random
 from typing import Any, Final
 
 from quarkparsec.chain.transaction import Transaction
-from quarkparsec.interfaces.effects import Stopwatch
+from quarkparsec.primitives.effects import Stopwatch
 from quarkparsec.shard.events import BlockCommitted
 from quarkparsec.shard.machine import ShardMachine
 from quarkparsec.types import ShardId

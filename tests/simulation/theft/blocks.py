@@ -8,7 +8,7 @@ from quarkparsec.chain.members.attestations import Certificate, Statement, split
 from quarkparsec.chain.members.proposals import Proposal
 from quarkparsec.chain.rules import LATEST_REVISION, RuleChange
 from quarkparsec.chain.signed import BlockSignature, SignedBlock, appointment_text, numbered
-from quarkparsec.following.block_range import BlockRange
+from quarkparsec.network.block_range import BlockRange
 from quarkparsec.root.blocks import build_root_block
 from quarkparsec.root.epoch_plan import plan_epoch
 from quarkparsec.root.genesis import genesis_root_block

@@ -10,23 +10,23 @@ from functools import cache, partial
 from itertools import permutations
 from types import SimpleNamespace
 
-from quarkparsec.audit.backup_proof import prove_backup
-from quarkparsec.audit.findings import Findings
-from quarkparsec.audit.root_chain import check_root_chain
 from quarkparsec.chain.members.quorum import Quorum
 from quarkparsec.chain.revisions import CERTIFIED_LANDMARKS, LATEST_REVISION
 from quarkparsec.errors import InvalidInput, QuarkparsecError
-from quarkparsec.following.block_proof import BlockProof, pack_headers
-from quarkparsec.following.certified_chain import check_certified
-from quarkparsec.following.root_download import RootDownload, certified_page, signed_page
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.maintenance.audit.backup_proof import prove_backup
+from quarkparsec.maintenance.audit.findings import Findings
+from quarkparsec.maintenance.audit.root_chain import check_root_chain
+from quarkparsec.network.block_proof import BlockProof, pack_headers
+from quarkparsec.network.certified_chain import check_certified
+from quarkparsec.network.root_download import RootDownload, certified_page, signed_page
+from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.root import store as rows
 from quarkparsec.root.block_rows import encode_row
-from quarkparsec.root.following.role import restored_batch
 from quarkparsec.root.members.answers import quorum_changes
 from quarkparsec.root.members.certificates import Certificates
 from quarkparsec.root.members.landmarks import LandmarkScan, LandmarkStatement
-from quarkparsec.root.retention.pruner import RootPruner
+from quarkparsec.root.retention import RootPruner
+from quarkparsec.root.signers.role import restored_batch
 from quarkparsec.root.store import RootStore
 from tests.root.idle_chain import prune
 from tests.serializability.violation import Violation, require

@@ -2,20 +2,20 @@
 
 from contextlib import suppress
 
-from quarkparsec.audit.rewinding import Rewind
 from quarkparsec.chain.members.attestations import Attestation
 from quarkparsec.crypto.signatures import sign_text
 from quarkparsec.errors import InvalidInput, Unavailable
-from quarkparsec.following.block_range import BlockRange
-from quarkparsec.following.evidence import Evidence
-from quarkparsec.following.follower import Follower
-from quarkparsec.following.signed_chain import SignedChain
-from quarkparsec.following.sources import Answer, Request, read_answer
-from quarkparsec.interfaces.effects import Persist, Persisted
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.maintenance.audit.rewinding import Rewind
+from quarkparsec.network.block_range import BlockRange
+from quarkparsec.network.evidence import Evidence
+from quarkparsec.network.follower import Follower
+from quarkparsec.network.signed_chain import SignedChain
+from quarkparsec.network.sources import Answer, Request, read_answer
+from quarkparsec.primitives.effects import Persist, Persisted
+from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.root.directory import Directory
-from quarkparsec.root.following.role import NetworkSettings
 from quarkparsec.root.machine import RootMachine
+from quarkparsec.root.signers.role import NetworkSettings
 from quarkparsec.root.states import ClockRead, EpochCommitted, Refuted
 from quarkparsec.root.store import RootStore, block_batch, topology_batch, upgrade_batch
 from quarkparsec.root.topology import first_topology

@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from collections import Counter
 
+from quarkparsec.replication.txpools.crash_guard import BANNED, CRASHES_MAX, VISITING_SUSPECT_MS
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.types import home_key, shard_of
-from quarkparsec.waiting.crash_guard import BANNED, CRASHES_MAX, VISITING_SUSPECT_MS
 from tests.serializability.violation import require
 from tests.shard.txpool.senders import KEY, signed
 from tests.simulation.waiting.slave import Slave

@@ -6,14 +6,14 @@ from contextlib import suppress
 
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT
 from quarkparsec.errors import Elsewhere, Rejected
+from quarkparsec.replication.txpools import holdings
+from quarkparsec.replication.txpools.crash_guard import CrashRecord, calls_among
+from quarkparsec.replication.txpools.replicator import WaitingMachine
+from quarkparsec.replication.txpools.session import by_own_clock
 from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.shard.txpool.stranded import copy_of
 from quarkparsec.state.account import Account
-from quarkparsec.waiting import holdings
-from quarkparsec.waiting.crash_guard import CrashRecord, calls_among
-from quarkparsec.waiting.machine import WaitingMachine
-from quarkparsec.waiting.session import by_own_clock
 from tests.shard.txpool.senders import KEY, RICH, RULES
 
 

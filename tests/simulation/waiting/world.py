@@ -14,11 +14,11 @@ from unittest.mock import patch
 
 from quarkparsec.errors import Elsewhere
 from quarkparsec.operator_limits import Limits
+from quarkparsec.replication.txpools import replicator, session
 from quarkparsec.root.topology import Move, SlavePlace, first_topology
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.txpool import stranded
 from quarkparsec.types import home_key, shard_of
-from quarkparsec.waiting import machine, session
 from tests.serializability.violation import require
 from tests.shard.txpool.senders import KEY, signed
 from tests.simulation.waiting.slave import Slave
@@ -63,7 +63,7 @@ class World:
         with (
             patch.multiple(session, **sizes),
             patch.object(
-                machine, "FILL_STEPS_MAX", self.random.choice([1, 5, machine.FILL_STEPS_MAX])
+                replicator, "FILL_STEPS_MAX", self.random.choice([1, 5, replicator.FILL_STEPS_MAX])
             ),
             patch.object(stranded, "decode_transaction", lambda raw, *_, **__: self.signed[raw]),
         ):

@@ -14,11 +14,11 @@ import psutil
 
 from cluster.configuration.cluster_file import load_config
 from cluster.configuration.genesis_file import import_file, load_genesis
-from cluster.following.source_client import _decode
+from cluster.network.source_client import _decode
 from quarkparsec.errors import QuarkparsecError
-from quarkparsec.following.evidence import Evidence
 from quarkparsec.jsonrpc.methods.development.arguments import parse_typed_data
 from quarkparsec.jsonrpc.methods.development.dumps import parse_dump
+from quarkparsec.network.evidence import Evidence
 
 MEMORY_BYTES = 400 * 2**20
 PROCESSOR_S = 120

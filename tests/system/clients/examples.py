@@ -10,13 +10,13 @@ from typing import Any, Final, NamedTuple
 
 from quarkparsec.chain.rules import RuleChange
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.following.tenure_exchange import pack_succession
 from quarkparsec.jsonrpc.rpc_error import (
     INVALID_PARAMS,
     METHOD_NOT_FOUND,
     REVERTED,
     SERVER_ERROR,
 )
+from quarkparsec.network.tenure_exchange import pack_succession
 from tests.simulation.clusters.forger import Epoch, signed
 from tests.simulation.clusters.node import address_of
 from tests.system.clients.scene import FEES, SOMEBODY, TRANSFER, Scene

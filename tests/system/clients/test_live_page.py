@@ -16,7 +16,7 @@ from click.testing import CliRunner
 from cluster import ROOT
 from cluster.commands import compile_lua
 from cluster.commands.access import new_token
-from cluster.following.evidence_files import EVIDENCE_FOLDER
+from cluster.network.evidence_files import EVIDENCE_FOLDER
 from tests.patience import PATIENCE_S, wait_for
 from tests.system.clients.toolbox import CHROMIUM, KEYS, Toolbox, chromium_needed, node_needed
 from tests.system.processes.running_cluster import RunningCluster

@@ -11,7 +11,7 @@ from cluster import ROOT
 from quarkparsec.chain.rules import RuleChange
 from quarkparsec.codec.quantities import data, parse_data
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.root.following.authority import Authority
+from quarkparsec.root.signers.authority import Authority
 from tests.chain.members import certificate_vectors as vectors
 from tests.patience import wait_for
 from tests.simulation.clusters.node import address_of

@@ -9,7 +9,7 @@ import subprocess
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
-from cluster.disk.free_space import DISK_RESERVE_BYTES
+from cluster.disk.faults import DISK_RESERVE_BYTES
 from tests.needs import ROOT_USER
 
 

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from cluster.commands.auditing.opening import opened
-from quarkparsec.audit.auditor import Auditor
+from quarkparsec.maintenance.audit.auditor import Auditor
 from quarkparsec.root.store import RootStore
 from quarkparsec.types import Epoch
 from tests.patience import wait_for

@@ -14,7 +14,7 @@ from typing import Final
 
 import pytest
 
-from cluster.disk.free_space import DISK_RESERVE_BYTES
+from cluster.disk.faults import DISK_RESERVE_BYTES
 from tests.patience import wait_for
 from tests.settings import amount
 from tests.system.faults.damage import fill

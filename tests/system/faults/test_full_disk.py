@@ -10,7 +10,7 @@ import pytest
 import requests
 from eth_account.signers.local import LocalAccount
 
-from cluster.disk.free_space import DISK_RESERVE_BYTES
+from cluster.disk.faults import DISK_RESERVE_BYTES
 from cluster.local.console.troubles import troubles_of
 from tests.system.faults.damage import fill, small_disk
 from tests.system.processes.json_rpc import JsonRpc, Refused

@@ -15,7 +15,7 @@ from cluster.disk.binding import plyvel
 from cluster.disk.durable import make_folder, sync_file, write_file
 from cluster.disk.leveldb import LevelDBStore, Sharers
 from cluster.disk.manifest import logs_of
-from quarkparsec.interfaces.store import MemoryStore, Reader
+from quarkparsec.primitives.store import MemoryStore, Reader
 from tests.simulation.disk import Disk
 from tests.system.faults.disk_image import DiskImage, mounted_image
 

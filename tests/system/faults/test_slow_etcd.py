@@ -7,7 +7,7 @@ from contextlib import ExitStack, closing, contextmanager
 
 import pytest
 
-from cluster.master.etcd import Etcd, put, was_created
+from cluster.master.consensus.etcd_client import Etcd, put, was_created
 from tests.cluster.master.winning import keep, won
 from tests.cluster.one_loop import make_identity
 from tests.cluster.running_etcd import ANSWER_MS, running_etcd
@@ -41,7 +41,9 @@ def slow_syncs(pid, folder):
 
 def test_a_master_keeps_leading_while_it_writes(tmp_path, monkeypatch):
     """There is one member, because elections take a random time."""
-    monkeypatch.setattr("cluster.master.leadership.SLOW_LEASES", 50)  # for a busy machine
+    monkeypatch.setattr(
+        "cluster.master.consensus.leadership.SLOW_LEASES", 50
+    )  # for a busy machine
 
     async def scene(etcd, client):
         leadership = await won(etcd, "leader", "master-0")

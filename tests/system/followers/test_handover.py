@@ -8,11 +8,11 @@ import pytest
 import requests
 from eth_account import Account
 
-from cluster.commands.following.handover import _risk_of_resuming
-from cluster.following.forwarding import SOURCE_WAIT_MS
-from cluster.following.keys import add_key
-from quarkparsec.following.block_range import BlockRange
+from cluster.commands.producer.handover import _risk_of_resuming
+from cluster.network.forwarding import SOURCE_WAIT_MS
+from cluster.network.keys import add_key
 from quarkparsec.jsonrpc.rpc_error import LIMIT_EXCEEDED, PRUNED_HISTORY, UNAVAILABLE
+from quarkparsec.network.block_range import BlockRange
 from tests.patience import PATIENCE_S, wait_for
 from tests.system.followers.clusters import (
     BOB,

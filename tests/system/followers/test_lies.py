@@ -13,11 +13,11 @@ import pytest
 import requests
 
 from cluster.configuration.genesis_file import load_genesis
-from cluster.following.keys import DEVNET_KEY
+from cluster.network.keys import DEVNET_KEY
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.commitments import root_state_root
 from quarkparsec.chain.signed import BlockSignature
-from quarkparsec.following.block_range import BlockRange
+from quarkparsec.network.block_range import BlockRange
 from tests.patience import wait_for
 from tests.system.followers.clusters import (
     catch_up,

@@ -14,13 +14,13 @@ from cluster import ROOT
 from cluster.commands.auditing.command import main as audit
 from cluster.commands.backups.backup import main as backup
 from cluster.commands.export_genesis import main as export_genesis
-from cluster.commands.following.rewind import main as rewind
-from cluster.commands.following.verify import main as verify
 from cluster.commands.loadtest import token
 from cluster.commands.operating.change_rules import main as change_rules
 from cluster.commands.operating.spread import main as spread
 from cluster.commands.operating.status import main as status
-from cluster.disk.free_space import DISK_RESERVE_BYTES
+from cluster.commands.producer.rewind import main as rewind
+from cluster.commands.verifying.verify import main as verify
+from cluster.disk.faults import DISK_RESERVE_BYTES
 from quarkparsec.crypto.keccak import keccak
 from tests.cluster.commands.backups.restoring import restored, run
 from tests.patience import PATIENCE_S, wait_for

@@ -16,9 +16,9 @@ import requests
 from aiohttp import web
 
 from cluster.commands.backups.backup import back_up
-from cluster.following.keys import add_key
-from quarkparsec.interfaces.progress import untracked
-from quarkparsec.root.following.role import StoredRole
+from cluster.network.keys import add_key
+from quarkparsec.primitives.progress import untracked
+from quarkparsec.root.signers.role import StoredRole
 from tests.cluster.free_port import free_port
 from tests.patience import PATIENCE_S, wait_for
 from tests.releases.stored import files_of, rows_of

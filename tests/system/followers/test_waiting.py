@@ -7,13 +7,13 @@ from types import SimpleNamespace
 import pytest
 
 from cluster.configuration.genesis_file import DEVNET
-from cluster.following.forwarding import Forwarder
 from cluster.local.joining import chain
 from cluster.local.joining.chain import Joining, begun_chain, followed_chain, wait_for_source
+from cluster.network.forwarding import Forwarder
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Unavailable
-from quarkparsec.following.sources import Sources
-from quarkparsec.interfaces.progress import untracked
+from quarkparsec.network.sources import Sources
+from quarkparsec.primitives.progress import untracked
 from quarkparsec.wire.network import NetworkStatus, SourceStatus
 from tests.cluster.free_port import free_port
 from tests.system.followers.sources import source

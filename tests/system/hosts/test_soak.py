@@ -5,7 +5,7 @@ import shutil
 import orjson
 import pytest
 from benchmarks.command import main
-from benchmarks.soak import etcd_warm_up, hosts_command, proxy, visitors
+from benchmarks.soak import consortium, hosts_command, proxy, visitors
 from benchmarks.soak.faults import Fault, Kind
 from click.testing import CliRunner
 
@@ -19,7 +19,7 @@ FAULTS = [Fault(2, Kind.KILLED, 1), Fault(4, Kind.PAUSED, 1), Fault(1, Kind.CUT_
 def test_all_is_committed_and_every_host_has_the_receipts(tmp_path, monkeypatch):
     monkeypatch.setattr(hosts_command, "Network", Network)
     monkeypatch.setattr(hosts_command, "plan", lambda *_: iter(FAULTS))
-    monkeypatch.setattr(etcd_warm_up, "ENTRIES", 10)
+    monkeypatch.setattr(consortium, "ENTRIES", 10)
     monkeypatch.setattr(proxy, "ATTEMPT_S", 30)
     monkeypatch.setattr(proxy, "PATIENCE_S", PATIENCE_S)
     monkeypatch.setattr(visitors, "DRAIN_S", PATIENCE_S)

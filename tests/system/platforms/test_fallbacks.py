@@ -16,7 +16,7 @@ from hypothesis import strategies as st
 from quarkparsec.crypto import keccak, secp256k1
 from quarkparsec.crypto.signatures import CURVE_ORDER
 from quarkparsec.errors import InvalidInput
-from quarkparsec.interfaces import libraries
+from quarkparsec.primitives import libraries
 from quarkparsec.runners.evm import precompiles
 from quarkparsec.runners.evm.precompiles import alt_bn128, alt_bn128_py_ecc, blake2f
 from tests.crypto.binding import BINDING

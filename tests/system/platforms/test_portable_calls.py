@@ -15,7 +15,7 @@ from cluster import ROOT
 from cluster.disk import bounded, faults
 from cluster.gateway.port import shared_port
 from cluster.local.directory import hosts
-from cluster.runtime import core_meter
+from cluster.runtime import cores
 from cluster.runtime.cores import usable_cores
 
 ONLY_LINUX: Final = re.compile(
@@ -62,7 +62,7 @@ def test_cores_are_counted_without_affinity_and_cgroups(monkeypatch, tmp_path) -
 def test_all_idle_cores_count_without_affinity_and_iowait(monkeypatch) -> None:
     monkeypatch.delattr(os, "sched_getaffinity", raising=False)
     monkeypatch.setattr(psutil, "cpu_times", lambda **_: [SimpleNamespace(idle=2)] * 7)
-    assert core_meter._read([]).idle_s == 14
+    assert cores._read([]).idle_s == 14
 
 
 def test_gateways_share_memory_without_a_file_that_is_only_in_memory(monkeypatch) -> None:

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from contextlib import closing, contextmanager
 
 from cluster.configuration.cluster_file import Endpoint, load_config
-from cluster.master.etcd import Access, Etcd
+from cluster.master.consensus.etcd_client import Access, Etcd
 from quarkparsec.errors import Unavailable
 from tests import pausing
 from tests.patience import wait_for

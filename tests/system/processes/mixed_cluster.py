@@ -13,7 +13,7 @@ from cluster.configuration.cluster_file import load_config
 from cluster.disk.binding import plyvel
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.launcher import processes
-from cluster.runtime.lifeline import tied_environment
+from cluster.runtime.signals import tied_environment
 from quarkparsec.versions import FORMAT_ROW
 from tests.patience import PATIENCE_S, wait_for
 from tests.system.processes.json_rpc import JsonRpc, NoAnswer, Refused

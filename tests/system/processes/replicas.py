@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Final
 
 from cluster.disk.leveldb import LevelDBStore
-from quarkparsec.replication.applied_position import read_applied_position
+from quarkparsec.replication.stream import read_applied_position
 from tests.replication.comparing import compare_replicas
 
 REPLICAS: Final = 3

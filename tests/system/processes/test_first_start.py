@@ -15,7 +15,7 @@ import pytest
 from web3 import HTTPProvider, Web3
 
 from cluster.configuration.genesis_file import DEVNET
-from quarkparsec.interfaces.progress import MANY_STEPS
+from quarkparsec.primitives.progress import MANY_STEPS
 from tests.patience import PATIENCE_S, wait_for
 from tests.system.processes.running_cluster import ROOT
 

@@ -14,7 +14,7 @@ import pytest
 from web3 import Web3
 
 from cluster.configuration.cluster_file import load_config
-from cluster.master.etcd import Access, Etcd, get
+from cluster.master.consensus.etcd_client import Access, Etcd, get
 from tests.cluster.free_port import free_port
 from tests.patience import PATIENCE_S, wait_for
 from tests.system.processes.failover import (

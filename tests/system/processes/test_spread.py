@@ -8,9 +8,9 @@ from web3.exceptions import Web3RPCError
 from cluster.commands.auditing.command import main as audit
 from cluster.commands.backups.backup import main as backup
 from cluster.commands.export_genesis import main as export_genesis
-from cluster.commands.following.verify import main as verify
 from cluster.commands.loadtest import token
 from cluster.commands.operating.change_rules import main as change_rules
+from cluster.commands.verifying.verify import main as verify
 from cluster.testing import start_chain
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.state.spreading import SPREAD_ADDRESS

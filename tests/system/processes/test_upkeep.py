@@ -14,7 +14,7 @@ from click.testing import CliRunner
 from cluster.commands.backups import backup
 from cluster.commands.operating import status
 from cluster.disk.last_backup import LAST_BACKUP_FILE
-from cluster.following.keys import KEY_FILE
+from cluster.network.keys import KEY_FILE
 from tests.cluster.access.keys import write_certificate
 from tests.cluster.metrics.queries import Scrape
 from tests.patience import wait_for

@@ -13,8 +13,8 @@ from typing import Final
 from cluster.bus.identity import Identity, load_identity
 from cluster.configuration.cluster_file import Backup
 from cluster.disk.workspace import interruptible
-from cluster.runtime.lifeline import end_with_parent
-from cluster.runtime.system_errors import explain
+from cluster.runtime.exit_status import explain
+from cluster.runtime.signals import end_with_parent
 from quarkparsec.codec.json_text import read_typed_json
 
 REASON_LETTERS_MAX: Final = 1_000

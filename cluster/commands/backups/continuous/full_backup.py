@@ -26,12 +26,12 @@ from cluster.configuration.cluster_file import Backup
 from cluster.disk.durable import make_folder
 from cluster.disk.workspace import careful_writer
 from cluster.runtime import exit_status
-from quarkparsec.backups import layout
-from quarkparsec.backups.layout import BlockId, Manifest
-from quarkparsec.backups.repository import Repository
-from quarkparsec.backups.retention import expire
 from quarkparsec.chain.header import Header
 from quarkparsec.errors import QuarkparsecError, Unavailable
+from quarkparsec.maintenance.backups import layout
+from quarkparsec.maintenance.backups.layout import BlockId, Manifest
+from quarkparsec.maintenance.backups.repository import Repository
+from quarkparsec.maintenance.backups.retention import expire
 
 NICENESS: Final = 5
 """A third of the share that each of the chain's processes gets. With less, a busy machine would hardly finish."""

@@ -13,8 +13,8 @@ from click.core import ParameterSource
 
 from cluster.command_line.command import Option
 from cluster.command_line.options import UserPath, together
-from quarkparsec.backups.restore_plan import RestoreTarget
-from quarkparsec.backups.settings import parse_bucket_url
+from quarkparsec.maintenance.backups.restore_plan import RestoreTarget
+from quarkparsec.maintenance.backups.settings import parse_bucket_url
 
 HEADING: Final = "From a continuous backup"
 

@@ -13,13 +13,17 @@ from cluster.backups.encryption import Identities
 from cluster.backups.place import open_place
 from cluster.commands.backups.backup_file import BackupReader
 from cluster.disk.workspace import careful_writer, leave_room
-from quarkparsec.backups.block_import import BlockImport
-from quarkparsec.backups.repository import Repository
-from quarkparsec.backups.restore_plan import RestorePlan, RestoreTarget, utc_text
-from quarkparsec.backups.roll_forward import Allowances, RollForward, check_reaches_certified
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Corrupt, InvalidInput
-from quarkparsec.interfaces.progress import Step, Track
+from quarkparsec.maintenance.backups.block_import import BlockImport
+from quarkparsec.maintenance.backups.repository import Repository
+from quarkparsec.maintenance.backups.restore_plan import RestorePlan, RestoreTarget, utc_text
+from quarkparsec.maintenance.backups.roll_forward import (
+    Allowances,
+    RollForward,
+    check_reaches_certified,
+)
+from quarkparsec.primitives.progress import Step, Track
 
 
 class RepositoryReader:

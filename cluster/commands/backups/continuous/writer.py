@@ -6,15 +6,18 @@ The leading master starts it. In each round, it stores the new blocks, starts a 
 
 from __future__ import annotations
 
+import asyncio
 import select
 import subprocess
 import sys
 import time
+from collections.abc import Sequence
 from contextlib import closing, suppress
 from functools import partial
-from typing import Final
+from typing import Any, Final, cast
 
 import msgspec
+from msgspec.structs import replace
 
 from cluster.access.former_secrets import cluster_mark, former_marks
 from cluster.backups.encryption import Recipients
@@ -22,17 +25,30 @@ from cluster.backups.place import open_place
 from cluster.backups.writer_link import ROUND_MS, WriterReport, child_environment, command_of
 from cluster.bus.identity import Identity
 from cluster.commands.backups.bus_client import BusClient
-from cluster.commands.backups.continuous.chain_reader import ChainReader
 from cluster.commands.backups.continuous.child import reason_of, started
 from cluster.configuration.cluster_file import Backup, load_secrets
 from cluster.runtime import exit_status
-from quarkparsec.backups.block_writer import BlockWriter, StoredEnd
-from quarkparsec.backups.layout import Manifest
-from quarkparsec.backups.repository import Repository
-from quarkparsec.backups.retention import FullBackupRetries, is_full_due, reaches_head
-from quarkparsec.backups.settings import parse_period_s
-from quarkparsec.errors import QuarkparsecError
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.members.attestations import Certificate
+from quarkparsec.errors import PrunedHistory, QuarkparsecError, Unavailable
+from quarkparsec.maintenance.backups.block_writer import BlockWriter, StoredEnd
+from quarkparsec.maintenance.backups.layout import Manifest
+from quarkparsec.maintenance.backups.repository import Repository
+from quarkparsec.maintenance.backups.retention import FullBackupRetries, is_full_due, reaches_head
+from quarkparsec.maintenance.backups.settings import parse_period_s
+from quarkparsec.maintenance.backups.timelines import KeptBlocks
+from quarkparsec.network.block_range import BlockRange
+from quarkparsec.network.range_assembly import read_range
+from quarkparsec.root.topology import Topology
+from quarkparsec.shard.queries.query import Query, Result, ShardQuery
+from quarkparsec.shard.queries.table import encode_query, read_response
+from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.health import BackupStatus
+from quarkparsec.wire.members import ReadCertificate
+from quarkparsec.wire.network import NetworkQuery, ReadSignedRoots, ShowSuccession, SignedRoots
+from quarkparsec.wire.queries import BusMessage, Encoded, QueryRequest, Response
+from quarkparsec.wire.root_queries import ChainEnds, ReadChainEnds, ReadRootBlock
 
 RETRY_MS: Final = 1_000
 """The rest after a round that has failed."""
@@ -45,6 +61,64 @@ LISTING_S: Final = 30
 
 DRAFT_DELETION_S: Final = 5
 """How long a full backup that is told to end may take to delete its draft."""
+
+
+# A running cluster's blocks for its continuous backup. They are read over the bus, as a gateway reads them for a
+# follower, so they need no port, token or budget of JSON-RPC.
+
+
+class ChainReader:
+    """Implements `BlockSource`. It asks only one master, so it gets nothing once another one leads."""
+
+    def __init__(self, genesis: Genesis, client: BusClient, master: str) -> None:
+        self._genesis: Final = genesis
+        self._client: Final = client
+        self._master: Final = master
+
+    def kept(self) -> KeptBlocks:
+        ends = self._client.request_master(self._master, ReadChainEnds(), ChainEnds)
+        return KeptBlocks(max(ends.oldest, self._genesis.first_block), ends.head, ends.follows)
+
+    def block(self, number: int) -> RootBlock:
+        found = self._client.request_master(self._master, ReadRootBlock(number, b""), Encoded)
+        return RootBlock.decode(found.value)
+
+    def certificate(self, block: int) -> Certificate | None:
+        found = self._client.request_master(self._master, ReadCertificate(block), BusMessage)
+        return Certificate.decode(found.value) if isinstance(found, Encoded) else None
+
+    def block_range(self, first: int, count: int, *, is_signed: bool) -> BlockRange | None:
+        reader = _RangeReader(self._client, self._master, is_signed=is_signed)
+        # Before Python 3.12, `asyncio.run` would turn the whole result into text, which costs more than reading it.
+        with closing(asyncio.new_event_loop()) as loop:
+            return loop.run_until_complete(read_range(reader, first, count))
+
+
+class _RangeReader:
+    """Implements `RangeReader`. Its methods block, because nothing else runs in their event loop."""
+
+    def __init__(self, client: BusClient, master: str, *, is_signed: bool) -> None:
+        self._client: Final = client
+        self._master: Final = master
+        self._is_signed: Final = is_signed
+
+    async def ask_master(self, query: NetworkQuery | ShowSuccession) -> Message:
+        asked = replace(cast("ReadSignedRoots", query), is_signed=self._is_signed)
+        try:
+            return self._client.request_master(self._master, asked, SignedRoots)
+        except Unavailable as error:
+            if isinstance(error, PrunedHistory) or not self._is_signed:
+                raise
+            return SignedRoots([], [], b"")  # the cluster can't sign, at least now
+
+    async def request_all(self, queries: Sequence[Query[Any, Result]]) -> Sequence[Result]:
+        ends = self._client.request_master(self._master, ReadChainEnds(), ChainEnds)
+        topology, results = Topology.decode(ends.topology), []
+        for query in cast("Sequence[ShardQuery[Any, Result]]", queries):
+            request = QueryRequest(query.shard_id, topology.shard_count, encode_query(query))
+            answer = self._client.request_leader(topology, request, Response)
+            results.append(read_response(query, answer.value))
+        return results
 
 
 class FullBackups:

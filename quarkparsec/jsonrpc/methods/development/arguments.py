@@ -7,13 +7,13 @@ from typing import Any, Final, NamedTuple
 from quarkparsec.codec.json_text import read_typed_json
 from quarkparsec.errors import InvalidInput, malformed_as
 from quarkparsec.jsonrpc.arguments.argument import Argument
+from quarkparsec.jsonrpc.arguments.call import parse_loose_count, unpadded
 from quarkparsec.jsonrpc.arguments.scalars import (
     parse_hash,
     parse_recipient,
     parse_uint64,
     parse_uint256,
 )
-from quarkparsec.jsonrpc.arguments.sending import parse_loose_count, unpadded
 from quarkparsec.jsonrpc.methods.development.typed_data import hash_typed_data
 from quarkparsec.limits import CHOSEN_TIME_S_MAX
 from quarkparsec.types import Hash32

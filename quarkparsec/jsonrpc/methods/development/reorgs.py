@@ -11,8 +11,8 @@ from quarkparsec.chain.impersonation import impersonated_in
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.errors import InvalidInput, Rejected
 from quarkparsec.jsonrpc.arguments.argument import Argument
+from quarkparsec.jsonrpc.arguments.call import Sending, parse_sending
 from quarkparsec.jsonrpc.arguments.scalars import parse_bytes
-from quarkparsec.jsonrpc.arguments.sending import Sending, parse_sending
 from quarkparsec.jsonrpc.estimates import is_wallet
 from quarkparsec.jsonrpc.limits import RPC_BATCH_MAX
 from quarkparsec.jsonrpc.method import Cost, Method
@@ -27,7 +27,7 @@ from quarkparsec.jsonrpc.methods.development.sending import (
 from quarkparsec.jsonrpc.next_block import next_rules
 from quarkparsec.jsonrpc.node import DevApi
 from quarkparsec.jsonrpc.rpc_error import invalid_params
-from quarkparsec.queries.accounts import ReadAccount
+from quarkparsec.shard.queries.accounts import ReadAccount
 from quarkparsec.types import Epoch, Recipient
 from quarkparsec.wire.development import NewTransaction, NextBlock, Reorg
 

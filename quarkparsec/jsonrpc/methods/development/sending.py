@@ -22,7 +22,7 @@ from quarkparsec.crypto.signatures import sign
 from quarkparsec.errors import NeedsMoreGas, Rejected, WouldFail
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.block import BLOCK, BlockReference, Tag, resolve_state
-from quarkparsec.jsonrpc.arguments.sending import Sending, parse_sending
+from quarkparsec.jsonrpc.arguments.call import Sending, parse_sending
 from quarkparsec.jsonrpc.call_errors import CallFailed, ExecutionReverted
 from quarkparsec.jsonrpc.estimates import estimate_regardless_of_funds, is_wallet
 from quarkparsec.jsonrpc.method import Client, Cost, Method
@@ -31,7 +31,7 @@ from quarkparsec.jsonrpc.methods.development.signing import keys
 from quarkparsec.jsonrpc.methods.eth import call, fill, state, transactions
 from quarkparsec.jsonrpc.node import DevApi
 from quarkparsec.jsonrpc.views.transaction import pending_transaction_view
-from quarkparsec.queries.accounts import ReadAccount, ReadCode, ReadPendingNonce
+from quarkparsec.shard.queries.accounts import ReadAccount, ReadCode, ReadPendingNonce
 from quarkparsec.state.account import Account, delegate_of
 from quarkparsec.types import Epoch, Gas, Hash32, Recipient, Wei
 from quarkparsec.wire.development import RequireSuccess

@@ -11,7 +11,7 @@ from quarkparsec.jsonrpc.arguments.scalars import parse_bytes, parse_slot
 from quarkparsec.jsonrpc.method import Cost, Method
 from quarkparsec.jsonrpc.methods.development.arguments import ADDRESS, parse_nonce, parse_wei
 from quarkparsec.jsonrpc.node import DevApi
-from quarkparsec.queries.accounts import ReadPendingNonce
+from quarkparsec.shard.queries.accounts import ReadPendingNonce
 from quarkparsec.types import Recipient, Slot
 from quarkparsec.wire.development import AccountChange, ChangeAccount
 

@@ -26,7 +26,7 @@ from quarkparsec.jsonrpc.method import Cost, Method
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.rpc_error import invalid_params
 from quarkparsec.jsonrpc.views.marks import participating
-from quarkparsec.queries.blocks import ReadReceipts
+from quarkparsec.shard.queries.blocks import ReadReceipts
 from quarkparsec.types import Epoch, Wei
 
 

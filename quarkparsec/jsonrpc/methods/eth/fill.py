@@ -11,14 +11,14 @@ from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.block import Tag, resolve_state
-from quarkparsec.jsonrpc.arguments.sending import Sending, parse_sending
+from quarkparsec.jsonrpc.arguments.call import Sending, parse_sending
 from quarkparsec.jsonrpc.estimates import estimate_regardless_of_funds
 from quarkparsec.jsonrpc.method import Client, Cost, Method
 from quarkparsec.jsonrpc.methods.eth.call import check_call
 from quarkparsec.jsonrpc.methods.eth.fees import quoted_base_fee, quoted_tip
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.views.transaction import unsigned_view
-from quarkparsec.queries.accounts import ReadPendingNonce
+from quarkparsec.shard.queries.accounts import ReadPendingNonce
 from quarkparsec.types import WORD_MAX, Wei
 
 

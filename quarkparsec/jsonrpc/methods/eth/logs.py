@@ -23,7 +23,7 @@ from quarkparsec.jsonrpc.rpc_error import (
 from quarkparsec.jsonrpc.searches.logs import FoundLog, search_logs
 from quarkparsec.jsonrpc.streams import Stream, streamed_list
 from quarkparsec.jsonrpc.views.marks import mark
-from quarkparsec.queries.receipt_json import BlockMark, log_view
+from quarkparsec.shard.queries.receipt_json import BlockMark, log_view
 from quarkparsec.types import Epoch, Hash32, Recipient
 from quarkparsec.wire.queries import LogRow
 

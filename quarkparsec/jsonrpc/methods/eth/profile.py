@@ -17,7 +17,7 @@ from quarkparsec.chain.rules import ChainRules, rules_in_force
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.jsonrpc.method import Cost, Method
 from quarkparsec.jsonrpc.node import Node
-from quarkparsec.queries.blocks import ReadOldestState
+from quarkparsec.shard.queries.blocks import ReadOldestState
 from quarkparsec.state.history_contract import HISTORY_ADDRESS
 from quarkparsec.types import Epoch, Hash32, ShardId
 

@@ -30,7 +30,7 @@ from quarkparsec.jsonrpc.rpc_error import (
     invalid_params,
 )
 from quarkparsec.jsonrpc.views.proof import proof_view
-from quarkparsec.queries.accounts import (
+from quarkparsec.shard.queries.accounts import (
     Lend,
     ReadCode,
     ReadPendingNonce,

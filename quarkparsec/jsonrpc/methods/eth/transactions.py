@@ -32,7 +32,7 @@ from quarkparsec.jsonrpc.streams import Stream
 from quarkparsec.jsonrpc.views.marks import index_of, mark
 from quarkparsec.jsonrpc.views.receipt import mined_receipt_view, start_of, with_reason
 from quarkparsec.jsonrpc.views.transaction import pending_transaction_view, transaction_view
-from quarkparsec.queries.blocks import MinedTransaction, ReadEntries
+from quarkparsec.shard.queries.blocks import MinedTransaction, ReadEntries
 from quarkparsec.types import Hash32, Stage
 
 _HASH: Final = Argument("transaction hash", parse_hash)

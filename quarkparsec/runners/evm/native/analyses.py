@@ -10,7 +10,7 @@ from collections.abc import Callable
 from typing import Final, NamedTuple
 
 from quarkparsec.chain.rules import CODE_SIZE_LIMIT_MAX
-from quarkparsec.structures.cache import Cache
+from quarkparsec.primitives.cache import Cache
 
 ANALYSES_MAX: Final = 512
 """Contracts whose analyses are cached. With their codes, they take 14 MB if all have Ethereum's largest size, and

@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+import ctypes
+import mmap
 from collections.abc import Callable, Sequence
 from ctypes import string_at
 from struct import Struct
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple, cast
 
 from msgspec import msgpack
 
 from quarkparsec.chain.fork import FEATURES, PRECOMPILES
+from quarkparsec.kernels.running import new_instance
+from quarkparsec.kernels.subset import address_of
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.evm import interpreter as plain
 from quarkparsec.runners.evm.faults import (
@@ -24,10 +28,18 @@ from quarkparsec.runners.evm.faults import (
 from quarkparsec.runners.evm.frame import Frame
 from quarkparsec.runners.evm.native import layout as at
 from quarkparsec.runners.evm.native.analyses import Analyses
-from quarkparsec.runners.evm.native.arena import guarded_host, shrink
+from quarkparsec.runners.evm.native.batches import BatchHost
 from quarkparsec.runners.evm.native.flushing import Flusher
 from quarkparsec.runners.evm.native.host import END, LASTS, PAY, READ_WORD
-from quarkparsec.runners.evm.native.layout import BOX, WORD, Mailbox, Registers
+from quarkparsec.runners.evm.native.layout import (
+    BOX,
+    FRAMES,
+    KEPT_BYTES,
+    RETURNED,
+    WORD,
+    Mailbox,
+    Registers,
+)
 from quarkparsec.runners.evm.native.requests import Requests
 from quarkparsec.runners.evm.world import World
 from quarkparsec.runners.outcome import BatchCall, BatchResult, ReadWord
@@ -60,6 +72,9 @@ _FAULTS: Final[dict[int, type[Exception]]] = {
     at.OUT_OF_BOUNDS: OutOfBoundsRead,
     at.WRITE_PROTECTION: WriteProtection,
 }
+
+_NO_ACCESS: Final = 0
+_libc: Final = ctypes.CDLL(None, use_errno=True)
 
 
 class MachineCode(NamedTuple):
@@ -312,3 +327,30 @@ class _HostRunner:
         while registers.parent:
             registers = Registers(self._arena[registers.parent :])
             frame.gas += registers.gas
+
+
+# The memory of a host. Before and behind its arena (`layout`) are pages that nothing may touch, so a mistake of the
+# machine ends the process instead of changing its other memory.
+
+
+def guarded_host() -> BatchHost:
+    """Reserve the memory. Raises OSError if the system refuses the addresses."""
+    host = new_instance(BatchHost)
+    for guard in (host.guard_before, host.guard_behind):
+        start, size = ctypes.c_void_p(address_of(guard)), ctypes.c_size_t(len(guard))
+        if _libc.mprotect(start, size, _NO_ACCESS):
+            raise OSError(ctypes.get_errno(), "can't protect the guard pages")
+    return host
+
+
+def shrink(host: BatchHost) -> None:
+    """Give the system back what a transaction with deep calls, a large memory or large logs has touched."""
+    mapped, events = cast("mmap.mmap", host.memory.obj), host.events
+    buffers = events.logs, events.flushed, host.results
+    parts = host.arena[RETURNED:FRAMES], host.arena[FRAMES:], *[one.data for one in buffers]
+    for part in parts:
+        start = address_of(part) - address_of(host.memory)
+        first, last = (
+            end - end % mmap.PAGESIZE for end in (start + KEPT_BYTES, start + len(part))
+        )
+        mapped.madvise(mmap.MADV_DONTNEED, first, last - first)

@@ -15,7 +15,7 @@ from typing import Final
 from gmpy2 import mpz
 
 from quarkparsec.errors import InvalidInput
-from quarkparsec.interfaces.libraries import OptionalLibrary
+from quarkparsec.primitives.libraries import OptionalLibrary
 from quarkparsec.runners.evm.call_data import CallData
 from quarkparsec.runners.evm.precompiles import affine
 

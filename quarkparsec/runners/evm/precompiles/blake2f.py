@@ -6,7 +6,7 @@ from struct import unpack
 from typing import Final
 
 from quarkparsec.errors import InvalidInput
-from quarkparsec.interfaces.libraries import OptionalLibrary
+from quarkparsec.primitives.libraries import OptionalLibrary
 from quarkparsec.runners.evm.call_data import CallData
 
 _INPUT_BYTES: Final = 213

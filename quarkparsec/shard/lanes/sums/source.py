@@ -33,7 +33,7 @@ from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.state.word_table import WordTable
 from quarkparsec.types import RECIPIENT_BYTES, LockType, Recipient, ShardId, ShardKey
 from quarkparsec.wire.borrowing import Need
-from quarkparsec.wire.census import NO_GROUP, SEVERAL_GROUPS, UNKNOWN_GROUP, Census, LegPlan
+from quarkparsec.wire.load import NO_GROUP, SEVERAL_GROUPS, UNKNOWN_GROUP, Census, LegPlan
 from quarkparsec.wire.sums import Fate
 
 PLANNED_SHARE: Final = 0.96

@@ -11,9 +11,8 @@ from typing import Final, NamedTuple
 import aiohttp
 
 from benchmarks.ordinary.flood import STALL_S
-from benchmarks.scale.follower.model import CaughtUp
-from benchmarks.scale.virtual.loop import VirtualProcess
-from benchmarks.scale.virtual.world import World
+from benchmarks.scale.setting import CaughtUp
+from benchmarks.scale.virtual.world import VirtualProcess, World
 from benchmarks.scale.virtual_cluster import VirtualCluster
 from cluster.access.rpc_client import RpcClient
 from cluster.disk.binding import plyvel

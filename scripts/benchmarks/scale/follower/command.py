@@ -14,9 +14,8 @@ from benchmarks.options import count_option, pace_option
 from benchmarks.ordinary.loads import LOADS
 from benchmarks.results import Results, benchmark, console
 from benchmarks.scale.command import ROUND_TRIP_MS, SIZES, Sizing
-from benchmarks.scale.follower.model import PREFETCHED_BLOCKS, CaughtUp
-from benchmarks.scale.model import Modelled, Setting
 from benchmarks.scale.running import run_in
+from benchmarks.scale.setting import PREFETCHED_BLOCKS, CaughtUp, Modelled, Setting
 from cluster import ROOT
 
 DEFAULT_LOADS: Final = tuple(

@@ -6,26 +6,12 @@ import logging
 import os
 import sys
 from pathlib import Path
-from typing import Final, NamedTuple
 
 import msgspec
 
-from benchmarks.scale.model import Modelled, Setting
+from benchmarks.scale.setting import PREFETCHED_BLOCKS, Modelled, Setting
 from benchmarks.scale.stand_ins import replace_in_node, replace_library
 from benchmarks.scale.virtual.world import World
-
-PREFETCHED_BLOCKS: Final = 3
-"""The producer's last blocks don't count for the follower. While it executes them, it has nothing left to fetch."""
-
-
-class CaughtUp(NamedTuple):
-    """What a follower's import of the counted blocks has come to."""
-
-    per_s: float
-    busy: dict[str, list[float]]
-    """By kind of process, the share of the time for which each of the follower's has worked."""
-    serving_us: dict[str, float]
-    """By kind of process, the producer's time for each transaction that it has served."""
 
 
 def main(folder: Path) -> None:

@@ -2,8 +2,4 @@
 
 world    the virtual time, and which process runs next
 speed    measures how fast this machine is at the moment
-costs    what is charged as a constant
-loop     a process with its event loop
-threads  thread pools
-sockets  connections
 """

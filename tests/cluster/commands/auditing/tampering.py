@@ -10,7 +10,7 @@ from click.testing import Result
 
 from cluster.commands.auditing.command import main
 from cluster.disk.leveldb import LevelDBStore
-from quarkparsec.interfaces.store import prefix_stop
+from quarkparsec.primitives.store import prefix_stop
 from quarkparsec.state.stored import decode_account
 from quarkparsec.state.tables import ACCOUNT
 from quarkparsec.types import Wei

@@ -16,7 +16,7 @@ from cluster.commands.auditing import opening
 from cluster.disk.checkpoint import copy_to_inspect
 from cluster.disk.leveldb import LevelDBStore
 from quarkparsec.chain.legs import Credit, CreditsFrom
-from quarkparsec.interfaces.store import prefix_stop
+from quarkparsec.primitives.store import prefix_stop
 from quarkparsec.shard.blocks import rows as block_rows
 from quarkparsec.types import Epoch, Wei
 from tests.cluster.commands.auditing.tampering import a_wei_more, audit, with_store

@@ -26,8 +26,8 @@ from cluster.commands.operating.repair import main as repair
 from cluster.disk import workspace
 from cluster.disk.data_lock import is_in_use
 from cluster.local.directory.layout import DataDirectory
-from quarkparsec.audit.auditor import Auditor
 from quarkparsec.errors import InvalidInput, Unavailable
+from quarkparsec.maintenance.audit.auditor import Auditor
 from quarkparsec.shard.blocks.rows import ENTRY
 from quarkparsec.state.tables import ACCOUNT
 from quarkparsec.wire.copies import Row

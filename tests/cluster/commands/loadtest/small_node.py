@@ -13,7 +13,7 @@ from typing import Any, Final
 import orjson
 from aiohttp import web
 
-from cluster.commands.loadtest.placement import home_shard
+from cluster.commands.loadtest.home_shards import home_shard
 from quarkparsec.chain.creation import create_address
 from quarkparsec.chain.transaction import Transaction, decode_transaction
 from quarkparsec.codec.quantities import data, parse_data, quantity

@@ -12,10 +12,9 @@ from benchmarks.workloads.payouts import Payouts
 from rich.progress import Progress
 
 from cluster.commands.loadtest.payments import TokenTransfers, Transfers
-from cluster.commands.loadtest.plan import LoadPlan
-from cluster.commands.loadtest.progress import Tally
+from cluster.commands.loadtest.preparation import LoadPlan
 from cluster.commands.loadtest.report import LoadReport
-from cluster.commands.loadtest.session import run_load_test
+from cluster.commands.loadtest.session import Tally, run_load_test
 from cluster.commands.loadtest.signing import Wallet
 from cluster.commands.loadtest.workload import Workload
 from quarkparsec.chain.transaction import decode_transaction

@@ -13,7 +13,7 @@ from cluster.gateway.page import methods
 from cluster.gateway.page.methods import SharedHistory, SourceShelf
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Rejected
-from quarkparsec.gateway.solidity_metadata import ipfs_hash
+from quarkparsec.jsonrpc.gateway.solidity_metadata import ipfs_hash
 from tests.cluster.steady_loop import run_steadily
 
 

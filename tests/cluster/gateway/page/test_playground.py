@@ -10,7 +10,7 @@ from cluster.bus.identity import load_identity
 from cluster.configuration.cluster_file import Endpoint
 from cluster.gateway.page.playground import funded_test_keys, split_token
 from cluster.local.directory.layout import DataDirectory, Options
-from tests.calls.cluster_in_memory import genesis_with
+from tests.shard.calls.cluster_in_memory import genesis_with
 
 
 def test_chains_and_gateways_that_are_no_playground_have_no_token(tmp_path: Path) -> None:

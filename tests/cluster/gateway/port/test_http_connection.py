@@ -18,8 +18,7 @@ from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.limits import RPC_BODY_BYTES_MAX
 from quarkparsec.jsonrpc.method import Client
 from quarkparsec.jsonrpc.pages import Page
-from quarkparsec.jsonrpc.policy import AccessPolicy
-from quarkparsec.jsonrpc.proxies import parse_proxies
+from quarkparsec.jsonrpc.policy import AccessPolicy, parse_proxies
 from tests.cluster.gateway.port.echo_server import (
     JSON,
     plain,

@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
-from cluster.gateway.port import log_feeds, outbox
+from cluster.gateway.port import outbox, publisher
 from quarkparsec.errors import Unavailable
-from quarkparsec.queries.query import Query
+from quarkparsec.shard.queries.query import Query
 from quarkparsec.wire.network import NetworkStatus
 from tests.cluster.gateway.port.live_cluster import LiveCluster, calling, serving
 from tests.cluster.steady_loop import run_steadily
@@ -208,7 +208,7 @@ def test_a_block_may_have_more_logs_than_a_search_or_an_outbox(
 def test_a_client_that_wants_the_same_logs_too_often_is_disconnected(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(log_feeds, "REPEATED_LOGS_MAX", 1)
+    monkeypatch.setattr(publisher, "REPEATED_LOGS_MAX", 1)
 
     async def scene(cluster: LiveCluster, url: str) -> None:
         async with calling(url) as greedy, calling(url) as modest:

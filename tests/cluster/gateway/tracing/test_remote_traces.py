@@ -17,9 +17,9 @@ from quarkparsec.errors import PrunedHistory, Rejected, Unavailable
 from quarkparsec.jsonrpc.node import Acknowledged
 from quarkparsec.jsonrpc.quotas import TraceResults
 from quarkparsec.jsonrpc.views.marks import index_of
-from quarkparsec.queries.blocks import MinedTransaction
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.runners.lua import deployable
+from quarkparsec.shard.queries.blocks import MinedTransaction
 from quarkparsec.types import Epoch, Gas, Hash32, Recipient, ShardKey, Wei
 from quarkparsec.wire.traces import TraceOptions
 from tests.cluster.one_loop import (

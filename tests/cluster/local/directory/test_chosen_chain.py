@@ -9,7 +9,7 @@ from cluster.local.directory.chosen_chain import continue_chain, for_development
 from cluster.testing import start_chain
 from quarkparsec.chain.genesis import parse_genesis
 from quarkparsec.errors import InvalidInput
-from quarkparsec.interfaces.progress import untracked
+from quarkparsec.primitives.progress import untracked
 from tests.chain.genesis_text import BESU, CONTRACT, OPERATOR
 from tests.jsonrpc.methods.development.asking import balance, height, send, time_of
 

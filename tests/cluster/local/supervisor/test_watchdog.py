@@ -17,7 +17,7 @@ from cluster.local.directory.layout import DataDirectory
 from cluster.local.supervisor import watchdog
 from cluster.local.supervisor.watchdog import Child, Watchdog
 from cluster.runtime.logs import LogOptions
-from quarkparsec.structures import restarts
+from quarkparsec.primitives import restarts
 from tests.cluster.alive import is_alive
 from tests.patience import PATIENCE_S
 

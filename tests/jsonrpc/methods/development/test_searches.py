@@ -1,7 +1,7 @@
 """Searches on a chain that executes contracts, whose index is built, and which goes back."""
 
 from cluster.testing import start_chain
-from quarkparsec.index import indexer
+from quarkparsec.shard.index import indexer
 from tests.patience import wait_for
 from tests.runners.assembler import assemble
 

@@ -20,7 +20,7 @@ from quarkparsec.runners.evm.forks import RULES
 from quarkparsec.runners.evm.frame import Frame, Message
 from quarkparsec.runners.evm.native import interpreter as native_interpreter
 from quarkparsec.runners.evm.native import layout
-from quarkparsec.runners.evm.native.arena import guarded_host
+from quarkparsec.runners.evm.native.interpreter import guarded_host
 from quarkparsec.runners.evm.world import OutOfTime, World
 from quarkparsec.runners.machines import CALL_GAS_MIN
 from quarkparsec.runners.outcome import NeedKeys
@@ -261,7 +261,7 @@ def test_the_whole_arena_can_be_written():
 @pytest.mark.parametrize("place", [-1, -layout.GUARD_BYTES, layout.ARENA_BYTES])
 def test_an_access_beside_the_arena_ends_the_process(place):
     program = (
-        "import ctypes, resource; from quarkparsec.runners.evm.native.arena import guarded_host, address_of;"
+        "import ctypes, resource; from quarkparsec.runners.evm.native.interpreter import guarded_host, address_of;"
         "resource.setrlimit(resource.RLIMIT_CORE, (0, 0));"
         f"arena = guarded_host().arena; ctypes.string_at(address_of(arena) + {place}, 1)"
     )

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from benchmarks.gas.command import Bench
 from benchmarks.gas.loops import CALLEES, loops
-from benchmarks.gas.measuring import Bench
 from eth.vm.forks.prague.opcodes import PRAGUE_OPCODES
 
 from quarkparsec.chain.fork import PRECOMPILES

@@ -13,8 +13,8 @@ from benchmarks.ordinary.deployed import traffic_of
 from benchmarks.ordinary.keys import addresses
 from benchmarks.ordinary.loads import LOADS
 from benchmarks.ordinary.real_run import SignedLoad
-from benchmarks.scale.model import Setting
 from benchmarks.scale.running import run_all
+from benchmarks.scale.setting import Setting
 from click.testing import CliRunner
 
 from cluster.commands import new_genesis

@@ -6,7 +6,7 @@ import pytest
 from benchmarks.command import main
 from benchmarks.scale import call_cost
 from benchmarks.scale.check import Measured
-from benchmarks.scale.model import Modelled
+from benchmarks.scale.setting import Modelled
 from click.testing import CliRunner
 
 from tests.scripts.benchmarks.small_run import results_of

@@ -10,8 +10,8 @@ from benchmarks.command import main
 from benchmarks.ordinary.loads import LOADS
 from benchmarks.scale import chart, command
 from benchmarks.scale.check import Checked
-from benchmarks.scale.model import Modelled, Setting
 from benchmarks.scale.running import run_all
+from benchmarks.scale.setting import Modelled, Setting
 from benchmarks.scale.virtual_cluster import totals_of
 from click.testing import CliRunner
 

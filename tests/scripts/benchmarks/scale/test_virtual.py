@@ -6,10 +6,8 @@ import asyncio
 import gc
 
 import pytest
-from benchmarks.scale.virtual import costs
-from benchmarks.scale.virtual.loop import VirtualProcess
-from benchmarks.scale.virtual.threads import VirtualPool
-from benchmarks.scale.virtual.world import World
+from benchmarks.scale.virtual import speed
+from benchmarks.scale.virtual.world import VirtualPool, VirtualProcess, World
 
 from cluster.__main__ import GARBAGE_THRESHOLDS
 
@@ -74,7 +72,7 @@ def test_a_process_collects_garbage_only_after_its_own_allocations(world, reques
 
     for process in one, other, one:
         world.run(process.start(allocate()))
-    assert [one.busy_s, other.busy_s] == about([costs.COLLECTION_S, 0])
+    assert [one.busy_s, other.busy_s] == about([speed.COLLECTION_S, 0])
 
 
 @pytest.mark.parametrize(("threads", "ends"), [(1, [3, 4]), (2, [4, 2])])
@@ -113,8 +111,8 @@ def test_a_thread_waits_for_a_sync_without_the_core(world):
 
     process, began = VirtualProcess(world, "a"), world.now()
     world.run(process.start(syncs()))
-    assert process.busy_s == about(1_000 * costs.SYNC_S)
-    assert world.now() - began == about(1_000 * (costs.SYNC_S + costs.SYNC_WAIT_S))
+    assert process.busy_s == about(1_000 * speed.SYNC_S)
+    assert world.now() - began == about(1_000 * (speed.SYNC_S + speed.SYNC_WAIT_S))
 
 
 def test_an_error_of_a_job_reaches_whoever_waits_for_it(world):
@@ -167,7 +165,7 @@ def test_bytes_arrive_in_order_after_the_delay_and_the_bandwidth(world, size):
 
     server = VirtualProcess(world, "server")
     world.run(server.start(server.create_server(Talker, "", PORT)))
-    for_bytes_s = size * (2 * costs.BYTE_S + 1 / costs.BYTES_PER_S)
+    for_bytes_s = size * (2 * speed.BYTE_S + 1 / speed.BYTES_PER_S)
     handshake_and_answer_s = 4 * world.one_way_s
     assert seconds_of(world, listen()) == about(handshake_and_answer_s + for_bytes_s)
 

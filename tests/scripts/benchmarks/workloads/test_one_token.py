@@ -7,8 +7,8 @@ import random
 import pytest
 from benchmarks.workloads.one_token import OneToken, Payee
 
+from cluster.commands.loadtest.home_shards import home_shard, receivers
 from cluster.commands.loadtest.payments import issue
-from cluster.commands.loadtest.placement import home_shard, receivers
 from cluster.commands.loadtest.workload import Population
 from quarkparsec.types import Recipient, ShardId
 

@@ -7,7 +7,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from quarkparsec.chain.transaction import decode_transaction
-from quarkparsec.interfaces.store import MemoryStore, prefix_stop
+from quarkparsec.primitives.store import MemoryStore, prefix_stop
 from quarkparsec.runners.dispatch import execute
 from quarkparsec.runners.outcome import Done
 from quarkparsec.shard.blocks.building import build_block
@@ -20,7 +20,7 @@ from quarkparsec.state.spreading import by_part
 from quarkparsec.state.stored import decode_account
 from quarkparsec.state.tables import ACCOUNT
 from quarkparsec.types import home_key
-from quarkparsec.wire.census import LegPlan
+from quarkparsec.wire.load import LegPlan
 from quarkparsec.wire.sums import Promise
 from tests.serializability.violation import require
 from tests.shard.lanes.sums.dapps import ACCOUNTS

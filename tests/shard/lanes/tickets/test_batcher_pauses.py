@@ -1,6 +1,6 @@
 """A running batch pauses, so that its shard answers other shards and shares its time with them."""
 
-from quarkparsec.interfaces.effects import Stopwatch
+from quarkparsec.primitives.effects import Stopwatch
 from quarkparsec.shard.lanes.block_time import LATER_LANE_TIME_MS
 from quarkparsec.shard.lanes.tickets.batcher import SLICE_MS
 from quarkparsec.types import home_key

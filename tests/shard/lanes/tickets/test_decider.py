@@ -14,8 +14,8 @@ from msgspec.structs import replace
 from quarkparsec.chain.creation import create_address
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.errors import Corrupt
-from quarkparsec.interfaces.effects import Stopwatch
 from quarkparsec.limits import BLOCK_TIME_MS
+from quarkparsec.primitives.effects import Stopwatch
 from quarkparsec.runners.evm.call_data import CallData
 from quarkparsec.runners.evm.forks import RULES
 from quarkparsec.runners.evm.rules import Precompile

@@ -1,1 +1,0 @@
-"""The commands for producers, followers and light clients: `handover`, `rewind` and `verify`."""

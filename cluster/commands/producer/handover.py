@@ -1,0 +1,261 @@
+"""The command `quarkparsec handover`."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import time
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any, Final
+
+import click
+
+from cluster.bus.identity import load_identity
+from cluster.command_line.command import Command, confirm
+from cluster.command_line.options import Account, Url, UserPath, data_dir_option
+from cluster.command_line.private_keys import password_option, read_key
+from cluster.commands.members.approving import expires_option, read_signature, write_proposal
+from cluster.commands.members.consequences import next_rules
+from cluster.commands.members.options import edited_members, member_edits
+from cluster.commands.producer.pause import resume_command, set_paused
+from cluster.local.directory.admin_port import ask_admin
+from cluster.local.directory.layout import DataDirectory
+from cluster.local.joining.chain import ask_network
+from quarkparsec.chain.revisions import EXPIRIES
+from quarkparsec.chain.signed import appointment_summary
+from quarkparsec.codec.plurals import counted
+from quarkparsec.codec.quantities import data, parse_data
+from quarkparsec.codec.times import time_text
+from quarkparsec.crypto.signatures import sign_text
+from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.network.urls import check_url, shown_url
+
+TAKEOVER_WAIT_S: Final = 30.0
+"""How long the command waits for the follower to produce."""
+
+_POLL_S: Final = 0.1
+
+
+@click.command(
+    cls=Command,
+    examples=["handover http://10.0.0.2:8545", "handover --appoint --owner-key owner.key"],
+    usual="--address --appoint --owner-key --signature --yes --data-dir",
+)
+@click.argument("url", type=Url(), required=False)
+@click.option(
+    "--address",
+    type=Account(),
+    help="The address that the follower must have; its banner shows it.",
+)
+@click.option(
+    "--at-block",
+    type=click.IntRange(1, 2**61),
+    help="First block of the follower.",
+    show_default="the earliest",
+)
+@click.option(
+    "--appoint",
+    is_flag=True,
+    help="On a follower whose producer is lost: take over, as the owner or the members allow.",
+)
+@click.option(
+    "--owner-key",
+    "--keystore",
+    "owner_key",
+    type=UserPath(),
+    help="File with the owner's key, or an encrypted keystore, for --appoint.",
+)
+@password_option
+@click.option(
+    "--signature",
+    multiple=True,
+    help="The owner's signature of the message that --appoint prints, or @FILE. On a chain with members, that of one "
+    "of them, also for the proposal to hand over. Can be repeated.",
+)
+@expires_option
+@click.option(
+    "--output",
+    type=UserPath(),
+    help="File for the proposal, on a chain with members.",
+    show_default="proposal-N.txt",
+)
+@member_edits
+@click.option(
+    "--force",
+    is_flag=True,
+    help="With --appoint: even if other clusters have later blocks, whose receipts are lost. "
+    "If more may come, this cluster is paused.",
+)
+@click.option(
+    "--resume",
+    is_flag=True,
+    help="On a cluster with the producer's key: produce and sign from its last block on.",
+)
+@click.option("--yes", "-y", is_flag=True, help="Don't ask, even in a terminal.")
+@data_dir_option
+def main(
+    url: str | None, appoint: bool, resume: bool, yes: bool, data_dir: Path, **options: Any
+) -> None:
+    """Change which cluster produces the chain's blocks.
+
+    On the producer, name the URL of a follower. That one takes over at a block, and this one follows it. No receipt
+    is lost. On a chain with members, the command first writes a proposal for them to sign.
+    """
+    appoint |= bool(options["owner_key"] or (options["signature"] and not url))
+    if [bool(url), appoint, resume].count(True) != 1:
+        raise click.UsageError("name either the URL of a follower, --appoint or --resume")
+    if not url and (options["address"] or options["at_block"]):
+        raise click.UsageError("--address and --at-block belong to the URL of a follower")
+    if options["expires"] and not url:
+        raise click.UsageError("--expires belongs to the URL of a follower")
+    for name in ("force", "add_member", "remove_member", "approver", "threshold"):
+        if options[name] and not appoint:
+            raise click.UsageError(f"--{name.replace('_', '-')} belongs to --appoint")
+    DataDirectory(data_dir).check_is_there()
+    if url:
+        check_url(url)
+        _hand_over(data_dir, url, options, yes=yes)
+    elif appoint:
+        _appoint(data_dir, options, yes=yes)
+    else:
+        _confirm(_risk_of_resuming(ask_admin(data_dir, "admin_status")), yes=yes)
+        ask_admin(data_dir, "admin_resume")
+        click.echo("This cluster produces and signs from now on.")
+
+
+def _risk_of_resuming(status: Mapping[str, Any]) -> str:
+    """A producer that signs nothing has still made blocks. So its head isn't where two histories would part."""
+    network, outcome = status["network"], "there will be two histories, and followers stop."
+    if network["role"] == "follower":
+        return f"If a block after {int(status['epoch'], 16):,} has been signed, {outcome}"
+    reason = (network["trouble"] or "").partition(";")[0]
+    note = f"Note: {reason}.\n" if reason else ""
+    return f"{note}If its key has signed any block that this chain lacks, whatever the number, {outcome}"
+
+
+def _hand_over(data_dir: Path, url: str, options: Mapping[str, Any], *, yes: bool) -> None:
+    address, block, expires = options["address"], options["at_block"] or 0, options["expires"]
+    signed = list(map(read_signature, options["signature"]))
+    # A master of an earlier release refuses further arguments.
+    approval = (signed, expires) if expires else (signed,) * bool(signed)
+    name, (_, view) = shown_url(url), asyncio.run(ask_network(url))
+    if view.genesis_hash != data(load_identity(DataDirectory(data_dir).config).genesis.hash):
+        raise Rejected(f"{name} has another chain")
+    if view.role != "follower" or view.candidate is None:
+        raise Rejected(f"{name} is no follower, or has no key to produce with")
+    if view.trouble or view.syncing:
+        raise Rejected(f"{name} isn't ready: {view.trouble or 'it is catching up'}")
+    candidate = data(parse_data(view.candidate, size=20))
+    if address is not None and data(address) != candidate:
+        raise Rejected(f"{name} would produce as {candidate}, not as {data(address)}")
+    plan = _plan(data_dir, (candidate, url, block, True, *approval), expires)
+    if "proposal" in plan and not signed:
+        click.echo(f"{name} would produce as {candidate}.")
+        then = f"handover URL --at-block {block}" if block else "handover URL"
+        then += f" --expires {time_text(expires)}" if expires else ""
+        write_proposal(
+            plan["proposal"], options["output"], int(plan["before"]["threshold"], 16), then
+        )
+        return
+    final = "" if signed else ", and only it can give the chain back"
+    _confirm(f"{name} will produce as {candidate}{final}.", yes=yes)
+    rest = (False, *approval) if signed else ()
+    first = int(ask_admin(data_dir, "admin_handOver", candidate, url, block, *rest)["atBlock"], 16)
+    click.echo(f"Recorded: {name} produces from block {first:,} on, and this cluster follows it.")
+    if not block and not asyncio.run(_has_taken_over(url)):
+        raise Unavailable(
+            f"{name} hasn't taken over yet, so the chain stands still; `quarkparsec status` there says why"
+        )
+
+
+def _plan(data_dir: Path, params: tuple[object, ...], expires: int | None) -> Any:
+    """The answer to a dry run. Raises Rejected."""
+    try:
+        plan = ask_admin(data_dir, "admin_handOver", *params)
+    except Rejected as error:
+        if "another text" not in str(error):
+            raise
+        raise Rejected(
+            f"{error}. Name the same --at-block and --expires as the proposal, with its date instead of a duration"
+        ) from error
+    # A master of release 0.9.0 ignores the expiry.
+    if expires and time_text(expires) not in plan.get("proposal", ""):
+        raise Rejected(
+            f"an expiry needs revision {EXPIRIES} of the rules; upgrade every process first"
+        )
+    return plan
+
+
+async def _has_taken_over(url: str) -> bool:
+    deadline_s = time.monotonic() + TAKEOVER_WAIT_S
+    while time.monotonic() < deadline_s:
+        with contextlib.suppress(Unavailable):
+            if (await ask_network(url))[1].role == "producer":
+                return True
+        await asyncio.sleep(_POLL_S)
+    return False
+
+
+def _appoint(data_dir: Path, options: Mapping[str, Any], *, yes: bool) -> None:
+    """The message names this cluster's last block. So that must stand still, even if a thief makes more."""
+    with contextlib.ExitStack() as undo:
+        if options["force"] and _may_import(ask_admin(data_dir, "admin_status")["network"]):
+            undo.callback(set_paused, data_dir, False)
+            set_paused(data_dir, True)
+        _appoint_at_head(data_dir, options, yes=yes)
+        undo.pop_all()
+
+
+def _may_import(network: Mapping[str, Any]) -> bool:
+    """Whether a follower that can be paused may get more blocks. With members, a silent source may be a thief."""
+    has_source = network.get("certification") or any(
+        not it["trouble"] for it in network["sources"]
+    )
+    return bool(has_source) and network["role"] == "follower" and network.get("paused") is False
+
+
+def _appoint_at_head(data_dir: Path, options: Mapping[str, Any], *, yes: bool) -> None:
+    status = ask_admin(data_dir, "admin_status")
+    rules = next_rules(status)  # the head may still name a key that the next block removes
+    # A master of an earlier release refuses further arguments.
+    members = edited_members(rules, options)
+    rest = (options["force"], members) if members else (True,) * options["force"]
+    text: str = ask_admin(data_dir, "admin_appoint", "0x", *rest)
+    signatures = list(map(read_signature, options["signature"]))
+    if options["owner_key"] is not None:
+        signatures.append(
+            data(sign_text(text, read_key(options["owner_key"], options["password"])))
+        )
+    if not signatures:
+        who = (
+            counted(int(rules["threshold"], 16), "member") if rules.get("members") else "The owner"
+        )
+        state = "Nothing was changed."
+        if status["network"].get("paused"):
+            state = "This cluster is paused until then, so the message stays the same. "
+            if rules.get("members"):
+                state += "Each member must run `quarkparsec pause`, too, "
+                state += "and sign only if it has signed no later block. "
+            state += f"To give up, run `{resume_command(data_dir)}`."
+        click.echo(
+            f"{who} must sign this message, for example with `cast wallet sign`:\n\n{text}\n\n"
+            f"Then run this command again, with the same options and --signature. {state}"
+        )
+        if summary := appointment_summary(text, int(rules["revision"], 16)):
+            click.echo(f"\nA hardware wallet can sign this summary instead:\n\n{summary}")
+        return
+    head = int(status["epoch"], 16)
+    if scheduled := status["rules"]["upcoming"]:
+        blocks = ", ".join(f"{int(each['atBlock'], 16):,}" for each in scheduled)
+        click.echo(f"The changes of rules that are scheduled are withdrawn: for block {blocks}.")
+    _confirm(
+        f"Receipts of blocks after {head:,} are lost, if the old producer has made any.", yes=yes
+    )
+    ask_admin(data_dir, "admin_appoint", signatures if signatures[1:] else signatures[0], *rest)
+    click.echo(f"This cluster produces from block {head + 1:,} on. The others must follow it.")
+
+
+def _confirm(warning: str, *, yes: bool) -> None:
+    click.echo(warning)
+    confirm(yes=yes)

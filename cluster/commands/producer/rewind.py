@@ -1,0 +1,137 @@
+"""The command line of `quarkparsec rewind`. quarkparsec/maintenance/audit/rewinding.py decides."""
+
+from __future__ import annotations
+
+from contextlib import ExitStack, closing
+from itertools import count
+from pathlib import Path
+
+import click
+
+from cluster.bus.identity import Identity, load_identity
+from cluster.command_line.command import Command, confirm
+from cluster.command_line.options import data_dir_option
+from cluster.disk import bounded
+from cluster.disk.checkpoint import is_database
+from cluster.disk.data_lock import DataLock, slave_lock
+from cluster.disk.durable import sync_folder, write_file
+from cluster.disk.leveldb import LevelDBStore
+from cluster.disk.shard_folders import shard_folder
+from cluster.local.directory.layout import DataDirectory
+from cluster.local.directory.rollback import Rollback
+from cluster.network.keys import KEY_FILE, add_key, read_keys
+from quarkparsec.codec.quantities import data
+from quarkparsec.crypto.keccak import keccak
+from quarkparsec.errors import Rejected
+from quarkparsec.maintenance.audit.rewinding import Rewind
+from quarkparsec.root.signers.role import NetworkSettings
+from quarkparsec.root.store import RootStore
+from quarkparsec.types import ShardId
+
+
+@click.command(cls=Command, examples=["rewind 1200 --data-dir follower --dry-run"])
+@click.argument("block", type=click.IntRange(0, 2**61), required=False)
+@click.option("--dry-run", is_flag=True, help="Only show which receipts would go.")
+@click.option("--yes", "-y", is_flag=True, help="Don't ask, even in a terminal.")
+@data_dir_option
+def main(block: int | None, dry_run: bool, yes: bool, data_dir: Path) -> None:
+    """Take a stopped cluster back to an earlier block.
+
+    BLOCK is the last one to keep; by default the one from which an appointed producer has gone on, or else the
+    last certified one. The command shows
+    the receipts that go, and saves their transactions in the data directory. The chain's present producer can't go
+    back, because its key would sign two histories.
+    """
+    directory = DataDirectory(data_dir)
+    marker = directory.unfinished_rewind
+    if not (is_interrupted := marker.exists()):
+        directory.check_is_there()
+    identity = load_identity(directory.config)
+    with ExitStack() as opened:
+        root, shards = _open(directory, identity, opened)
+        if is_interrupted:
+            block = int(bounded.read_file(marker, bounded.NOTE).decode())
+            click.echo(f"An interrupted rewind to block {block:,} has to be completed.")
+        if not is_interrupted or RootStore(root).head_number() != block:
+            keys = read_keys(directory.path / KEY_FILE)
+            settings = NetworkSettings(identity.config.follow or (), keys)
+            rewind = Rewind(identity.genesis, root, shards, settings, block)
+            block = rewind.block.number
+            if not is_interrupted:
+                _show(rewind)
+            if not (dry_run or is_interrupted):
+                _prepare(rewind, directory, yes=yes)
+            if not dry_run:
+                rewind.write()
+        if dry_run:
+            click.echo("Nothing was changed.")
+            return
+        marker.unlink()
+        sync_folder(directory.path)
+    click.echo(f"Block {block:,} is the last one now.")
+
+
+def _open(
+    directory: DataDirectory, identity: Identity, opened: ExitStack
+) -> tuple[LevelDBStore, dict[ShardId, LevelDBStore]]:
+    """The root chain and all shards, while no process can start. Raises Rejected."""
+    config = identity.config
+    opened.enter_context(directory.lock()).take_alone()
+    for slave in config.slaves:
+        opened.enter_context(DataLock(directory.path, slave_lock(slave.name))).take_alone()
+
+    def database(path: Path) -> LevelDBStore:
+        if config.replicas > 1 or len(config.masters) > 1 or not is_database(path):
+            raise Rejected(
+                "a rewind needs a cluster without replicas whose databases are all in its data directory; "
+                "restore a backup of this cluster on one machine, and rewind that"
+            )
+        return opened.enter_context(closing(LevelDBStore(path)))
+
+    root = database(directory.path / config.masters[0].name)
+    topology = RootStore(root).topology()
+    return root, {
+        shard_id: database(directory.path / topology.holder(shard_id) / shard_folder(shard_id))
+        for shard_id in map(ShardId, range(topology.shard_count))
+    }
+
+
+def _show(rewind: Rewind) -> None:
+    rewind.complete_commits()
+    rewind.check_has_states()
+    receipts = 0
+    for number, raw in rewind.dropped():
+        click.echo(f"block {number}  {data(keccak(raw))}")
+        receipts += 1
+    first, last = rewind.block.number + 1, rewind.head.number
+    blocks = f"Block {last:,} goes" if first == last else f"Blocks {first:,} to {last:,} go"
+    click.echo(f"{blocks}, with {receipts:,} receipt{'' if receipts == 1 else 's'}.")
+    if lost := rewind.keeps_lost_from:
+        click.echo(
+            f"Warning: that keeps lost blocks, from {lost:,} on; leave out BLOCK to drop them, too."
+        )
+    if rewind.needs_new_key:
+        click.echo("Its key has signed such blocks, so it needs a new one.")
+    if rewind.block.rules and rewind.block.rules.members:
+        click.echo("A member's key that has signed one of them signs no other history.")
+
+
+def _prepare(rewind: Rewind, directory: DataDirectory, *, yes: bool) -> None:
+    """Do all that must be durable before the first block goes."""
+    confirm(yes=yes)
+    lines = []
+    with Rollback() as rollback:
+        if any(rewind.dropped()):
+            paths = (directory.path / f"rewound-{number}.txt" for number in count(1))
+            path = next(each for each in paths if not each.exists())
+            rollback.watch(path)
+            write_file(path, (f"{data(each.raw)}\n".encode() for each in rewind.dropped()))
+            lines.append(f"Their transactions are in {path}, one in each line, to be sent again.")
+        if rewind.needs_new_key:
+            rollback.watch(directory.path / KEY_FILE)
+            address = add_key(directory.path / KEY_FILE)
+            lines.append(f"From now on, it would produce as {data(address)}.")
+        rollback.watch(directory.unfinished_rewind)
+        write_file(directory.unfinished_rewind, b"%d\n" % rewind.block.number)
+    for line in lines:
+        click.echo(line)

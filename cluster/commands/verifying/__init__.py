@@ -1,0 +1,1 @@
+"""The command `quarkparsec verify`, a light client."""

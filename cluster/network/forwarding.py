@@ -1,0 +1,257 @@
+"""A follower has no pools of its own. Its gateways forward transactions, and all questions about waiting ones.
+
+They ask the source that is nearest to the producer, and the next one if that fails. What a source says about a
+waiting transaction can't be checked, but it promises nothing. Receipts come only from the follower's own blocks.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from typing import Annotated, Any, Final, Literal, Protocol, TypeVar
+
+import msgspec
+
+from cluster.limits import START_WAIT_MS
+from cluster.network.fetching import Quantity
+from cluster.network.source_client import Reply, SourceClient, printable
+from quarkparsec.chain.block import BodyEntry
+from quarkparsec.chain.transaction import decode_transaction
+from quarkparsec.codec.quantities import data, parse_data
+from quarkparsec.crypto.keccak import keccak
+from quarkparsec.errors import QuarkparsecError, Unavailable
+from quarkparsec.jsonrpc.limits import RPC_BATCH_RESPONSE_BYTES_MAX
+from quarkparsec.jsonrpc.node import Acknowledged, NewArrivals, TransactionStatus
+from quarkparsec.jsonrpc.rpc_error import RpcError
+from quarkparsec.network.sources import UNHEARD, nearest
+from quarkparsec.types import Epoch, Fingerprint, Hash32, Lane, Recipient, ShardId, ShardKey, Stage
+from quarkparsec.wire.network import NetworkStatus
+
+FORWARDED_BYTES_MAX: Final = 2**20
+"""Transactions in one request to a source. In hexadecimal, they fit into any node's limit."""
+
+FORWARDED_MAX: Final = 500
+"""The number of transactions in one request to a source."""
+
+SOURCE_WAIT_MS: Final = 2_000
+"""How long a transaction waits for a way to the producer. It waits START_WAIT_MS for a successor to take over."""
+
+_POLL_S: Final = 0.02
+_STAGES: Final = {stage.name.lower(): stage for stage in Stage}
+
+Result = TypeVar("Result")
+
+
+class _Ack(msgspec.Struct, rename="camel"):
+    stage: str
+    shard_id: Quantity
+    epoch: Quantity
+    epoch_start: Quantity
+
+
+class _Fingerprint(msgspec.Struct):
+    lane: Literal["0x0", "0x1", "0x2", "0x3", "0x4"]
+    n: Quantity
+
+
+class _Status(msgspec.Struct, rename="camel"):
+    stage: str
+    shard_id: Quantity
+    epoch: Quantity
+    pool: str | None
+    reason: str | None
+    fingerprint: _Fingerprint | None
+
+
+class _Arrivals(msgspec.Struct):
+    transactions: list[bytes]
+    place: Annotated[dict[str, int], msgspec.Meta(max_length=256)]
+
+
+class ChainView(Protocol):
+    """What a gateway has heard from its leading master."""
+
+    @property
+    def network(self) -> NetworkStatus:
+        """Whether the cluster follows, and how its sources are doing."""
+
+    @property
+    def first_kept(self) -> Epoch:
+        """The oldest block that isn't pruned; 0 if none is pruned."""
+
+
+class Forwarder:
+    """The sources of one gateway. It implements `jsonrpc.node.Upstream`."""
+
+    def __init__(self, root: ChainView, chain_id: int) -> None:
+        self._root: Final = root
+        self._chain_id: Final = chain_id
+        self._clients: Final[dict[str, SourceClient]] = {}
+
+    @property
+    def is_needed(self) -> bool:
+        """Whether the pools are another cluster's."""
+        return self._root.network.follows
+
+    async def close(self) -> None:
+        """Close all connections."""
+        for client in self._clients.values():
+            await client.close()
+
+    async def relay(self, method: str, *params: object) -> Any:
+        return await self._ask(
+            lambda it: it.call(object, method, *params, bytes_max=RPC_BATCH_RESPONSE_BYTES_MAX)
+        )
+
+    async def submit(self, raws: Sequence[bytes]) -> list[Acknowledged | QuarkparsecError]:
+        """What the producer's pools say about these transactions."""
+        await self._until_source()
+        outcomes: list[Acknowledged | QuarkparsecError] = []
+        while len(outcomes) < len(raws):
+            some = _first_few(raws[len(outcomes) :])
+            calls = [("qp_sendRawTransaction", [data(raw)]) for raw in some]
+            try:
+                replies = await self._ask(lambda it: it.batch(calls))  # noqa: B023 - it is used at once
+                outcomes += map(_outcome, some, replies)
+            except QuarkparsecError as error:
+                outcomes += [error] * (len(raws) - len(outcomes))
+        return outcomes
+
+    async def pending_nonce(self, recipient: Recipient, key: ShardKey | None) -> int:
+        """The nonce after an account's waiting transactions; 0 if no source tells."""
+        path, params = "" if key is None else f"/key/{key:08x}", (data(recipient), "pending")
+        nonce = await self._try(
+            lambda it: it.call(Quantity, "eth_getTransactionCount", *params, path=path)
+        )
+        return int(nonce or "0x0", 16)
+
+    async def status(self, transaction_hash: Hash32) -> TransactionStatus | None:
+        """How far a transaction has come that this cluster doesn't have. Here, it is at most sealed."""
+        found = await self._try(
+            lambda it: it.find(_Status, "qp_getTransactionStatus", data(transaction_hash))
+        )
+        if (
+            found is None
+            or found.stage not in _STAGES
+            or int(found.epoch, 16) < self._root.first_kept
+        ):
+            return None
+        epoch, place = Epoch(int(found.epoch, 16)), found.fingerprint
+        return TransactionStatus(
+            min(_STAGES[found.stage], Stage.SEALED),
+            ShardId(int(found.shard_id, 16)),
+            epoch,
+            None
+            if place is None
+            else Fingerprint(epoch, Lane(int(place.lane, 16)), int(place.n, 16)),
+            0,
+            found.pool == "queued",
+            printable(found.reason or ""),
+        )
+
+    async def is_waiting(self, transaction_hash: Hash32) -> bool:
+        """Whether a transaction that this cluster doesn't have is on its way here."""
+        status = await self.status(transaction_hash)
+        return status is not None and status.stage is not Stage.REFUSED
+
+    async def waiting(self, transaction_hash: Hash32) -> BodyEntry | None:
+        """A transaction that this cluster doesn't have yet, as a source shows it."""
+        if self._root.first_kept and not await self.is_waiting(transaction_hash):
+            return None  # it may be one that this cluster has pruned
+
+        async def ask(client: SourceClient) -> BodyEntry | None:
+            raw = parse_data(
+                await client.find(str, "eth_getRawTransactionByHash", data(transaction_hash))
+                or "0x"
+            )
+            return self._entry(raw) if keccak(raw) == transaction_hash else None
+
+        return await self._try(ask)
+
+    async def arrivals(self, after: Mapping[str, int]) -> NewArrivals:
+        """What the producer's pools have accepted since the last time."""
+
+        async def ask(client: SourceClient) -> NewArrivals:
+            found = await client.call(_Arrivals, "qp_getArrivals", dict(after))
+            entries = await asyncio.to_thread(
+                lambda: [self._entry(raw) for raw in found.transactions]
+            )
+            return NewArrivals([(each.raw, each.sender) for each in entries], found.place)
+
+        return await self._try(ask) or NewArrivals([], after)
+
+    def _entry(self, raw: bytes) -> BodyEntry:
+        return BodyEntry(raw, decode_transaction(raw, cluster=self._chain_id).sender, ShardKey(0))
+
+    async def _until_source(self) -> None:
+        """Wait for a way to the producer. The limit is short, unless a successor is still taking over."""
+        now_s = asyncio.get_running_loop().time
+        end_s = now_s() + SOURCE_WAIT_MS / 1000
+        last_s = now_s() + START_WAIT_MS / 1000
+        while now_s() < min(end_s, last_s):
+            network = self._root.network
+            if nearest(network.sources) or network.has_evidence or not network.follows:
+                return
+            await asyncio.sleep(_POLL_S)
+            if _is_being_handed_over(network):
+                end_s = now_s() + SOURCE_WAIT_MS / 1000
+
+    async def _until_heard(self) -> None:
+        """After a start, wait until a source has answered the master, or all have failed."""
+        for _ in range(int(START_WAIT_MS / 1000 / _POLL_S)):
+            sources = self._root.network.sources
+            if nearest(sources) or all(each.trouble != UNHEARD for each in sources):
+                return
+            await asyncio.sleep(_POLL_S)
+
+    async def _try(self, ask: Callable[[SourceClient], Awaitable[Result]]) -> Result | None:
+        """A source's answer, or None if there is none. Then the follower shows what it knows itself."""
+        try:
+            return await self._ask(ask)
+        except QuarkparsecError:
+            return None
+
+    async def _ask(self, ask: Callable[[SourceClient], Awaitable[Result]]) -> Result:
+        """The answer of the nearest source that gives one. Raises RpcError if a source refuses, and Unavailable."""
+        await self._until_heard()
+        status = self._root.network
+        reason = status.trouble or "no source has a way to it"
+        if _is_being_handed_over(status):
+            reason = "the new producer hasn't taken over yet, try again in a moment"
+        for source in nearest(status.sources):
+            client = self._clients.setdefault(source.url, SourceClient(source.url))
+            try:
+                return await ask(client)
+            except Unavailable as error:
+                reason = f"{client.name}: {error}"
+        raise Unavailable(f"this node is a follower, and can't reach the producer: {reason}")
+
+
+def _is_being_handed_over(network: NetworkStatus) -> bool:
+    """Whether the chain has been handed over, and a source that hasn't failed has no block of the successor yet."""
+    tenure = network.tenure
+    if tenure is None or not tenure.handovers:
+        return False
+    return any(
+        each.trouble in ("", UNHEARD) and each.head < tenure.since for each in network.sources
+    )
+
+
+def _first_few(raws: Sequence[bytes]) -> Sequence[bytes]:
+    size_bytes = 0
+    for count, raw in enumerate(raws[:FORWARDED_MAX]):
+        size_bytes += len(raw)
+        if count and size_bytes > FORWARDED_BYTES_MAX:
+            return raws[:count]
+    return raws[:FORWARDED_MAX]
+
+
+def _outcome(raw: bytes, reply: Reply) -> Acknowledged | QuarkparsecError:
+    try:
+        ack = reply.value(_Ack)
+    except (RpcError, Unavailable) as error:
+        return error
+    shard_id, stage = ShardId(int(ack.shard_id, 16)), _STAGES.get(ack.stage, Stage.ADMITTED)
+    return Acknowledged(
+        keccak(raw), Epoch(int(ack.epoch, 16)), int(ack.epoch_start, 16), shard_id, stage
+    )

@@ -1,0 +1,60 @@
+"""Prunes the databases of a slave in turn, whether it leads their shards or follows."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Callable
+from functools import partial
+from typing import Final
+
+from cluster.disk.pruning import Pruner, Pruning
+from cluster.limits import DISK_LOOK_MS
+from cluster.slave.open_shard import OpenShard
+from quarkparsec.errors import Unavailable
+from quarkparsec.primitives.store import Reader
+from quarkparsec.shard.blocks.expiry import ProofWindow, ShardPruner
+from quarkparsec.state.saved_tries import copying_epochs
+from quarkparsec.state.stored import read_first_kept
+
+PROOF_WINDOW_LOOK_MS: Final = 10_000
+"""How often saved tries are looked at. Their window is minutes long."""
+
+Shards = Callable[[], list[OpenShard]]
+"""Returns the shards that are open."""
+
+
+async def keep_pruning(shards: Shards) -> None:
+    """Delete the blocks before the first kept one, until the task is cancelled."""
+    await _keep(shards, ShardPruner, lambda store: read_first_kept(store) > 0, DISK_LOOK_MS)
+
+
+async def keep_proof_window(shards: Shards, window_ms: int) -> None:
+    """Delete the saved tries that are older than this, until the task is cancelled."""
+    window = partial(ProofWindow, window_ms=window_ms)
+    await _keep(shards, window, lambda store: any(copying_epochs(store, 0)), PROOF_WINDOW_LOOK_MS)
+
+
+async def _keep(
+    shards: Shards,
+    pruner: Callable[[Reader], Pruner],
+    is_due: Callable[[Reader], bool],
+    look_ms: int,
+) -> None:
+    """`is_due` spares a database that needs no pruning a thread. It isn't asked again once it has said yes."""
+    prunings: dict[OpenShard, Pruning] = {}
+    while True:
+        has_worked = False
+        prunings = {each: prunings[each] for each in shards() if each in prunings}
+        for shard in shards():
+            # A disk that is full or damaged is reported by its shard's machine.
+            with contextlib.suppress(Unavailable), shard.in_use():
+                if shard.driver.failed.done() or shard not in shards():
+                    continue
+                if shard not in prunings and is_due(shard.store):
+                    prunings[shard] = Pruning(shard.store, pruner(shard.store))
+                has_worked |= shard in prunings and await prunings[shard].take_turn(
+                    shard.in_thread
+                )
+        if not has_worked:
+            await asyncio.sleep(look_ms / 1000)

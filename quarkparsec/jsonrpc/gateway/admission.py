@@ -1,0 +1,67 @@
+"""Backpressure: how long a gateway lets batches of transactions in while it waits for a block.
+
+A gateway can admit calls of contracts faster than the shards execute them. Then each block would be larger than the
+last, and a wallet's transaction would wait for two very long ones. So when the next block is late, batches wait for
+it at the gateway, where transactions that come alone pass them. The shards lose nothing: their pools already have
+enough for the block after that.
+
+There is at most one pause for each block. So a chain that makes no blocks still fills its pools. Refused transactions
+don't count: they cost their sender nothing, and make no block longer.
+"""
+
+from __future__ import annotations
+
+from decimal import Decimal
+from typing import Final
+
+from quarkparsec.chain.transaction import Transaction
+from quarkparsec.errors import Rejected
+from quarkparsec.limits import (
+    BACKPRESSURE_FREE_TRANSACTIONS,
+    BACKPRESSURE_INTAKE_MS,
+    BACKPRESSURE_PAUSE_MS,
+)
+from quarkparsec.operator_limits import Limits
+from quarkparsec.types import Epoch
+
+_WEI_PER_ETHER: Final = 10**18
+
+
+class Backpressure:
+    """The batches that one gateway has let in since the last block."""
+
+    def __init__(self) -> None:
+        self._head: Epoch | None = None
+        self._since_ms = 0
+        self._count = 0
+
+    def pause_ms(self, now_ms: int, head: Epoch, backlog_ms: int = 0) -> int:
+        """How long a batch has to wait, unless a block comes sooner. The master plans that `backlog_ms` later."""
+        if head != self._head:
+            self._head, self._since_ms, self._count = head, now_ms, 0
+        paused_ms = now_ms - self._since_ms - BACKPRESSURE_INTAKE_MS - backlog_ms
+        if (
+            self._count >= BACKPRESSURE_FREE_TRANSACTIONS
+            and 0 <= paused_ms < BACKPRESSURE_PAUSE_MS
+        ):
+            return BACKPRESSURE_PAUSE_MS - paused_ms
+        return 0
+
+    def accepted(self, count: int) -> None:
+        """Pools have accepted so many transactions of a batch."""
+        self._count += count
+
+
+# The operator's cap on what a transaction may offer in fees. It protects senders from their own mistakes.
+
+
+def check_fee(transaction: Transaction, limits: Limits) -> None:
+    """Raise Rejected, in geth's words, if the transaction could pay more than the cap."""
+    if not limits.fee_ether:
+        return
+    fee = transaction.gas_limit * transaction.max_fee_per_gas
+    if fee > Decimal(str(limits.fee_ether)) * _WEI_PER_ETHER:  # 0.3 is no exact float
+        raise Rejected(
+            f"tx fee ({fee / _WEI_PER_ETHER:.2f} ether) exceeds the configured cap "
+            f"({limits.fee_ether:.2f} ether); {limits.cite('rpc.txfeecap')}"
+        )

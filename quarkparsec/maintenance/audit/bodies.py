@@ -1,0 +1,184 @@
+"""Does the body of a shard block fit its header, and the root block?
+
+Roots, bloom, gas and counts are computed again from the stored transactions and receipts. Each sender is recovered
+from its signature, and the block's rules must admit the transaction. Tips and burned base fees are computed from the
+receipts. Only execution can show the rest (the content of receipts, balances that self-destruction burned), so
+`replaying` checks that.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Set
+from typing import Final
+
+from quarkparsec.chain.block import RootBlock, ShardBlock, ShardSummary, extra_data_of
+from quarkparsec.chain.block_order import outline_of
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.impersonation import impersonated_in
+from quarkparsec.chain.live_spreading import step_for
+from quarkparsec.chain.log import EMPTY_BLOOM, union
+from quarkparsec.chain.receipt import Receipt, in_one_block
+from quarkparsec.chain.rules import ChainRules
+from quarkparsec.chain.transaction import decode_transaction
+from quarkparsec.errors import Corrupt, Rejected, ReportFinding
+from quarkparsec.maintenance.migration.blocks import current_legs
+from quarkparsec.root.live_spreading import step_of
+from quarkparsec.runners.trial import abandonment_fault
+from quarkparsec.shard.blocks.rows import StoredTransaction, TransactionPlace
+from quarkparsec.shard.blocks.store import BlockStore
+from quarkparsec.shard.txpool.rules import check_admissible, rules_of
+from quarkparsec.trie.lists import ordered_root
+from quarkparsec.types import Epoch, ShardId, Wei
+
+
+def read_block(blocks: BlockStore, epoch: Epoch) -> ShardBlock:
+    """Block `epoch`. Raises Corrupt if it is missing, or has fewer transactions than its legs count."""
+    block = blocks.block(epoch)
+    if block is None:
+        raise Corrupt(f"the shard has no block {epoch}")
+    if block.in_shard_count < 0:
+        raise Corrupt("the block has more calls and transfers than transactions")
+    return block
+
+
+def check_fees(due: Wei, blocks: Iterable[ShardBlock], report: ReportFinding) -> None:
+    """The blocks of an epoch together credit the coinbase once."""
+    credited = sum(block.fees for block in blocks)
+    if credited != due:
+        report(f"all shards together credited the coinbase {credited}, but {due} was due")
+
+
+def check_spreading(
+    root: RootBlock, parent: RootBlock, blocks: Mapping[ShardId, ShardBlock], report: ReportFinding
+) -> None:
+    """Report the shard blocks whose step in spreading a contract doesn't follow from the root chain."""
+    step = step_of(root, parent)
+    for shard_id, block in blocks.items():
+        if block.legs.spreading != step_for(step, shard_id, parent.shard_count):
+            report(f"shard {shard_id} has another step of spreading than the root chain")
+
+
+def check_list_roots(
+    root: RootBlock, stores: Mapping[ShardId, BlockStore], report: ReportFinding
+) -> None:
+    """Compute the roots of a true block's transactions and receipts from the whole lists. Raises Corrupt."""
+    stored = {each: list(stores[each].transactions(root.number)) for each in root.order.shards}
+    if any(len(stored[each]) != root.order.runs_of(each)[-1].positions.stop for each in stored):
+        return  # the check of that shard's block reports it
+    transactions = root.order.merge(stored)
+    receipts = in_one_block([each.receipt() for each in transactions])
+    if ordered_root([each.entry.raw for each in transactions]) != root.header.transactions_root:
+        report("transactions_root isn't that of the shards' transactions")
+    if ordered_root(receipts) != root.header.receipts_root:
+        report("receipts_root isn't that of the shards' receipts")
+
+
+class BodyAudit:
+    """The audit of one block of one shard. `summary` is what the root block says about it."""
+
+    def __init__(
+        self, genesis: Genesis, blocks: BlockStore, summary: ShardSummary, report: ReportFinding
+    ) -> None:
+        self._genesis: Final = genesis
+        self._blocks: Final = blocks
+        self._summary: Final = summary
+        self._header: Final = summary.shard_header()
+        self._report: Final = report
+
+    def check(self, fees: Set[Wei], rules: ChainRules | None) -> None:
+        """Note every difference. `fees` is what the coinbase may have been credited here.
+
+        `rules` are those of the root block.
+        """
+        epoch = self._header.number
+        block = self._blocks.block(epoch)
+        if block is None:
+            self._report(f"the shard has no block {epoch}")
+            return
+        if block.hash != self._summary.block_hash:
+            self._report("the shard's header isn't the one in the root block")
+        if block.rules != rules:
+            self._report("the block has other rules than its root block")
+        if block.fees not in fees:
+            self._report(f"the coinbase was credited {block.fees}, but {max(fees)} was due")
+        due = extra_data_of(block.entries, block.legs, block.fees, block.sweep, block.rules)
+        if self._header.extra_data != due:
+            self._report("the legs, the sweep or the rules in the body don't fit the header")
+        if block.legs.original and block.legs != current_legs(block.legs.original):
+            self._report("the legs aren't those that the block had before the migration")
+        if self._summary.sweep != block.sweep:
+            self._report("the block's sweep isn't the one in the root block")
+        transactions = tuple(self._blocks.transactions(epoch))
+        receipts = [transaction.receipt() for transaction in transactions]
+        self._check_commitments(transactions, receipts)
+        if rules is not None and self._summary.outline != outline_of(block.serial_order, receipts):
+            self._report("the outline in the root block isn't that of the body")
+        self._check_gas(transactions, receipts)
+        for position, transaction in enumerate(transactions):
+            self._check_transaction(transaction, TransactionPlace(epoch, position), rules)
+
+    def _check_commitments(
+        self, transactions: tuple[StoredTransaction, ...], receipts: list[Receipt]
+    ) -> None:
+        logs = sum(len(receipt.logs) for receipt in receipts)
+        header, summary = self._header, self._summary
+        blooms = [receipt.bloom for receipt in receipts if receipt.logs]
+        raws = [each.entry.raw for each in transactions]
+        for name, have, want in (
+            ("transactions root", ordered_root(raws), header.transactions_root),
+            (
+                "receipts root",
+                ordered_root([each.encode() for each in receipts]),
+                header.receipts_root,
+            ),
+            ("bloom", union(blooms) if blooms else EMPTY_BLOOM, header.logs_bloom),
+            ("number of transactions", len(transactions), summary.transaction_count),
+            ("number of logs", logs, summary.log_count),
+        ):
+            if have != want:
+                self._report(f"the {name} of the body isn't that of the block")
+
+    def _check_gas(
+        self, transactions: tuple[StoredTransaction, ...], receipts: list[Receipt]
+    ) -> None:
+        gas_used = tips = logs = 0
+        for position, (stored, receipt) in enumerate(zip(transactions, receipts, strict=True)):
+            gas_used += receipt.gas_used
+            tips += receipt.gas_used * (receipt.effective_gas_price - self._header.base_fee)
+            if receipt.cumulative_gas_used != gas_used or stored.logs_before != logs:
+                self._report(
+                    f"transaction {position} doesn't continue the totals of the one before"
+                )
+            logs += len(receipt.logs)
+        if gas_used != self._header.gas_used:
+            self._report(
+                f"the receipts used {gas_used} gas, but the block {self._header.gas_used}"
+            )
+        if tips != self._summary.tips:
+            self._report(
+                f"the receipts pay {tips} in tips, but the summary says {self._summary.tips}"
+            )
+        if self._summary.burned < gas_used * self._header.base_fee:
+            self._report("less was burned than the base fees")
+
+    def _check_transaction(
+        self, stored: StoredTransaction, place: TransactionPlace, rules: ChainRules | None
+    ) -> None:
+        if reason := abandonment_fault(stored.entry.abandoned_gas, rules):
+            self._report(f"transaction {place.position} {reason}")
+        raw = stored.entry.raw
+        try:
+            transaction = decode_transaction(
+                raw,
+                impersonated_in(raw) if self._genesis.development else None,
+                cluster=self._genesis.chain_id,
+            )
+            if rules is not None:
+                check_admissible(transaction, rules_of(self._genesis, rules))
+        except Rejected as refusal:
+            self._report(f"transaction {place.position} is invalid: {refusal}")
+            return
+        if transaction.sender != stored.entry.sender:
+            self._report(f"transaction {place.position} was signed by another sender")
+        if self._blocks.place(transaction.hash) != place:
+            self._report(f"the index doesn't lead to transaction {place.position}")

@@ -1,0 +1,176 @@
+"""Checks the money at each root block of an audit, to the wei.
+
+All own balances and the pending fees must be the supply that the root block names. If the epoch before was summed,
+too, each shard's balances must have changed by what its legs and fees say. If the epoch ends with a split, the old
+shard is compared with the sum of its two halves.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping
+from typing import Final, NamedTuple
+
+from quarkparsec.chain.block import RootBlock, ShardBlock, ShardSummary
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.legs import Credit, WriteSet
+from quarkparsec.chain.transaction import decode_transaction
+from quarkparsec.errors import Corrupt, InvalidInput, Rejected
+from quarkparsec.maintenance.audit.findings import Findings
+from quarkparsec.shard.checks.legs import Executed, LegAgreement
+from quarkparsec.state.copies import account_of
+from quarkparsec.types import Epoch, ShardId, Wei
+from quarkparsec.wire.borrowing import EntryCopy
+
+Sums = Mapping[ShardId, Wei | None]
+"""The own balances of each shard; None if they couldn't be summed."""
+
+
+class Money(NamedTuple):
+    """The money at a root block, in wei."""
+
+    epoch: Epoch
+    balances: Wei
+    """The sum of all own entries of all shards."""
+    fees_pending: Wei
+    supply: Wei
+    """According to the root block: genesis supply + minted − burned."""
+    genesis_supply: Wei
+
+    @property
+    def surplus(self) -> int:
+        """How much money there is too much; negative if money is missing."""
+        return self.balances + self.fees_pending - self.supply
+
+
+class MoneyAudit:
+    """The sums, one epoch after the other."""
+
+    def __init__(
+        self,
+        genesis: Genesis,
+        legs_of: Callable[[RootBlock, int], EpochLegs],
+        findings: Findings,
+    ) -> None:
+        """`legs_of`: the legs of an epoch with the given number of shards."""
+        self.latest: Money | None = None
+        """The sums at the last epoch for which every shard could be summed."""
+        self._genesis_supply: Final = genesis.supply
+        self._first_block: Final = genesis.first_block
+        self._legs_of: Final = legs_of
+        self._findings: Final = findings
+        self._before: tuple[int, Sums] = (-1, {})
+
+    def remember(self, epoch: Epoch, sums: Sums) -> None:
+        """Keep these sums for the check of the next epoch."""
+        self._before = epoch, sums
+
+    def check(self, root: RootBlock, sums: Sums) -> None:
+        """Note everything that doesn't add up at `root`."""
+        self._check_supply(root, sums)
+        epoch, before = self._before
+        if self._first_block <= epoch == root.number - 1:
+            with self._findings.at(root.number, None, "legs"):
+                self._check_gains(root, before, sums)
+        self.remember(root.number, sums)
+
+    def _check_supply(self, root: RootBlock, sums: Sums) -> None:
+        known = [each for each in sums.values() if each is not None]
+        if len(known) < len(sums):
+            return
+        self.latest = Money(
+            root.number, Wei(sum(known)), root.fees_pending, root.supply, self._genesis_supply
+        )
+        surplus = self.latest.surplus
+        if surplus:
+            with self._findings.at(root.number, None, "supply") as report:
+                report(f"balances and pending fees differ from the supply by {surplus:+} wei")
+
+    def _check_gains(self, root: RootBlock, before: Sums, sums: Sums) -> None:
+        legs = self._legs_of(root, len(before))
+        for shard_id in legs.shards:
+            then, now = before[shard_id], _with_half(sums, shard_id, len(before))
+            if then is None or now is None:
+                continue
+            surplus = now - then - legs.gain(shard_id, root.summaries[shard_id])
+            if surplus:
+                with self._findings.at(root.number, shard_id, "legs") as report:
+                    report(f"the balances differ by {surplus:+} wei from what the legs say")
+
+
+def _with_half(sums: Sums, shard_id: ShardId, shard_count: int) -> Wei | None:
+    """The balance of one of `shard_count` shards, including the half that may have been split off."""
+    parts = [sums[ShardId(each)] for each in range(shard_id, len(sums), shard_count)]
+    known = [part for part in parts if part is not None]
+    return Wei(sum(known)) if len(known) == len(parts) else None
+
+
+# The money of a shard in an epoch follows from its legs:
+#
+#     gain = fees − tips − burned + minted
+#          + credits that arrived − credits that left
+#          + what its calls took out of accounts that they borrowed
+#          − what calls in other shards took out of its accounts
+#
+# What a call took out of an account is the balance that it borrowed less the balance that it returned. It can be
+# negative. A reference has no balance: the account's money moved to the new contract. An account that isn't returned
+# is unchanged.
+#
+# So if a shard creates or loses a single wei, the audit finds it in that shard, and not only in the sum of all.
+
+
+class EpochLegs(LegAgreement):
+    """The blocks of all participants of one epoch. Raises Corrupt if they can't be read."""
+
+    def __init__(self, blocks: Mapping[ShardId, ShardBlock], shard_count: int) -> None:
+        legs = {shard_id: block.legs for shard_id, block in blocks.items()}
+        super().__init__(legs, {each: _transfers(blocks[each]) for each in blocks}, shard_count)
+        self._blocks: Final = blocks
+
+    @property
+    def shards(self) -> tuple[ShardId, ...]:
+        """The shards whose blocks are known."""
+        return tuple(self._blocks)
+
+    def gain(self, shard_id: ShardId, summary: ShardSummary) -> Wei:
+        """How much the legs and fees add to a participant's own balances."""
+        block = self._blocks[shard_id]
+        gain = block.fees - summary.tips - summary.burned + summary.minted
+        received = [credit for each in block.legs.credits for credit in each.credits]
+        gain += sum(credit.amount for credit in received if isinstance(credit, Credit))
+        for (source, _), shipped in self._shipped.items():
+            if source == shard_id:
+                gain -= sum(credit.amount for credit in shipped if isinstance(credit, Credit))
+        for taken_back in self._write_sets:
+            executed = self._executed.get(taken_back.leg.ticket)
+            if executed is not None:
+                taken = _taken_out(executed, taken_back.leg)
+                gain += taken if executed.shard_id == shard_id else 0
+                gain -= taken if taken_back.shard_id == shard_id else 0
+        return Wei(gain)
+
+
+def _taken_out(executed: Executed, leg: WriteSet) -> int:
+    """How much money a call took out of the accounts that it returned to one shard."""
+    lent = executed.lent
+    return sum(
+        _balance(lent[copy.recipient]) - _balance(copy)
+        for copy in leg.returned
+        if copy.recipient in lent
+    )
+
+
+def _balance(copy: EntryCopy) -> int:
+    account = account_of(copy)
+    return 0 if account is None else account.balance
+
+
+def _transfers(block: ShardBlock) -> Iterator[Credit]:
+    """The credits from the transfers of lane 3, which are the last entries of a block."""
+    for entry in block.transfers:
+        try:
+            transaction = decode_transaction(entry.raw, entry.sender)
+        except (InvalidInput, Rejected) as error:
+            raise Corrupt(f"a transfer is not a transaction: {error}") from error
+        if transaction.to is None:
+            raise Corrupt("a transfer has no recipient")
+        yield Credit(transaction.to, entry.frame_key, Wei(transaction.value))

@@ -1,0 +1,132 @@
+"""Brings the databases of one surviving host to the last root block that they all have.
+
+A block counts once a majority has it, so on any one host the root chain and each shard may end at different blocks.
+A shard goes forward by its sealed record, if the root chain holds that, and back by its history. The transactions of
+what is left over can be sent again.
+
+The root chain may end with *doubtful* blocks: the host's etcd member has their entries, but hasn't noted whether a
+majority has. Clients may have their receipts, so they are kept, unless a replica shows that the chain went on without
+them. Keeping one that was never committed does what a new leader of etcd could have done.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.errors import Corrupt, PrunedHistory, Rejected
+from quarkparsec.maintenance.audit.catching_up import catch_up
+from quarkparsec.maintenance.audit.rewinding import shard_batch
+from quarkparsec.primitives.store import Store
+from quarkparsec.root.blocks import is_swept
+from quarkparsec.root.members.certificates import last_certificate
+from quarkparsec.root.store import RootStore, forget_signatures_batch, head_batch
+from quarkparsec.shard.blocks.store import BlockStore
+from quarkparsec.state.stored import read_head, read_place
+from quarkparsec.types import Epoch, ShardId
+
+
+class Salvaged(NamedTuple):
+    """What a host had."""
+
+    head: RootBlock
+    """The last block that it had entirely."""
+    shards: Mapping[ShardId, Store]
+    committed: int
+    """The last block that it knows to be committed. A later `head` is doubtful."""
+    later: Sequence[bytes]
+    """The signed transactions that it had of later blocks, committed or not, in the order of those blocks."""
+
+
+def salvage(
+    genesis: Genesis, root: Store, replicas: Mapping[ShardId, Sequence[Store]], doubtful: int = 0
+) -> Salvaged:
+    """Cut copies of the root chain and of each shard's best replica to one block. Raises Rejected, Corrupt.
+
+    `doubtful`: the number of such blocks at the root chain's end.
+    """
+    chain = RootStore(root)
+    best = {
+        shard_id: max(stores, key=lambda store: _last_committed(chain, store))
+        for shard_id, stores in replicas.items()
+    }
+    ends = {shard_id: _last_committed(chain, store) for shard_id, store in best.items()}
+    applied = [read_head(store).epoch for stores in replicas.values() for store in stores]
+    committed, head = max(chain.head_number() - doubtful, *applied), _last_whole(chain, ends)
+    if (certificate := last_certificate(root)) is not None and certificate.number > head.number:
+        raise Rejected(
+            f"this host has all blocks only up to {head.number}, but the members have certified those up to "
+            f"{certificate.number}; back up a member's cluster instead"
+        )
+    later = [each for store in best.values() for each in _transactions_after(store, head.number)]
+    later.sort(key=lambda each: each[0])
+    root.write(head_batch(head.number) | forget_signatures_batch(root, head.number), sync=False)
+    shards = {shard_id: store for shard_id, store in best.items() if shard_id < head.shard_count}
+    for shard_id, store in shards.items():
+        _cut(genesis, chain, shard_id, store)
+    return Salvaged(head, shards, committed, [*dict.fromkeys(raw for _, raw in later)])
+
+
+def is_overtaken(root: Store, replicas: Mapping[ShardId, Sequence[Store]]) -> bool:
+    """Whether a replica has applied another block in the place of the root chain's last one."""
+    head = RootStore(root).head()
+    for shard_id, summary in enumerate(head.summaries):
+        named = summary.shard_header()
+        for store in replicas[ShardId(shard_id)]:
+            blocks = BlockStore(store)
+            if blocks.root_hash(head.number) not in (None, head.hash):
+                return True
+            is_applied = read_head(store).epoch >= head.number
+            if is_applied and read_place(store).shard_count == head.shard_count:
+                own = blocks.header(head.number)
+                if (own and own.hash) != (named.hash if shard_id in head.participants else None):
+                    return True
+    return False
+
+
+def _last_committed(chain: RootStore, store: Store) -> int:
+    """The last block of a replica that is applied, or sealed and on the root chain."""
+    applied, record = read_head(store).epoch, BlockStore(store).sealed_record()
+    if record is None or (block := chain.block(record.block.header.number)) is None:
+        return applied
+    is_committed = any(each.block_hash == record.block.hash for each in block.summaries)
+    return max(applied, block.number) if is_committed else applied
+
+
+def _last_whole(chain: RootStore, ends: Mapping[ShardId, int]) -> RootBlock:
+    """The last root block that names no later block of a shard than the one with which its replica ends."""
+    block = chain.head()
+    while lacking := [
+        (number, shard_id)
+        for shard_id, summary in enumerate(block.summaries)
+        if (number := summary.shard_header().number) > ends[ShardId(shard_id)]
+    ]:
+        number, shard_id = min(lacking)
+        if number <= chain.oldest():
+            raise Rejected(f"shard {shard_id} lacks block {number}, and earlier ones are pruned")
+        block = chain.require(number - 1)
+    return block
+
+
+def _transactions_after(store: Store, last: Epoch) -> Iterator[tuple[int, bytes]]:
+    blocks = BlockStore(store)
+    for number in range(last + 1, read_head(store).epoch + 1):
+        yield from ((number, entry.raw) for entry in blocks.entries(Epoch(number)) or ())
+    if (record := blocks.sealed_record()) is not None and record.block.header.number > last:
+        yield from ((record.block.header.number, entry.raw) for entry in record.block.entries)
+
+
+def _cut(genesis: Genesis, chain: RootStore, shard_id: ShardId, store: Store) -> None:
+    head = chain.head()
+    refusal = f"this host has all blocks only up to {head.number}, but shard {shard_id} can't go back there"
+    is_ahead = read_head(store).epoch > head.number
+    if read_place(store).shard_count > head.shard_count or (is_ahead and not is_swept(head)):
+        raise Rejected(f"{refusal}: it has been split or swept since")
+    if not catch_up(genesis, chain, shard_id, store, lambda _: None):
+        raise Corrupt(f"shard {shard_id} doesn't fit root block {head.number}")
+    try:
+        store.write(shard_batch(genesis, store, shard_id, head), sync=False)
+    except PrunedHistory as error:
+        raise Rejected(f"{refusal}: {error}") from error

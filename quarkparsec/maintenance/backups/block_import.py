@@ -1,0 +1,107 @@
+"""Adds blocks to the databases of a stopped chain, if they pass a follower's checks
+(`maintenance.audit.importing`)."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import Final
+
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.members.attestations import Certificate
+from quarkparsec.chain.signed import SignedBlock
+from quarkparsec.errors import InvalidInput
+from quarkparsec.maintenance.audit.importing import EpochImport
+from quarkparsec.primitives.store import Store, write_in_pieces
+from quarkparsec.replication.state_sync.consistent_cut import detach
+from quarkparsec.root.importing.importer import result_fault, root_fault
+from quarkparsec.root.members.certificates import Certificates
+from quarkparsec.root.store import RootStore, block_batch, signature_batch
+from quarkparsec.shard.blocks.building import BuiltBlock
+from quarkparsec.shard.blocks.genesis import open_shard
+from quarkparsec.shard.blocks.splitting import child_batch, parent_batch
+from quarkparsec.shard.shard_chain import commit_batch
+from quarkparsec.state.tables import FINALIZED_KEY, encode_epoch
+from quarkparsec.types import Epoch, ShardId, Wei
+
+
+class BlockImport:
+    """The databases of one chain, which are all at its head."""
+
+    def __init__(
+        self,
+        genesis: Genesis,
+        root: Store,
+        shards: Mapping[ShardId, Store],
+        new_shard: Callable[[ShardId], Store],
+    ) -> None:
+        """`new_shard` makes the empty database of a shard that is split off. Raises Corrupt."""
+        self.genesis: Final = genesis
+        self.root: Final = root
+        self.chain: Final = RootStore(root)
+        self.head = self.chain.head()
+        self.certificates: Final = Certificates(genesis, root)
+        self._stores: Final = dict(shards)
+        self._new_shard: Final = new_shard
+        self._states: Final = {
+            shard_id: open_shard(store, genesis, shard_id) for shard_id, store in shards.items()
+        }
+
+    def add(self, given: SignedBlock) -> None:
+        """Execute the next block, and store it. Raises InvalidInput if it is invalid, and ExecutionFault."""
+        block, parent = given.root, self.head
+        for shard_id, built in self._execute(given).items():
+            store = self._stores[shard_id]
+            # `finish` writes the hashes of the root blocks, which only a running shard reads.
+            batch = commit_batch(store, block.number, (), built, goes_on=True)
+            if (
+                self.certificates.has_members
+            ):  # as a running shard, keep the states after a certificate
+                batch[FINALIZED_KEY] = encode_epoch(Epoch(max(0, self.certificates.certified - 1)))
+            store.write(batch, sync=False)
+            self._states[shard_id].commit(built.state)
+        self.root.write(block_batch(block) | signature_batch(given.signature), sync=False)
+        self.head = block
+        self.certificates.authority = self.certificates.authority.after_valid(block)
+        if block.shard_count != parent.shard_count:
+            for shard_id in map(ShardId, range(parent.shard_count)):
+                self._split(shard_id, block)
+
+    def certify(self, certificate: Certificate) -> None:
+        """Store the certificate of a block up to the head, unless a later one is stored. Raises InvalidInput."""
+        certificates = self.certificates
+        if certificate.number <= certificates.certified:
+            return
+        certificates.authority.check_certificate(certificate)
+        if self.chain.hash_of(certificate.number) != certificate.statement.block_hash:
+            raise InvalidInput(f"the members have certified another block {certificate.number}")
+        if certificate.number <= (certificates.next_boundary or certificate.number):
+            self.root.write(certificates.add(certificate), sync=False)
+
+    def finish(self) -> None:
+        """Let all shards know the root chain's head. Raises Corrupt."""
+        for store in self._stores.values():
+            detach(store, self.chain, self.head.number)
+
+    def _execute(self, given: SignedBlock) -> Mapping[ShardId, BuiltBlock]:
+        block, parent, built = given.root, self.head, {}
+        fault = root_fault(self.genesis, block, parent)
+        if not fault and block.participants:
+            epoch = EpochImport(self.genesis, self.chain, block, parent, given.bodies)
+            fault, built = epoch.verdict(self._states), epoch.built
+        elif not fault:
+            fault = result_fault(block, parent, {}, Wei(0))
+        if fault:
+            raise InvalidInput(f"block {block.number} is invalid: {fault}")
+        return built
+
+    def _split(self, shard_id: ShardId, block: RootBlock) -> None:
+        store, state = self._stores[shard_id], self._states[shard_id]
+        whole = state.place
+        half_id = whole.halves()[1].shard_id
+        half = self._stores[half_id] = self._new_shard(half_id)
+        write_in_pieces(half, store.scan(b"", b"\xff"))
+        half.write(child_batch(whole, block.number), sync=False)
+        store.write(parent_batch(whole), sync=False)
+        state.divide(block.shard_count)
+        self._states[half_id] = open_shard(half, self.genesis, half_id)

@@ -1,0 +1,180 @@
+"""A repository's records and block files, on top of the few operations that a folder and a bucket share."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from typing import Final, Protocol, TypeVar
+
+import msgspec
+
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.codec.json_text import read_typed_json
+from quarkparsec.codec.quantities import data
+from quarkparsec.errors import Corrupt, Incompatible, InvalidInput, Rejected, malformed_as
+from quarkparsec.maintenance.backups import layout
+from quarkparsec.maintenance.backups.layout import (
+    BlockFileName,
+    Manifest,
+    RepositoryMark,
+    TimelineHead,
+    TimelineRecord,
+)
+
+RECORD_BYTES_MAX: Final = 4 * 2**20
+"""A record. The largest is a head whose certificates all have the most signatures."""
+
+_Record = TypeVar("_Record")
+
+
+class Files(Protocol):
+    """The files of a repository, by their paths in it. Its `str` names the place, without any credential.
+
+    All methods raise Unavailable, and Rejected if only the operator can help.
+    """
+
+    def read(self, path: str, bytes_max: int) -> bytes | None:
+        """A whole file; None if there is none. Raises Corrupt for a larger one."""
+
+    def write(self, path: str, contents: bytes) -> None:
+        """Create or replace a file, atomically and durably."""
+
+    def create(self, path: str, contents: bytes) -> None:
+        """Like `write`, but a file that exists stays as it is."""
+
+    def list(self, folder: str) -> Mapping[str, int]:
+        """The names and sizes of what a folder has itself. A folder among them has the size 0."""
+
+    def delete(self, folder: str, names: Sequence[str]) -> None:
+        """Delete some files of a folder, if they exist."""
+
+
+class Repository:
+    """One repository. All methods raise the errors of `Files`."""
+
+    def __init__(self, files: Files) -> None:
+        self.files: Final = files
+
+    def __str__(self) -> str:
+        return str(self.files)
+
+    def mark(self) -> RepositoryMark | None:
+        """Which chain the repository is for; None if nothing has been written. Raises Corrupt, Incompatible."""
+        mark = self._read(layout.MARK_FILE, RepositoryMark)
+        if mark is not None and mark.format != layout.REPOSITORY_FORMAT:
+            raise Incompatible(
+                f"{self} has format {mark.format}, and this release knows format "
+                f"{layout.REPOSITORY_FORMAT}; use the release that wrote it"
+            )
+        return mark
+
+    def check_exists(self) -> None:
+        """Raise InvalidInput if nothing has been written here, and Incompatible."""
+        if self.mark() is None and not self.timelines():
+            raise InvalidInput(
+                f"{self} is not a file, and has no continuous backup; name the file of one backup, "
+                "or the place of --backup-to"
+            )
+
+    def check_chain(self, genesis: Genesis) -> None:
+        """Raise Rejected if the repository is for another chain."""
+        mark = self.mark()
+        if mark is not None and mark.genesis_hash != data(genesis.hash):
+            raise Rejected(
+                f"{self} has the backups of another chain, with the chain id {mark.chain_id} and the genesis hash "
+                f"{mark.genesis_hash[:66]}; give each chain a place of its own"
+            )
+
+    def claim_for(self, genesis: Genesis) -> None:
+        """Make a new repository this chain's. Raises Rejected if it is another's."""
+        if self.mark() is None:
+            mark = RepositoryMark(layout.REPOSITORY_FORMAT, genesis.chain_id, data(genesis.hash))
+            self.files.create(layout.MARK_FILE, _encode(mark))
+        self.check_chain(genesis)
+
+    # --- timelines
+
+    def timelines(self) -> list[int]:
+        """The numbers of all timelines, in order."""
+        return _numbers_in(self.files.list(layout.TIMELINES_FOLDER))
+
+    def record(self, timeline: int) -> TimelineRecord | None:
+        """How a timeline has begun; None if that file is missing or malformed."""
+        return self._try(f"{layout.timeline_folder(timeline)}/timeline.json", TimelineRecord)
+
+    def claim_timeline(self, timeline: int, record: TimelineRecord) -> bool:
+        """Begin a timeline. Returns False if another writer has been quicker."""
+        self.files.create(f"{layout.timeline_folder(timeline)}/timeline.json", _encode(record))
+        return self.record(timeline) == record
+
+    def head(self, timeline: int) -> TimelineHead | None:
+        """Where a timeline ends; None if that file is missing or malformed."""
+        return self._try(f"{layout.timeline_folder(timeline)}/head.json", TimelineHead)
+
+    def write_head(self, timeline: int, head: TimelineHead) -> None:
+        """Replace a timeline's head."""
+        self.files.write(f"{layout.timeline_folder(timeline)}/head.json", _encode(head))
+
+    # --- full backups
+
+    def full_backups(self, timeline: int) -> list[Manifest]:
+        """The timeline's own verified full backups whose files are there in their full size, oldest first."""
+        found = self._whole_full_backups(timeline)
+        record = self.record(timeline) if found else None
+        return [full for full in found if record is None or full.origin == record.fingerprint]
+
+    def foreign_full_backups(self, timeline: int) -> list[Manifest]:
+        """The full backups that were copied into a timeline's folder from another history or chain."""
+        own = self.full_backups(timeline)
+        return [full for full in self._whole_full_backups(timeline) if full not in own]
+
+    def _whole_full_backups(self, timeline: int) -> list[Manifest]:
+        folder = layout.full_folder(timeline)
+        sizes = self.files.list(folder)
+        names = (name for name in sizes if name.endswith(".json") and layout.parse_full_name(name))
+        found = [self._try(f"{folder}/{name}", Manifest) for name in names]
+        whole = (
+            manifest
+            for manifest in found
+            if manifest and sizes.get(manifest.file_name) == manifest.size_bytes
+        )
+        return sorted(whole, key=lambda manifest: (manifest.block.number, manifest.made_s))
+
+    def write_manifest(self, timeline: int, manifest: Manifest) -> Manifest:
+        """Let a stored full backup count for a timeline. Returns the manifest with that origin."""
+        record = self.record(timeline)
+        manifest = msgspec.structs.replace(manifest, origin=record.fingerprint if record else "")
+        self.files.write(f"{layout.full_folder(timeline)}/{manifest.stem}.json", _encode(manifest))
+        return manifest
+
+    # --- block files
+
+    def groups(self, timeline: int) -> list[int]:
+        """The groups of a timeline's block files, in order."""
+        return _numbers_in(self.files.list(layout.blocks_folder(timeline)))
+
+    def block_files(self, timeline: int, group: int) -> list[BlockFileName]:
+        """The block files of one group, by their first blocks."""
+        names = map(
+            layout.parse_block_file_name, self.files.list(layout.group_folder(timeline, group))
+        )
+        own = (name for name in names if name and layout.group_of(name.first) == group)
+        return sorted(own, key=str)
+
+    def _try(self, path: str, kind: type[_Record]) -> _Record | None:
+        with suppress(Corrupt):
+            return self._read(path, kind)
+        return None
+
+    def _read(self, path: str, kind: type[_Record]) -> _Record | None:
+        text = self.files.read(path, RECORD_BYTES_MAX)
+        with malformed_as(Corrupt, f"{self}/{path} is damaged"):
+            return None if text is None else read_typed_json(text, kind)
+
+
+def _encode(record: msgspec.Struct) -> bytes:
+    return msgspec.json.format(msgspec.json.encode(record), indent=2) + b"\n"
+
+
+def _numbers_in(names: Mapping[str, int]) -> list[int]:
+    return sorted({int(name) for name in names if name.isascii() and name.isdecimal()})

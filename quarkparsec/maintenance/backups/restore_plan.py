@@ -1,0 +1,242 @@
+"""Point-in-time restore: the full backup and the block files that lead to a block, or to a time.
+
+The plan goes by names and records alone, and lists one group of block files at a time. `roll_forward` checks what the
+files hold.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from datetime import UTC, datetime
+from functools import lru_cache
+from typing import Final, NamedTuple
+
+from quarkparsec.chain.members.attestations import Certificate
+from quarkparsec.errors import Corrupt, InvalidInput, Rejected
+from quarkparsec.maintenance.backups import layout
+from quarkparsec.maintenance.backups.layout import GROUP_BLOCKS, BlockFileName, BlockId, Manifest
+from quarkparsec.maintenance.backups.repository import Repository
+from quarkparsec.maintenance.backups.timelines import choose_timeline
+
+_GROUPS_CACHED: Final = 4
+
+
+class RestoreTarget(NamedTuple):
+    """What the operator wants. By default, that is the last block of the latest timeline."""
+
+    block: int | None = None
+    time_s: int | None = None
+    """The last block is the last one whose timestamp is no later."""
+    timeline: int | None = None
+    full_block: int | None = None
+    """The block of the full backup to begin with, instead of the latest one that fits."""
+
+
+class TimelinePart(NamedTuple):
+    """A timeline, as far as it belongs to the history that is restored."""
+
+    timeline: int
+    end: BlockId | None
+    """The block at which a later timeline branches off; None for the timeline that is restored."""
+
+
+class StoredBlockFile(NamedTuple):
+    """A block file in a timeline."""
+
+    timeline: int
+    name: BlockFileName
+
+    @property
+    def path(self) -> str:
+        """The file's path in the repository."""
+        return self.name.path(self.timeline)
+
+
+class RestorePlan:
+    """The way to one target. All methods raise the errors of `Files`."""
+
+    def __init__(self, repository: Repository, target: RestoreTarget) -> None:
+        """Raises InvalidInput, Rejected or Corrupt if the repository can't lead there."""
+        repository.check_exists()
+        self.repository: Final = repository
+        self.target: Final = target
+        self.timeline: Final = choose_timeline(repository, target.timeline)
+        self.head: Final = repository.head(self.timeline)
+        self._group: Final = lru_cache(_GROUPS_CACHED)(self._list_group)
+        self._parts: Final = [TimelinePart(self.timeline, None)]
+        """Oldest first. The first one has the full backup."""
+        self.full: Final = self._find_full()
+        self.last: Final = self._find_last()
+        """The number of the last block to restore, unless the target's time comes first."""
+
+    @property
+    def full_path(self) -> str:
+        """The path of the full backup's file."""
+        return f"{layout.full_folder(self._parts[0].timeline)}/{self.full.file_name}"
+
+    def files_with(self, number: int) -> list[StoredBlockFile]:
+        """The files that have a block, the most promising one first.
+
+        Two writers may both have stored it. A file that another one follows is surely of this history.
+        """
+        timeline, end = self.part_with(number)
+        end = end or (self.head.last if self.head else None)
+
+        def promise(name: BlockFileName) -> tuple[bool, int]:
+            following = self._names_with(timeline, name.last.number + 1)
+            is_followed = name.last == end or any(later.parent == name.last for later in following)
+            return is_followed, name.last.number
+
+        names = self._names_with(timeline, number)
+        if len(names) > 1:
+            names.sort(key=promise, reverse=True)
+        return [StoredBlockFile(timeline, name) for name in names]
+
+    def part_with(self, number: int) -> TimelinePart:
+        """The timeline that has a block after the full backup."""
+        return next(part for part in self._parts if part.end is None or number <= part.end.number)
+
+    def last_in(self, file: StoredBlockFile) -> int:
+        """The last block of a file that belongs to this history."""
+        end = next(part.end for part in self._parts if part.timeline == file.timeline)
+        return file.name.last.number if end is None else min(end.number, file.name.last.number)
+
+    def files_after(self, number: int) -> Iterator[StoredBlockFile]:
+        """Files in a row from the block after this one, for as long as there are any."""
+        while files := self.files_with(number + 1):
+            yield files[0]
+            number = self.last_in(files[0])
+
+    def check_is_complete(self) -> None:
+        """Raise Corrupt if a file is missing on the way to a block. For a time, only the blocks can tell."""
+        reached = self.full.block.number
+        if self.target.time_s is None and reached < self.last:
+            for file in self.files_after(reached):
+                if (reached := self.last_in(file)) >= self.last:
+                    return
+            raise self.missing_after(reached)
+
+    def missing_after(self, last_good: int) -> Corrupt:
+        """The error for a block that no file has."""
+        timeline = self.part_with(last_good + 1).timeline
+        head = self.repository.head(timeline)
+        cause = f"{self.repository}/{layout.blocks_folder(timeline)} lacks the file with block {last_good + 1}"
+        if head is not None and last_good < head.gap_end:
+            cause += f". Some blocks up to {head.gap_end} were pruned before they could be stored"
+        fulls = self.repository.full_backups(timeline)
+        if fulls and last_good < fulls[0].block.number:
+            cause += (
+                f". That timeline's blocks before its earliest full backup, of block {fulls[0].block.number}, "
+                "have expired. Another timeline may have them: see --list, and choose one with --timeline"
+            )
+        return stopped_at(last_good, cause)
+
+    def head_certificates(self, timelines: Iterable[int]) -> list[Certificate]:
+        """The certificates in the heads of some timelines, unchecked and in order."""
+        found = []
+        for timeline in timelines:
+            is_own = timeline == self.timeline
+            head = self.head if is_own else self.repository.head(timeline)
+            for text in head.certificates if head else ():
+                with suppress(InvalidInput):
+                    found.append(Certificate.decode(bytes.fromhex(text)))
+        return sorted(found, key=lambda certificate: certificate.number)
+
+    # --- within
+
+    def _list_group(self, timeline: int, group: int) -> tuple[list[BlockFileName], int]:
+        """A group's files, and the most blocks that one of them has."""
+        names = self.repository.block_files(timeline, group) if group >= 0 else []
+        return names, max((name.last.number - name.parent.number for name in names), default=0)
+
+    def _names_with(self, timeline: int, number: int) -> list[BlockFileName]:
+        found = []
+        for group in (layout.group_of(number) - GROUP_BLOCKS, layout.group_of(number)):
+            names, longest = self._group(timeline, group)
+            start, stop = (
+                bisect_right(names, first, key=lambda name: name.first)
+                for first in (number - longest, number)
+            )
+            found += [name for name in names[start:stop] if name.last.number >= number]
+        return found
+
+    def _find_full(self) -> Manifest:
+        """The latest full backup before the target, in the timeline or else in those from which it branches."""
+        earliest = None
+        while True:
+            timeline, end = self._parts[0]
+            for full in reversed(self.repository.full_backups(timeline)):
+                if end is None or full.block.number <= end.number:
+                    if self._fits(full):
+                        return full
+                    earliest = full
+            record = self.repository.record(timeline)
+            if record is None or not 0 < record.parent < timeline:
+                raise self._lack_of_full(earliest)
+            is_earlier = end is not None and end.number < record.start.number
+            self._parts.insert(0, TimelinePart(record.parent, end if is_earlier else record.start))
+
+    def _fits(self, full: Manifest) -> bool:
+        block, time_s, _, full_block = self.target
+        return (
+            (block is None or full.block.number <= block)
+            and (time_s is None or full.block_time_s <= time_s)
+            and full_block in (None, full.block.number)
+        )
+
+    def _lack_of_full(self, earliest: Manifest | None) -> Rejected:
+        where = f"timeline {self.timeline} of {self.repository}"
+        if earliest is None and (foreign := self.repository.foreign_full_backups(self.timeline)):
+            return Rejected(
+                f"{where} has no full backup of its own: {foreign[-1].file_name} was made for another "
+                "history or chain"
+            )
+        if earliest is None:
+            return Rejected(
+                f"{where} has no whole full backup: the first one wasn't finished, "
+                "or its files are missing or cut short. --list shows what there is"
+            )
+        if self.target.full_block is not None:
+            return Rejected(
+                f"{where} has no full backup of block {self.target.full_block} that leads there; --list shows them"
+            )
+        return Rejected(
+            f"{where} doesn't go back that far: its earliest full backup is of block "
+            f"{earliest.block.number}, at {utc_text(earliest.block_time_s)}"
+        )
+
+    def _find_last(self) -> int:
+        """A head may be older than the last file or full backup, if its writer was killed in between."""
+        groups = self.repository.groups(self.timeline)
+        names = self._group(self.timeline, groups[-1])[0] if groups else []
+        stored = max([self.full.block.number, *(name.last.number for name in names)])
+        wanted = self.target.block
+        if self.head is None:
+            if wanted is None:
+                raise stopped_at(
+                    stored,
+                    f"{self.repository}/{layout.timeline_folder(self.timeline)}/head.json is missing or "
+                    "damaged, so later files may be missing, too",
+                )
+            return wanted
+        stored = max(stored, self.head.last.number)
+        if wanted is not None and wanted > stored:
+            raise Rejected(
+                f"timeline {self.timeline} of {self.repository} ends with block {stored}, before block {wanted}"
+                + ("; --list shows the other timelines" if self.timeline > 1 else "")
+            )
+        return stored if wanted is None else wanted
+
+
+def stopped_at(last_good: int, cause: str) -> Corrupt:
+    """The error of a restore that gets no further than a block."""
+    return Corrupt(
+        f"{cause}. The last good block is {last_good}; --to-block {last_good} restores up to there"
+    )
+
+
+def utc_text(time_s: int) -> str:
+    """A time as `--to-time` takes it."""
+    return datetime.fromtimestamp(time_s, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")

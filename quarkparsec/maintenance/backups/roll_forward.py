@@ -1,0 +1,249 @@
+"""Rolls a full backup forward: reads the block files of a plan, and imports their blocks up to its target.
+
+Two things can keep valid blocks from being restored:
+
+- On a chain with a producer, a follower would take none that no signature vouches for. Unsigned blocks count once a
+  later block is signed by the same producer, or certified.
+- A certified block is never undone. A chain that ends before one keeps that certificate, so it can only follow.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from typing import Final, NamedTuple
+
+from quarkparsec.chain.members.attestations import Certificate
+from quarkparsec.chain.signed import BlockSignature, SignedBlock, is_succession, rules_after
+from quarkparsec.errors import Corrupt, InvalidInput, Rejected, UnknownRules
+from quarkparsec.maintenance.backups.block_file import BlockFile, blocks_in, file_bytes_max
+from quarkparsec.maintenance.backups.block_import import BlockImport
+from quarkparsec.maintenance.backups.layout import BlockId, checksum_of
+from quarkparsec.maintenance.backups.restore_plan import (
+    RestorePlan,
+    StoredBlockFile,
+    stopped_at,
+    utc_text,
+)
+from quarkparsec.primitives.progress import Track
+from quarkparsec.root.signers.role import StoredRole
+from quarkparsec.root.store import signature_batch
+
+Decrypt = Callable[[bytes], bytes]
+"""Raises InvalidInput for a file that the operator's keys don't open."""
+
+
+class Allowances(NamedTuple):
+    """What the operator accepts."""
+
+    unsigned: bool = False
+    before_certified: bool = False
+
+
+class RollForward:
+    """One restore, from the databases of the plan's full backup on."""
+
+    def __init__(
+        self, plan: RestorePlan, chain: BlockImport, decrypt: Decrypt, allowed: Allowances
+    ) -> None:
+        self._plan: Final = plan
+        self._chain: Final = chain
+        self._decrypt: Final = decrypt
+        self._allowed: Final = allowed
+        self._has_reached_time = False
+        self._follows: bool | None = None
+        """Whether the writer of the last imported file was a follower."""
+        self._vouched = int(chain.head.number)
+        """The last block that the full backup has, or that a signature vouches for."""
+        self._has_unsigned_succession = False
+        """Whether a block after that one names another producer, whose signature then proves nothing."""
+
+    def run(self, track: Track) -> list[str]:
+        """Import all blocks, and return notes for the operator. Raises Corrupt, Rejected, Unavailable."""
+        plan, chain = self._plan, self._chain
+        if BlockId.of(chain.head) != plan.full.block:
+            raise Corrupt(
+                f"{plan.repository}/{plan.full_path} isn't the backup that its manifest names"
+            )
+        for number in track("executing blocks", range(chain.head.number + 1, plan.last + 1)):
+            if number > chain.head.number:
+                self._import_next_file()
+            if self._has_reached_time:
+                break
+        head = plan.head
+        if head and head.last.number == chain.head.number and head.last != BlockId.of(chain.head):
+            raise Corrupt(
+                f"the block files of {plan.repository} lead to another history than its head"
+            )
+        if self._follows is not None:
+            chain.root.write(StoredRole(follows=self._follows or None).batch(), sync=False)
+        notes = [*self._keep_certificates(), *self._check_signatures()]
+        chain.finish()
+        time_s = chain.head.header.timestamp
+        if time_s < (plan.target.time_s or 0) and not self._has_reached_time:
+            notes.append(f"Warning: the backup ends at {utc_text(time_s)}, before --to-time")
+        return notes
+
+    # --- blocks
+
+    def _import_next_file(self) -> None:
+        """Import a file that has the next block. If that one is damaged, another writer's may have it, too."""
+        before, cause = self._chain.head.number, ""
+        for file in self._plan.files_with(before + 1):
+            try:
+                self._import(file)
+            except UnknownRules as error:
+                raise Rejected(
+                    f"{error}; restore with the release that wrote the backup"
+                ) from error
+            except InvalidInput as error:
+                cause = cause or f"{self._plan.repository}/{file.path} can't be used: {error}"
+            if self._has_reached_time or self._chain.head.number > before:
+                return
+        raise stopped_at(before, cause) if cause else self._plan.missing_after(before)
+
+    def _import(self, file: StoredBlockFile) -> None:
+        """Raises InvalidInput, perhaps after some of the file's blocks."""
+        chain, contents = self._chain, self._read(file)
+        last, time_s = min(self._plan.last, self._plan.last_in(file)), self._plan.target.time_s
+        certificates = [Certificate.decode(encoded) for encoded in contents.certificates]
+        for given, is_signed in self._blocks_in(file, contents):
+            if time_s is not None and given.root.header.timestamp > time_s:
+                self._has_reached_time = True
+                break
+            self._add(given, is_signed=is_signed)
+            self._follows = contents.follows
+            if given.root.number == last:
+                break
+        else:
+            raise InvalidInput(f"it ends with block {chain.head.number}, before its name says")
+        for certificate in certificates:
+            if certificate.number <= chain.head.number:
+                self._certify(certificate, file)
+
+    def _certify(self, certificate: Certificate, file: StoredBlockFile) -> None:
+        """The file's blocks are stored by now, so no other file can stand in for it."""
+        try:
+            self._chain.certify(certificate)
+        except InvalidInput as error:
+            cause = f"{self._plan.repository}/{file.path} can't be used: {error}"
+            raise stopped_at(
+                max(file.name.parent.number, self._plan.full.block.number), cause
+            ) from error
+
+    def _read(self, file: StoredBlockFile) -> BlockFile:
+        """Raises InvalidInput."""
+        bytes_max = file_bytes_max(self._chain.head.shard_count)
+        try:
+            stored = self._plan.repository.files.read(file.path, bytes_max)
+        except Corrupt as error:
+            raise InvalidInput("it is too large") from error
+        if stored is None:
+            raise InvalidInput("it has been deleted meanwhile")
+        if checksum_of(stored) != file.name.checksum:
+            raise InvalidInput("its checksum is wrong, so it was cut short or changed")
+        plain = self._decrypt(stored) if file.name.is_encrypted else stored
+        return BlockFile.decode(plain, self._chain.genesis)
+
+    def _blocks_in(
+        self, file: StoredBlockFile, contents: BlockFile
+    ) -> Iterator[tuple[SignedBlock, bool]]:
+        """A file's blocks after the head, each with whether its range is signed. The caller imports each."""
+        chain = self._chain
+        for block_range in contents.ranges_after(file.name.first, chain.head):
+            blocks = blocks_in(chain.genesis, chain.head, block_range)
+            yield from ((given, blocks[-1].signature is not None) for given in blocks)
+
+    def _add(self, given: SignedBlock, *, is_signed: bool) -> None:
+        has_producer = rules_after(self._chain.genesis, self._chain.head).producer is not None
+        self._chain.add(given)
+        if has_producer and not is_signed:
+            self._has_unsigned_succession |= is_succession(given.root)
+        elif not self._has_unsigned_succession:
+            self._vouched = given.root.number
+
+    # --- signatures and certificates
+
+    def _check_signatures(self) -> Iterator[str]:
+        """Raise Rejected if nobody vouches for the last blocks, unless the operator accepts that."""
+        chain, head = self._chain, self._plan.head
+        if head is not None and head.signature and not self._has_unsigned_succession:
+            with suppress(InvalidInput):
+                signature = BlockSignature.decode(bytes.fromhex(head.signature))
+                signer = signature.signer(chain.genesis)
+                chain.certificates.authority.check_producer(signature.number, signer)
+                if signature.is_of(chain.head):
+                    chain.root.write(signature_batch(signature), sync=False)
+                    return
+        certificate = chain.certificates.last
+        vouched = max(self._vouched, certificate.number if certificate else 0)
+        if vouched >= chain.head.number:
+            return
+        doubt = f"no signature of the producer vouches for the blocks after {vouched}"
+        if not self._allowed.unsigned:
+            raise Rejected(
+                f"{doubt}, as when a cluster lacks its key or was restored and hasn't resumed. The last good block "
+                f"is {vouched}; --to-block {vouched} restores up to there. If you trust the backup, add --force"
+            )
+        yield f"Warning: {doubt}"
+
+    def _keep_certificates(self) -> Iterator[str]:
+        """Store the heads' certificates. Raise Rejected if the chain lacks a certified block, unless the operator
+        accepts that."""
+        chain, plan = self._chain, self._plan
+        shown = plan.head_certificates(plan.repository.timelines())
+        for certificate in shown:
+            if certificate.number <= chain.head.number:
+                with suppress(InvalidInput):  # one of another history is looked at below
+                    chain.certify(certificate)
+        valid = [found for found in shown if self._lacks(found) and self._holds(found)]
+        if not valid and chain.certificates.has_members:
+            valid = [found for found in self._next_in_files() if self._holds(found)]
+        # The members of later blocks may be unknown here, so the timeline's own head is believed.
+        claimed = filter(self._lacks, plan.head_certificates([plan.timeline]))
+        number = max((certificate.number for certificate in (*valid, *claimed)), default=0)
+        if not number:
+            return
+        if not self._allowed.before_certified:
+            raise _before_certified(number)
+        missed = chain.certificates.miss(valid[-1]) if valid else {}
+        chain.root.write(missed | StoredRole(follows=True).batch(), sync=False)
+        yield (
+            f"Warning: the members have certified block {number}, which this chain lacks. So the cluster makes "
+            "no blocks; it can follow one that has that block"
+        )
+
+    def _lacks(self, certificate: Certificate) -> bool:
+        known = self._chain.chain.hash_of(certificate.number)
+        is_pruned = known is None and certificate.number < self._chain.head.number
+        return not is_pruned and known != certificate.statement.block_hash
+
+    def _next_in_files(self) -> list[Certificate]:
+        """The first certificate that the block files have of a block after the head, if there is one."""
+        head = self._chain.head.number
+        for file in self._plan.files_after(head):
+            with suppress(InvalidInput):
+                for certificate in map(Certificate.decode, self._read(file).certificates):
+                    if certificate.number > head:
+                        return [certificate]
+        return []
+
+    def _holds(self, certificate: Certificate) -> bool:
+        with suppress(InvalidInput):
+            self._chain.certificates.authority.check_certificate(certificate)
+            return True
+        return False
+
+
+def check_reaches_certified(plan: RestorePlan, allowed: Allowances) -> None:
+    """Raise Rejected before any long work, if the timeline's head already shows that the restore would be refused."""
+    certificates = plan.head_certificates([plan.timeline])
+    if certificates and certificates[-1].number > plan.last and not allowed.before_certified:
+        raise _before_certified(certificates[-1].number)
+
+
+def _before_certified(number: int) -> Rejected:
+    return Rejected(
+        f"the members have certified block {number}, which the restored chain would lack, and a certified block is "
+        "never undone. With --before-certified, you get a cluster that can only follow"
+    )

@@ -1,0 +1,93 @@
+"""Changes of a shard's stored state that no transaction makes, collected in memory and sealed as one epoch."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final
+
+from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT
+from quarkparsec.primitives.store import Reader, WriteBatch, prefix_stop
+from quarkparsec.state import history
+from quarkparsec.state.account import Account
+from quarkparsec.state.entry import EntryChange
+from quarkparsec.state.place import Place
+from quarkparsec.state.sealing import Sealing
+from quarkparsec.state.stored import StateHead, decode_account, decode_word, read_head, read_place
+from quarkparsec.state.tables import (
+    ACCOUNT,
+    HEAD_KEY,
+    SWEEP_KEY,
+    account_key,
+    code_key,
+    storage_key,
+    storage_prefix,
+)
+from quarkparsec.trie.nodes import NodeCache
+from quarkparsec.types import Epoch, Hash32, Nonce, Recipient, ShardKey, Slot, Wei
+
+
+def blank_account(key: ShardKey) -> Account:
+    """An account that has nothing yet."""
+    return Account(Nonce(0), Wei(0), EMPTY_TRIE_ROOT, EMPTY_HASH, key)
+
+
+class StateEdits:
+    """The entries of one shard exactly as they are stored, with changes on top."""
+
+    def __init__(self, reader: Reader) -> None:
+        self.place: Final[Place] = read_place(reader)
+        self.accounts: Final[dict[Recipient, Account | None]] = {}
+        """The changed accounts. One keeps its storage root, or gets the empty one to lose its storage."""
+        self.words: Final[dict[Recipient, dict[Slot, int]]] = {}
+        """The changed words of accounts in `accounts`."""
+        self.codes: Final[dict[Hash32, bytes]] = {}
+        """The codes to add."""
+        self._reader: Final = reader
+
+    def stored(self, recipient: Recipient) -> Account | None:
+        """An account without the changes."""
+        encoded = self._reader.get(account_key(recipient))
+        return None if encoded is None else decode_account(encoded)
+
+    def all_stored(self) -> Iterator[tuple[Recipient, Account]]:
+        """All accounts without the changes, in the order of recipients."""
+        for key, encoded in self._reader.scan(ACCOUNT, prefix_stop(ACCOUNT)):
+            yield Recipient(key.removeprefix(ACCOUNT)), decode_account(encoded)
+
+    def stored_words(self, recipient: Recipient) -> dict[Slot, int]:
+        """An account's storage without the changes."""
+        prefix = storage_prefix(recipient)
+        rows = self._reader.scan(prefix, prefix_stop(prefix))
+        return {Slot(key.removeprefix(prefix)): decode_word(word) for key, word in rows}
+
+    def account(self, recipient: Recipient) -> Account | None:
+        return self.accounts[recipient] if recipient in self.accounts else self.stored(recipient)
+
+    def storage(self, recipient: Recipient, slot: Slot) -> int:
+        changed = self.words.get(recipient, {}).get(slot)
+        return self._stored_word(recipient, slot) if changed is None else changed
+
+    def code(self, code_hash: Hash32) -> bytes | None:
+        return self.codes.get(code_hash) or self._reader.get(code_key(code_hash))
+
+    def _stored_word(self, recipient: Recipient, slot: Slot) -> int:
+        account = self.account(recipient)
+        if account is None or account.storage_root == EMPTY_TRIE_ROOT:
+            return 0
+        return decode_word(self._reader.get(storage_key(recipient, slot)))
+
+    def seal(self, epoch: Epoch, sweep: bytes) -> tuple[Hash32, WriteBatch]:
+        """The state root after these changes, and the rows that make them the head, with their history."""
+        changes = {}
+        for recipient, account in sorted(self.accounts.items()):
+            words = self.words.get(recipient, {})
+            loaded = {slot: self._stored_word(recipient, slot) for slot in words}
+            changed = {slot: word for slot, word in words.items() if word != loaded[slot]}
+            before = self.stored(recipient)
+            if changed or account != before:
+                changes[recipient] = EntryChange(before, account, changed, loaded)
+        sealing = Sealing(self._reader, NodeCache())
+        root, _ = sealing.run(read_head(self._reader).root, changes)
+        batch = sealing.batch | history.record(sealing.before, epoch)
+        batch |= {code_key(code_hash): code for code_hash, code in self.codes.items()}
+        return root, batch | {HEAD_KEY: StateHead(epoch, root).encode(), SWEEP_KEY: sweep}

@@ -1,0 +1,166 @@
+"""Evidence of a producer's lie, as a file that can be checked on any other node (`maintenance.audit.accusations`).
+
+    invalid block   the signed block range from that block on, with the bodies of its shards
+    two histories   a signature on a block, and a signed range that begins with another block of that number
+
+Only `batch` and `signature` count. The other fields are for people.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from itertools import pairwise
+from typing import Final, Literal
+
+import msgspec
+
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.header import Header
+from quarkparsec.chain.members.attestations import Attestation
+from quarkparsec.chain.signed import BlockSignature, SignedBlock
+from quarkparsec.codec.json_text import read_typed_json
+from quarkparsec.codec.quantities import data
+from quarkparsec.codec.text import plain_json
+from quarkparsec.errors import InvalidInput, malformed_as
+from quarkparsec.network.block_range import BlockRange, vouch
+from quarkparsec.root.members.certifier import Equivocated
+from quarkparsec.root.store import RootStore
+from quarkparsec.types import Recipient
+
+HEADERS_MAX: Final = 2_048
+"""The most headers that a master reads for evidence. Two attestations are seldom further apart than a checkpoint."""
+
+
+class Evidence(msgspec.Struct, frozen=True):
+    """A file of evidence. Bytes are in Base64."""
+
+    kind: Literal["invalid block", "two histories"]
+    chain: str
+    block: int
+    signer: str
+    reason: str
+    batch: bytes
+    """The packed block range. The file's member has had this name since release 0.3.0."""
+    signature: bytes = b""
+
+    def __str__(self) -> str:
+        if self.kind == "two histories":
+            return f"the producer {self.signer} has signed two blocks {self.block}"
+        return (
+            f"the producer {self.signer} has signed an invalid block {self.block}: {self.reason}"
+        )
+
+    def encode(self) -> bytes:
+        """The text of the file."""
+        return msgspec.json.format(msgspec.json.encode(self)) + b"\n"
+
+    @classmethod
+    def decode(cls, text: bytes) -> Evidence:
+        """The evidence in the text of a file. Raises InvalidInput."""
+        with malformed_as(InvalidInput, "this is no file of evidence"):
+            return read_typed_json(plain_json(text), cls)
+
+
+def invalid_block(genesis: Genesis, blocks: Sequence[SignedBlock], reason: str) -> Evidence:
+    """The evidence against the first of these blocks. The last one has the signature."""
+    block_range = BlockRange.of(blocks, with_bodies=1)
+    signer = vouch(genesis, block_range).signer
+    return Evidence(
+        "invalid block",
+        data(genesis.hash),
+        blocks[0].root.number,
+        data(signer),
+        reason,
+        block_range.pack(),
+    )
+
+
+def two_histories(genesis: Genesis, ours: BlockSignature, theirs: BlockRange) -> Evidence:
+    """The evidence that one key has signed both. Raises InvalidInput if it hasn't, or if they agree."""
+    signer, other = common_signer(genesis, ours, theirs)
+    reason = f"{data(ours.block_hash)} and {data(other)}"
+    packed = BlockRange(theirs.roots, [], theirs.signature).pack()
+    return Evidence(
+        "two histories",
+        data(genesis.hash),
+        ours.number,
+        data(signer),
+        reason,
+        packed,
+        ours.encode(),
+    )
+
+
+def common_signer(
+    genesis: Genesis, ours: BlockSignature, theirs: BlockRange
+) -> tuple[Recipient, bytes]:
+    """Who has signed two blocks of one number, and the hash of the second. Raises InvalidInput if nobody has."""
+    headers, _, signer = vouch(genesis, theirs)
+    if headers[0].number != ours.number or headers[0].hash == ours.block_hash:
+        raise InvalidInput(f"there is no second block {ours.number}")
+    if signer != ours.signer(genesis):
+        raise InvalidInput(
+            f"it has another block {ours.number}, from another producer, {data(signer)}. "
+            "If that one has been appointed, this node's last blocks are lost: see `quarkparsec rewind`"
+        )
+    return signer, headers[0].hash
+
+
+# Evidence that a member has signed two histories, as a file that can be checked with the genesis file alone.
+#
+# It has two attestations of one key. If they are for blocks of different numbers, it also has the headers that lead
+# from the first one's number to the second one's block. Only those three fields count. The others are for people.
+
+
+class MemberEvidence(msgspec.Struct, frozen=True):
+    """A file of evidence against a member. Bytes are in Base64."""
+
+    kind: Literal["member with two histories"]
+    chain: str
+    signer: str
+    label: str
+    first: bytes
+    second: bytes
+    headers: list[bytes]
+
+    def encode(self) -> bytes:
+        """The text of the file."""
+        return msgspec.json.format(msgspec.json.encode(self)) + b"\n"
+
+    def check(self, genesis: Genesis) -> str:
+        """What the evidence proves. Raises InvalidInput if that is nothing."""
+        first, second = Attestation.decode(self.first), Attestation.decode(self.second)
+        if (signer := first.signer(genesis.hash)) != second.signer(genesis.hash):
+            raise InvalidInput("the two attestations are of two keys, or of another chain")
+        number, other = second.statement[1:]
+        headers = list(map(Header.decode, self.headers))
+        if headers:
+            if headers[-1].hash != other or any(
+                b.parent_hash != a.hash for a, b in pairwise(headers)
+            ):
+                raise InvalidInput("the headers don't lead to the second attestation's block")
+            number, other = headers[0].number, headers[0].hash
+        if number != first.statement.number or other == first.statement.block_hash:
+            raise InvalidInput(f"there is no second block {first.statement.number}")
+        return (
+            f"{data(signer)} has signed two histories, with {data(first.statement.block_hash)} "
+            f"and {data(other)} as block {number}"
+        )
+
+
+def against_member(genesis: Genesis, chain: RootStore, lie: Equivocated) -> MemberEvidence | None:
+    """The evidence for what a certifier has found; None if it would be too long, or its blocks are pruned."""
+    member, stray, later = lie
+    first, last = stray.statement.number, later.statement.number
+    if last > first and (last - first >= HEADERS_MAX or first < chain.oldest()):
+        return None
+    numbers = range(first, last + 1) if last > first else ()
+    return MemberEvidence(
+        "member with two histories",
+        data(genesis.hash),
+        data(member.address),
+        member.label,
+        stray.encode(),
+        later.encode(),
+        [chain.header(each).encode() for each in numbers],
+    )

@@ -1,0 +1,449 @@
+"""A leading master's side of the network: it connects the sources with the root machine, and says how things stand.
+
+The caller does the I/O. For each source, it waits until `due_ms`, sends `request`, passes the answer through
+`sources.read_answer`, and reports with `take` or `fail`. Before that, it exchanges tenures with the source if
+`begin_exchange` says so, and fetches the `missing_signatures`. After a refusal, it fetches the source's proof if
+`asks_for_proof` says so, and the proofs of the blocks `to_prove`.
+
+After evidence, nothing more is imported. On a chain with members, that ends when they replace the accused key, so the
+sources are still asked for their tenures.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Final
+
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.rules import revision_of, rules_in_force, upgrade_advice
+from quarkparsec.chain.signed import BlockSignature, SignedBlock, is_appointed, rules_after
+from quarkparsec.codec.quantities import data
+from quarkparsec.errors import InvalidInput
+from quarkparsec.network.block_range import BlockRange, vouch
+from quarkparsec.network.evidence import Evidence, invalid_block
+from quarkparsec.network.signed_chain import SignedChain
+from quarkparsec.network.sources import (
+    PAUSE_MS_MAX,
+    UNHEARD,
+    Answer,
+    Pauses,
+    Request,
+    Sources,
+    nearest,
+)
+from quarkparsec.primitives.store import Reader
+from quarkparsec.root.clock import FOLLOWER_WAITS
+from quarkparsec.root.directory import Directory
+from quarkparsec.root.importing.importer import QUEUED_RANGES_MAX, Importer
+from quarkparsec.root.machine import RootMachine
+from quarkparsec.root.signers.authority import Appointment
+from quarkparsec.root.signers.role import RESUME, Role
+from quarkparsec.root.states import Effect, Refuted
+from quarkparsec.root.store import RootStore
+from quarkparsec.types import Epoch, Hash32
+from quarkparsec.wire.network import NetworkStatus, TenureStatus
+
+DOUBT_MS: Final = 3 * PAUSE_MS_MAX
+"""How long an appointment waits for a proof at most. Each source is asked in that time."""
+
+PAUSED: Final = "its operator has paused it; `quarkparsec pause --resume` lets it go on"
+BEFORE_ANCHOR: Final = "this cluster shows no blocks until it has the one of its --anchor"
+OTHER_HISTORY: Final = (
+    "this cluster has another history than its --anchor; "
+    "if that hash is right, begin again with other sources and a new --data-dir"
+)
+
+
+class Follower:
+    """The sources of one leading master.
+
+    While it produces, it only asks them for their tenures. So a deposed producer hears of its successor.
+    """
+
+    def __init__(
+        self,
+        now_ms: int,
+        genesis: Genesis,
+        machine: RootMachine,
+        role: Role,
+        importer: Importer,
+        reader: Reader,
+    ) -> None:
+        """`role` and `importer` are those of `machine`. They are only read here: every change is a step of it."""
+        self.accusation = ""
+        """The lie that has stopped this follower. The caller keeps the evidence, and sets this."""
+        self.urls: tuple[str, ...] = ()
+        self._follows, self._tenure = role.follows, role.tenures.own
+        self._genesis: Final = genesis
+        self._machine: Final = machine
+        self._role: Final = role
+        self._importer: Final = importer
+        self._reader: Final = reader
+        self._sources = Sources(now_ms, (), 0)
+        self._exchanges, self._proofs = Pauses(), Pauses()
+        self._certified: Final = Pauses()
+        self._doubted_ms: Final[dict[Epoch, int]] = {}
+        self._proven: RootBlock | None = None
+        """The latest block that a source has proved."""
+        self._missing: Final = MissingSignatures(genesis, reader)
+        role.attester.await_sources(role.sources)
+
+    def update(self, now_ms: int) -> bool:
+        """Follow a change of the role. Returns whether it or `urls` has changed, so that all requests are void."""
+        role = self._role
+        urls = () if self.accusation and not role.tenures.authority.has_members else role.sources
+        # A new producer asks as soon as its proof is durable, so that the deposed one gives no more receipts.
+        is_durable = self._machine.head.number >= role.tenures.own.last
+        tenure = role.tenures.own if is_durable else self._tenure
+        has_new_tenure = not role.follows and tenure != self._tenure
+        if (urls, role.follows) == (self.urls, self._follows) and not has_new_tenure:
+            return False
+        self._follows, self._tenure = role.follows, tenure
+        self._exchanges, self._proofs = Pauses(), Pauses()
+        role.attester.await_sources(role.sources)
+        self.urls, self._sources = urls, Sources(now_ms, urls, self._machine.head.number)
+        return True
+
+    @property
+    def tip(self) -> RootBlock:
+        """The block that the next block range must follow."""
+        return self._importer.tip(self._machine.head)
+
+    @property
+    def revision(self) -> int:
+        """The highest revision of the rules that all processes of this cluster know."""
+        return self._machine.revision_max
+
+    def due_ms(self, url: str) -> int:
+        """When to ask a source."""
+        return self._sources.due_ms(url, has_room=self._has_room)
+
+    def request(self, url: str) -> Request:
+        """What to ask a source."""
+        known = RootStore(self._reader).last_signature() if self._follows else None
+        return self._sources.request(url, self.tip.number, known, has_room=self._has_room)
+
+    @property
+    def tenure(self) -> Hash32:
+        """The `last_hash` of the highest tenure that this cluster has seen."""
+        return self._role.tenures.highest.last_hash
+
+    def begin_exchange(self, now_ms: int, url: str, answer: Answer) -> Hash32 | None:
+        """The tenure of a source, if it is time to exchange proofs with it.
+
+        There is no need while the source's own blocks are bringing its tenure. But an appointment doesn't wait for
+        its import, which may stall: the deposed producer gives receipts until it is told.
+        """
+        theirs = answer.tenure
+        if theirs in (None, self.tenure):
+            return None
+        if answer.packed and not answer.is_other and not self._role.tenures.ahead:
+            return None
+        waiting = [each.root for each in self._importer.waiting]
+        if any(each.hash == theirs for each in waiting) and not any(map(is_appointed, waiting)):
+            return None
+        return theirs if self._exchanges.take(now_ms, url) else None
+
+    def asks_for_proof(self, now_ms: int, url: str) -> bool:
+        """Whether to ask a source for its tenure's proof, after it has refused blocks or sent some that don't fit.
+
+        This cluster's own blocks may be the cause: if they are lost, no source will ever send the next one.
+        """
+        return self._proofs.take(now_ms, url)
+
+    def to_prove(self, now_ms: int, url: str, answer: Answer) -> list[Epoch | None]:
+        """The blocks whose proofs a source is asked for now; None stands for its last certified one.
+
+        The members may have replaced an accused key. Or they have certified a history without the last appointment,
+        or without this cluster's head. Or the next block is held until they have certified it.
+        """
+        role, head = self._role, self._machine.head.number
+        number, is_other = role.unproven, answer.tenure != self.tenure
+        wanted: list[Epoch | None] = [None] if self.accusation and is_other else []
+        if number and number <= answer.head and (is_other or self._is_in_doubt(now_ms)):
+            wanted.append(number)
+        if (held := self._importer.held) and held.number <= answer.head:
+            wanted.append(held.number)
+        certificates = role.certifier.certificates
+        if (
+            certificates.missed
+            and certificates.certified < head <= answer.head
+            and not role.disproved
+        ):
+            has_failed = any(
+                it.url == url and it.trouble not in ("", UNHEARD)
+                for it in self._sources.statuses()
+            )
+            wanted += [head] if has_failed else []
+        return wanted if wanted and self._certified.take(now_ms, url) else []
+
+    def _is_in_doubt(self, now_ms: int) -> bool:
+        """Whether the last appointment waits for a proof, because a later block is certified, perhaps without it."""
+        number, missed = self._role.unproven, self._role.certifier.certificates.missed
+        if number is None or missed is None or missed.number <= number or len(self.urls) < 2:
+            return False
+        return now_ms < self._doubted_ms.setdefault(number, now_ms) + DOUBT_MS
+
+    def take_proven(self, now_ms: int, block: RootBlock) -> list[Effect]:
+        """The members have certified this block, or a later one of its history. This is a step of the machine."""
+        self._proven = max(block, self._proven or block, key=lambda each: each.number)
+        return self._machine.request(now_ms, self._role.take_proven, block)
+
+    @property
+    def last_final(self) -> RootBlock:
+        """The block with which a source's proof begins: the last one that can't be undone. Raises Corrupt."""
+        chain = RootStore(self._reader)
+        return chain.require(max(self._role.certifier.certificates.certified, chain.oldest()))
+
+    def is_stopped_by(self, evidence: Evidence) -> bool:
+        """Whether evidence stops this follower. A key that the members have replaced must not have that power."""
+        highest, proven = self._role.tenures.highest, self._proven
+        producer = highest.producer
+        if proven is not None and proven.number > highest.last:
+            producer = rules_after(self._genesis, proven).producer
+        return not highest.quorum.members or evidence.signer == data(producer or b"")
+
+    def missing_signatures(self, now_ms: int, url: str) -> list[Epoch]:
+        """The blocks of this cluster for whose signed root blocks a source is asked now."""
+        return self._missing.to_ask(now_ms, url, self._role.tenures.own.appointment)
+
+    def read_signature(self, number: Epoch, packed: bytes) -> BlockSignature:
+        """The missing signature in a source's signed root block. Raises InvalidInput, Corrupt."""
+        return self._missing.read(number, packed)
+
+    def take_signature(self, now_ms: int, signature: BlockSignature) -> list[Effect]:
+        """Store what `read_signature` has returned. This is a step of the machine."""
+        return self._machine.request(now_ms, self._importer.keep_signature, signature)
+
+    @property
+    def hears_strangers(self) -> bool:
+        """Whether others than its sources may show it successions.
+
+        Not while it catches up: it would still take former producers and owners for the present ones.
+        """
+        is_level = (
+            self._machine.head.number >= self._sources.highest and not self._role.lacks_anchor
+        )
+        return is_level or not self._follows or bool(self._lost_from)
+
+    def take(
+        self,
+        now_ms: int,
+        url: str,
+        request: Request,
+        answer: Answer,
+        blocks: Sequence[SignedBlock],
+    ) -> list[Effect]:
+        """A source has answered with these authentic blocks. This is a step of the machine."""
+        revision = max((revision_of(each.root.next_rules) for each in blocks), default=0)
+        if revision > self.revision:
+            self.fail(now_ms, url, upgrade_advice(revision, self.revision))
+            return []
+        machine, tenures, effects = self._machine, self._role.tenures, []
+        if blocks and is_appointed(blocks[-1].root) and tenures.authority.has_members:
+            effects = machine.learn(now_ms, blocks[-1]._replace(bodies=()))
+        is_next = bool(blocks) and blocks[0].root.header.parent_hash == self.tip.hash
+        if is_next and not machine.leads_on(blocks):
+            is_allowed = self._role.allows([*self._importer.waiting, *blocks])
+            earlier = f"its blocks are of an earlier tenure: {tenures.highest}"
+            lacked = "the block of --anchor" if self._role.lacks_anchor else "a certified block"
+            self.fail(now_ms, url, earlier if is_allowed else f"its history lacks {lacked}")
+            return effects
+        if is_next and blocks[-1].root.number == self._role.unproven and self._is_in_doubt(now_ms):
+            self.fail(
+                now_ms, url, "the other sources are first asked whether its appointment holds"
+            )
+            return effects
+        # Such a source leads to a former producer. If that is this cluster, requests would go round in a loop.
+        lacks_handover = answer.head < tenures.own.since - 1
+        if lacks_handover or (tenures.ahead and answer.tenure != self.tenure):
+            answer = answer._replace(hops=None)
+        if self.accusation:  # its blocks may be the liar's
+            answer = answer._replace(head=min(answer.head, machine.head.number), hops=None)
+        self._sources.answered(now_ms, url, request, answer)
+        if not blocks or self.accusation or self._role.is_paused or not self._role.follows:
+            return effects
+        return effects + machine.queue_blocks(now_ms, blocks, answer.head)
+
+    def fail(self, now_ms: int, url: str, reason: str) -> None:
+        """A source hasn't answered, or has sent rubbish."""
+        self._sources.failed(now_ms, url, reason)
+
+    def refuted(self, now_ms: int, effect: Refuted) -> Evidence | None:
+        """A block was invalid. Returns the evidence, unless the source may be to blame, or the key is retired."""
+        if effect.is_provable:
+            evidence = invalid_block(self._genesis, effect.blocks, effect.reason)
+            if self.is_stopped_by(evidence):
+                return evidence
+        for source in self._sources.statuses():
+            if source.is_current:
+                number = effect.blocks[0].root.number
+                self.fail(now_ms, source.url, f"its block {number} is invalid: {effect.reason}")
+        return None
+
+    def tick(self, now_ms: int, clock_ms: int) -> None:
+        """Update the sync status, and leave a source that lags. Call this a few times a second.
+
+        `clock_ms`: the wall clock.
+        """
+        head, is_idle = self._machine.head, not self._importer.range_count
+        self._sources.tick(
+            now_ms, head.number, clock_ms - head.header.timestamp * 1_000, is_idle=is_idle
+        )
+        self._role.certifier.source_head = self._sources.highest if self._role.follows else 0
+
+    def status(self, now_ms: int) -> NetworkStatus:
+        """What gateways show."""
+        role, head, sources = self._role, self._machine.head, self._sources
+        highest = role.tenures.highest
+        tenure = TenureStatus(
+            highest.appointment.number,
+            highest.handovers,
+            highest.producer,
+            highest.since,
+            highest.last_hash,
+        )
+        if not role.follows:
+            last = self._machine.last_block
+            has_producer = rules_after(self._genesis, last).producer and role.appointed is None
+            signed = SignedChain(self._genesis, self._reader, role)
+            return NetworkStatus(
+                candidate=role.candidate,
+                trouble=signed.obstacle(last.number + 1) if has_producer else "",
+                tenure=tenure,
+            )
+        is_syncing = sources.is_syncing(now_ms, head.number)
+        trouble = self.accusation or self._tenure_trouble(is_syncing=is_syncing) or self._trouble()
+        if role.anchor.is_contradicted:
+            trouble = OTHER_HISTORY
+        elif role.lacks_anchor:
+            trouble = "; ".join(filter(None, (BEFORE_ANCHOR, trouble)))
+        return NetworkStatus(
+            True,
+            role.candidate,
+            sources.statuses(),
+            sources.starting,
+            sources.highest,
+            is_syncing,
+            trouble,
+            bool(self.accusation),
+            tenure=tenure,
+            lost_from=self._lost_from,
+            is_paused=role.is_paused,
+            lacks_anchor=role.lacks_anchor,
+        )
+
+    @property
+    def _lost_from(self) -> int:
+        role = self._role
+        return role.disproved or role.tenures.lost_from(self._machine.last_block)
+
+    def _tenure_trouble(self, *, is_syncing: bool) -> str:
+        """What it means for this cluster that it has seen a higher tenure than its chain has, or another history."""
+        tenures = self._role.tenures
+        if lost := self._role.disproved:
+            return (
+                f"the members have certified another block {lost}, so this cluster's history is lost; "
+                "stop it, run `quarkparsec rewind`, and follow a member"
+            )
+        is_appointed = tenures.highest.appointment != tenures.own.appointment
+        appointers = "the members have" if tenures.own.quorum.members else "the owner has"
+        news = (
+            f"{appointers} appointed another producer"
+            if is_appointed
+            else "the chain is handed over"
+        )
+        if tenures.highest.quorum.members and not tenures.own.quorum.members:
+            news = f"the chain has members from block {tenures.highest.quorum.since} on"
+        if self._lost_from:
+            return (
+                f"{news}: {tenures.highest}. This cluster's blocks from {self._lost_from} on are lost; "
+                "stop it, run `quarkparsec rewind`, and follow the new producer"
+            )
+        if not tenures.ahead or is_syncing:
+            return ""
+        return (
+            f"{news}: {tenures.highest}; {self._trouble() or 'no source has sent that block yet'}"
+        )
+
+    def _trouble(self) -> str:
+        machine, statuses = self._machine, self._sources.statuses()
+        if self._importer.failure:
+            return self._importer.failure
+        if self._role.is_paused:
+            return PAUSED
+        if self._importer.early is not None:
+            return FOLLOWER_WAITS
+        if self._importer.held is not None:
+            return self._role.attester.inherited.objection(self._importer.held)
+        is_producer = rules_after(self._genesis, machine.head).producer in self._role.keys
+        is_at_the_end = not self._importer.range_count and all(
+            each.head <= machine.head.number for each in statuses
+        )
+        # A source that doesn't answer may be a later producer.
+        is_heard = not statuses or not all(each.trouble for each in statuses)
+        is_behind = self._role.tenures.ahead or self._role.certifier.certificates.missed
+        may_resume = is_producer and is_heard and not is_behind
+        if may_resume and is_at_the_end and all(each.hops != 0 for each in statuses):
+            return f"this cluster follows, but is the producer; if no later block exists anywhere, run {RESUME}"
+        if not statuses:
+            return "this cluster follows, but has no source; start it with --follow URL"
+        if all(each.trouble for each in statuses):
+            return f"no source is usable: {'; '.join(dict.fromkeys(each.trouble for each in statuses))}"
+        if not nearest(statuses):
+            return "no source has a way to the producer, so there may be newer blocks"
+        return ""
+
+    @property
+    def _has_room(self) -> bool:
+        imports = self._follows and not (self._role.is_paused or self.accusation)
+        return imports and self._importer.range_count < QUEUED_RANGES_MAX
+
+
+# A follower fetches the signatures that it lacks, so that others can follow it.
+#
+# The last block before an owner's appointment needs its own producer's signature, and no other vouches for it. But a
+# follower gets a signature only with the last block of a range. After a rewind or an interrupted import, its blocks
+# may end inside a range whose rest is lost. It can go on with the appointment, since it has checked those blocks
+# already.
+
+
+class MissingSignatures:
+    """The blocks of one root chain that come before an appointment and have no signature."""
+
+    def __init__(self, genesis: Genesis, reader: Reader) -> None:
+        self._genesis: Final = genesis
+        self._chain: Final = RootStore(reader)
+        self._directory: Final = Directory(reader, genesis)
+        self._searched = Appointment()
+        """The chain's last appointment when `_numbers` was found."""
+        self._numbers: list[Epoch] = []
+        self._pauses: Final = Pauses()
+
+    def to_ask(self, now_ms: int, url: str, last: Appointment) -> list[Epoch]:
+        """The blocks whose signatures a source is asked for now. `last` is the chain's last appointment."""
+        if last != self._searched and last.block <= self._chain.head_number():
+            successions = {*self._directory.successions(Epoch(0)), last.block}
+            self._searched = last
+            self._numbers = [Epoch(each - 1) for each in sorted(successions)]
+        self._numbers = list(filter(self._is_missing, self._numbers))
+        return self._numbers if self._numbers and self._pauses.take(now_ms, url) else []
+
+    def read(self, number: Epoch, packed: bytes) -> BlockSignature:
+        """The signature in a source's signed root block. Raises InvalidInput, Corrupt."""
+        _, signature, signer = vouch(self._genesis, BlockRange.unpack(packed))
+        block = self._chain.require(number)
+        producer = rules_in_force(block.rules, self._genesis.rules).producer
+        if not signature.is_of(block) or signer != producer:
+            raise InvalidInput(f"that is not the producer's signature of block {number}")
+        return signature
+
+    def _is_missing(self, number: int) -> bool:
+        chain = self._chain
+        is_passed_on = number >= max(chain.first_kept(), self._genesis.first_block + 1)
+        return (
+            is_passed_on
+            and chain.signature(number) is None
+            and is_appointed(chain.require(number + 1))
+        )

@@ -1,0 +1,261 @@
+"""Which source a follower fetches blocks from, and when it asks the others.
+
+One source is *current*: it is asked for the next blocks, and holds the request until it has some. The others are
+*probed* now and then: they say how far they are, and whether they have the follower's last signed block.
+
+A source that fails, sends rubbish, or withholds a block that it has claimed, is left alone for a while, and the next
+one becomes current. So does the next one if the follower has had nothing to do although another source was ahead.
+
+*Hops* count the way to the producer, as in a distance-vector protocol. Followers that only follow each other count up
+to a limit, and then know that they reach nobody.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Final, NamedTuple
+
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.signed import BlockSignature, SignedBlock
+from quarkparsec.errors import InvalidInput
+from quarkparsec.limits import RANGE_BLOCKS_MAX
+from quarkparsec.network.block_range import BlockRange, authenticate, range_bytes_max
+from quarkparsec.network.evidence import Evidence, two_histories
+from quarkparsec.types import Hash32, Recipient
+from quarkparsec.wire.network import SourceStatus
+
+FETCH_WAIT_MS: Final = 2_000
+"""How long a source holds a request while it has no new block. Proxies allow far more."""
+
+PROBE_MS: Final = 2_000
+"""How often the other sources are asked, and the current one is judged."""
+
+PAUSE_MS_MIN: Final = 125
+"""A source is left alone for this long after it has failed, and twice as long each further time."""
+
+PAUSE_MS_MAX: Final = 4_000
+"""A producer that has restarted is followed again within this time."""
+
+HOPS_MAX: Final = 8
+"""Followers in a row through which transactions still reach the producer."""
+
+IN_SYNC_MS: Final = 3_000
+"""A follower is in sync if it had all known blocks this long ago, or if its head is no older."""
+
+NEAR_BLOCKS_MAX: Final = 512
+"""A follower that lacks more blocks is behind at once. A busy chain makes fewer within IN_SYNC_MS."""
+
+UNHEARD: Final = "it hasn't answered yet"
+"""The trouble of a source until its first request has ended."""
+
+NAME_BYTES: Final = 8
+"""A follower's random name, by which sources count their followers."""
+
+
+def introduction(name: bytes, revision: int) -> bytes:
+    """How a follower names itself, and the highest revision of the rules that it knows.
+
+    Both are one argument, because sources of release 0.3.0 refuse a further one.
+    """
+    return name + bytes([revision])
+
+
+def read_introduction(said: bytes) -> tuple[bytes, int | None]:
+    """The name and the revision; None if the client is no follower. Those of release 0.3.0 only say their names."""
+    if len(said) not in (NAME_BYTES, NAME_BYTES + 1):
+        return said, None
+    return said[:NAME_BYTES], int.from_bytes(said[NAME_BYTES:], "big")
+
+
+class Request(NamedTuple):
+    """What a source is asked."""
+
+    first: int
+    blocks: int
+    """How many; 0 for a probe."""
+    known: BlockSignature | None
+    """The follower's last signature. A source with another block there answers with that one."""
+    wait_ms: int
+
+
+class Answer(NamedTuple):
+    """What a source answers."""
+
+    head: int
+    hops: int | None
+    packed: bytes = b""
+    """A block range, if it has the first block."""
+    is_other: bool = False
+    """Whether the block range begins with the source's own block in place of the known one."""
+    tenure: Hash32 | None = None
+    """The `last_hash` of the highest tenure that it has seen. Release 0.3.0 names none."""
+    is_syncing: bool = False
+    """Whether the source is a follower that is behind itself."""
+
+
+def read_answer(
+    genesis: Genesis, trusted: Recipient | None, tip: RootBlock, request: Request, answer: Answer
+) -> Sequence[SignedBlock] | Evidence:
+    """The authentic blocks after `tip`, or the proof of a second history. Raises InvalidInput for rubbish."""
+    if not answer.packed:
+        return ()
+    block_range = BlockRange.unpack(answer.packed, range_bytes_max(tip.shard_count))
+    if answer.is_other and request.known is not None:
+        return two_histories(genesis, request.known, block_range)
+    if not request.blocks:
+        raise InvalidInput("it sends blocks that weren't asked for")
+    return authenticate(genesis, trusted, tip, block_range)
+
+
+@dataclass(slots=True)
+class _Source:
+    head: int = 0
+    hops: int | None = None
+    trouble: str = UNHEARD
+    pause_ms: int = 0
+    paused_until_ms: int = 0
+    probed_ms: int | None = None
+    is_syncing: bool = False
+    wait_ms: int = FETCH_WAIT_MS
+    """How long it is asked to hold the next request."""
+
+
+class Sources:
+    """The sources of one follower. The caller has one request at a time under way to each."""
+
+    def __init__(self, now_ms: int, urls: Sequence[str], head: int) -> None:
+        self._sources: Final = {url: _Source() for url in urls}
+        self._current = urls[0] if urls else ""
+        self._judged_ms = now_ms
+        self._goal = 0
+        """The furthest that another source was when the current one was last judged."""
+        self._was_idle = False
+        """Whether the follower has been without work since."""
+        self._last_highest: int | None = None
+        self._in_sync_ms: int | None = None
+        self.starting = head
+        """The head when the follower was last in sync."""
+
+    @property
+    def highest(self) -> int:
+        """The last block that the current source claims to have."""
+        return self._sources[self._current].head if self._current else 0
+
+    def due_ms(self, url: str, *, has_room: bool) -> int:
+        """When a source is to be asked. `has_room`: whether the follower can take more blocks."""
+        source = self._sources[url]
+        if source.probed_ms is None or source.trouble or (url == self._current and has_room):
+            return source.paused_until_ms
+        return source.probed_ms + PROBE_MS
+
+    def request(
+        self, url: str, tip: int, known: BlockSignature | None, *, has_room: bool
+    ) -> Request:
+        """What to ask a source that is due."""
+        if url != self._current or not has_room:
+            return Request(tip + 1, 0, known, 0)
+        wait_ms = 0 if self._sources[url].trouble else self._sources[url].wait_ms
+        return Request(tip + 1, RANGE_BLOCKS_MAX, known, wait_ms)
+
+    def answered(self, now_ms: int, url: str, request: Request, answer: Answer) -> None:
+        """A source has answered, and not with rubbish."""
+        source = self._sources[url]
+        if request.blocks and not answer.packed and max(source.head, answer.head) >= request.first:
+            self.failed(
+                now_ms, url, f"it claims to have block {request.first}, but doesn't send it"
+            )
+            return
+        # After a handover, a way to the producer appears within moments, and no block need end the request then.
+        if answer.hops is not None:
+            source.wait_ms = FETCH_WAIT_MS
+        elif source.trouble or source.hops is not None:
+            source.wait_ms = PAUSE_MS_MIN
+        else:
+            source.wait_ms = min(FETCH_WAIT_MS, 2 * source.wait_ms)
+        source.head, source.hops, source.trouble = answer.head, answer.hops, ""
+        source.probed_ms, source.is_syncing = now_ms, answer.is_syncing
+        if request.blocks and not answer.packed:
+            source.pause_ms = 0
+        if self._sources[self._current].pause_ms and self._sources[self._current].trouble:
+            self._current = url
+
+    def failed(self, now_ms: int, url: str, reason: str) -> None:
+        """A source hasn't answered, or what it has sent is rubbish."""
+        pause_ms = min(PAUSE_MS_MAX, max(PAUSE_MS_MIN, 2 * self._sources[url].pause_ms))
+        self._sources[url] = _Source(0, None, reason, pause_ms, now_ms + pause_ms)
+        if url == self._current:
+            self._current = self._next(0) or url
+
+    def tick(self, now_ms: int, head: int, head_age_ms: int, *, is_idle: bool) -> None:
+        """Judge the current source, and whether the follower is in sync. Call this a few times a second."""
+        is_heard = bool(self._current) and not self._sources[self._current].trouble
+        if is_heard:
+            goal = (
+                self.highest
+                if self._last_highest is None
+                else min(self._last_highest, self.highest)
+            )
+            # A time in the future says nothing about how recent the head is.
+            if head >= goal or abs(head_age_ms) <= IN_SYNC_MS:
+                self._in_sync_ms, self.starting = now_ms, head
+        self._last_highest = self.highest if is_heard else None
+        self._was_idle |= is_idle
+        if now_ms >= self._judged_ms + PROBE_MS:
+            if self._was_idle and head < self._goal:
+                self._current = self._next(head + 1) or self._current
+            others = (each.head for url, each in self._sources.items() if url != self._current)
+            self._judged_ms, self._goal, self._was_idle = now_ms, max(others, default=0), False
+
+    def is_syncing(self, now_ms: int, head: int) -> bool:
+        """Whether the follower is far behind, has been behind for a while, or only has a source that is."""
+        # Only the nearest source counts. Otherwise, two that follow each other would wait for each other.
+        ways = nearest(self.statuses())
+        if self.highest - head > NEAR_BLOCKS_MAX or (
+            ways and self._sources[ways[0].url].is_syncing
+        ):
+            return True
+        is_recent = self._in_sync_ms is not None and now_ms - self._in_sync_ms <= IN_SYNC_MS
+        return head < self.highest and not is_recent
+
+    def statuses(self) -> tuple[SourceStatus, ...]:
+        """What is known of each source."""
+        return tuple(
+            SourceStatus(url, each.head, each.hops, each.trouble, url == self._current)
+            for url, each in self._sources.items()
+        )
+
+    def _next(self, head_min: int) -> str | None:
+        """The first source after the current one that has answered, and has this block."""
+        urls = list(self._sources)
+        after = urls.index(self._current) + 1
+        others = (url for url in urls[after:] + urls[: after - 1])
+        return next(
+            (
+                url
+                for url in others
+                if not self._sources[url].trouble and self._sources[url].head >= head_min
+            ),
+            None,
+        )
+
+
+def nearest(sources: Sequence[SourceStatus]) -> list[SourceStatus]:
+    """The sources through which a transaction reaches the producer, the shortest way first."""
+    usable = [each for each in sources if each.hops is not None and each.hops < HOPS_MAX]
+    return sorted(usable, key=lambda each: (each.hops, not each.is_current))
+
+
+class Pauses:
+    """Limits one kind of further request to each source. Kinds that shared a limit could starve each other."""
+
+    def __init__(self) -> None:
+        self._due_ms: Final[dict[str, int]] = {}
+
+    def take(self, now_ms: int, url: str) -> bool:
+        """Whether a source may be asked now. If so, its next pause begins."""
+        is_due = now_ms >= self._due_ms.get(url, now_ms)
+        if is_due:
+            self._due_ms[url] = now_ms + PAUSE_MS_MAX
+        return is_due

@@ -1,0 +1,168 @@
+"""Several moves side by side, each with a `Mover` of its own: step(now, event) → effects.
+
+Only the copies overlap. The root machine holds one shard at a time, so the cutovers take turns (`Deferred`).
+
+A copy outlasts its master. The standbys hear which copies are under way, and the next leading master waits for their
+reports instead of ordering them again.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Final
+
+from quarkparsec.errors import Rejected
+from quarkparsec.primitives.effects import WakeAt
+from quarkparsec.replication.moves.mover import MOVES_REMEMBERED, Mover
+from quarkparsec.replication.moves.plan import Fleet, LackingRoom
+from quarkparsec.replication.moves.states import (
+    AwaitingCopy,
+    AwaitingHold,
+    Deferred,
+    Effect,
+    Event,
+    MoveStatus,
+    RejectedByRoot,
+    Reported,
+    Resting,
+    Underway,
+)
+from quarkparsec.root.topology import Move, Topology
+from quarkparsec.types import ShardId
+from quarkparsec.wire.autopilot import CopyView
+from quarkparsec.wire.operations import Moves
+
+MOVES_MAX: Final = 8
+"""The moves that may be under way at once. Each one pauses its shard for a cutover, and those queue up."""
+
+_NUMBERS_PER_MOVER: Final = 2**24
+"""Each mover numbers its moves within a range of its own, so that no two moves of a term have one id."""
+
+
+class Movers:
+    """The moves that are under way, and how the last ones ended. A drain is the first mover's, and runs alone."""
+
+    def __init__(
+        self, term: int, topology: Topology, lacking_room: LackingRoom | None = None
+    ) -> None:
+        self._movers: Final = [
+            Mover(term, topology, lacking_room, index * _NUMBERS_PER_MOVER)
+            for index in range(MOVES_MAX)
+        ]
+
+    @property
+    def fleet(self) -> Fleet:
+        """The topology, and the slaves that are connected."""
+        return self._movers[0].fleet
+
+    @property
+    def under_way(self) -> str:
+        """One of the current activities as text; "" if there is none."""
+        return next(filter(None, (mover.under_way for mover in self._movers)), "")
+
+    @property
+    def is_draining(self) -> bool:
+        """Whether a slave is being drained."""
+        return self._movers[0].is_draining
+
+    @property
+    def moves(self) -> dict[ShardId, Underway]:
+        """The moves that are under way, by their shards."""
+        states = (mover.state for mover in self._movers)
+        return {now.move.shard_id: now.move for now in states if not isinstance(now, Resting)}
+
+    @property
+    def statuses(self) -> list[MoveStatus]:
+        """The last moves in the order in which they ended, and then those that are under way."""
+        current = self.moves.keys()
+        last = [mover.statuses[-1] for mover in self._movers if self._shard_of(mover) in current]
+        every = (status for mover in self._movers for status in mover.statuses)
+        ended = sorted(
+            (status for status in every if status not in last),
+            key=lambda status: status.changed_ms,
+        )
+        return [*ended[-MOVES_REMEMBERED:], *last]
+
+    @property
+    def copies(self) -> tuple[CopyView, ...]:
+        """The moves that another master could resume: their cutovers haven't begun."""
+        states = (mover.state for mover in self._movers)
+        return tuple(
+            CopyView(now.move.id, now.move.source, *now.move.change)
+            for now in states
+            if isinstance(now, AwaitingCopy | AwaitingHold | Deferred)
+        )
+
+    def view(self) -> Moves:
+        """What operators see."""
+        return Moves([status.view() for status in self.statuses], self._movers[0].view().drain)
+
+    def begin(self, now_ms: int, move: Move, *, is_alone: bool = True) -> list[Effect]:
+        """Move a shard. Unless `is_alone`, other shards may be moving to other slaves. Raises Rejected."""
+        busy = self.moves.values()
+        has_clash = any(
+            other.shard_id == move.shard_id or other.target == move.slave for other in busy
+        )
+        if is_alone or has_clash or len(busy) == MOVES_MAX or self.is_draining:
+            self._check_rest()
+        return self._timed(self._idle_mover().begin(now_ms, move))
+
+    def resume(self, now_ms: int, copies: Iterable[CopyView]) -> list[Effect]:
+        """Go on with the `copies` of the last leading master, unless the topology has overtaken them."""
+        effects: list[Effect] = []
+        for copy in copies:
+            move, groups = move_of(copy), self.fleet.topology.groups
+            replicas = groups[move.shard_id].replicas
+            is_open = move.slave not in replicas and (move.instead_of or copy.source) in replicas
+            if is_open and groups[move.shard_id].leader == copy.source:
+                under_way = Underway(copy.id, move.shard_id, copy.source, move.slave, move)
+                effects += self._idle_mover().resume(now_ms, under_way)
+        return self._timed(effects)
+
+    def dismiss(self, now_ms: int, name: str, host_leaves: bool = False) -> list[Effect]:
+        """Move all shards of a slave elsewhere, then remove it. Raises Rejected."""
+        self._check_rest()
+        return self._timed(self._movers[0].dismiss(now_ms, name, host_leaves))
+
+    def cancel(self, now_ms: int, shard_id: ShardId, reason: str) -> list[Effect]:
+        """End the move of a shard as a failure, unless it is too late for that."""
+        mover = self._mover_of(shard_id)
+        return self._timed(mover.cancel(now_ms, reason)) if mover else []
+
+    def step(self, now_ms: int, event: Event) -> list[Effect]:
+        """Handle one event."""
+        concerned = self._movers
+        if isinstance(event, Reported):  # any mover can answer a report on a move that has ended
+            concerned = [self._mover_of(event.report.shard_id) or self._movers[0]]
+        elif isinstance(event, RejectedByRoot):
+            mover = self._movers[0] if event.shard_id is None else self._mover_of(event.shard_id)
+            concerned = [mover] if mover else []
+        return self._timed([effect for mover in concerned for effect in mover.step(now_ms, event)])
+
+    # --- within
+
+    def _check_rest(self) -> None:
+        if self.under_way:
+            raise Rejected(f"{self.under_way}; wait until that is done")
+
+    def _idle_mover(self) -> Mover:
+        return next(mover for mover in self._movers if not mover.under_way)
+
+    def _mover_of(self, shard_id: ShardId) -> Mover | None:
+        return next((mover for mover in self._movers if self._shard_of(mover) == shard_id), None)
+
+    @staticmethod
+    def _shard_of(mover: Mover) -> ShardId | None:
+        return None if isinstance(mover.state, Resting) else mover.state.move.shard_id
+
+    def _timed(self, effects: list[Effect]) -> list[Effect]:
+        """Return `effects` for a driver with a single timer, which must ring at the earliest deadline of all."""
+        others: list[Effect] = [effect for effect in effects if not isinstance(effect, WakeAt)]
+        deadlines = [mover.deadline_ms for mover in self._movers if mover.deadline_ms is not None]
+        # The timer comes first, because carrying out another effect may set an earlier one.
+        return [WakeAt(min(deadlines)), *others] if deadlines else others
+
+
+def move_of(copy: CopyView) -> Move:
+    """The change of the topology that `copy` is for."""
+    return Move(copy.shard_id, copy.slave, copy.instead_of, copy.is_more, copy.is_preferred)

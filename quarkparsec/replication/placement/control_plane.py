@@ -1,0 +1,172 @@
+"""The control plane as the planner sees it: the masters and the etcd members, and how they can be changed.
+
+Masters and members keep their names when they go to another host. The *roster* says which host has each name, and
+the launchers run what it says. etcd has a list of its own, the *membership*, which the planner keeps in step with it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Set
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from msgspec import Struct
+
+from quarkparsec.replication.placement.wishes import Wishes
+
+
+class Learner(Struct, frozen=True):
+    """An etcd member that is moving to another host, or getting its first one."""
+
+    name: str
+    """The member's name, such as `etcd-2`."""
+    host: str
+    """The new host. The member copies the others' data there, and gets its vote when it has caught up."""
+
+
+class Member(NamedTuple):
+    """An entry of etcd's membership."""
+
+    has_vote: bool
+    works: bool
+    """With a vote: it commits writes, and reaches the others. Without one: its ports answer."""
+    has_started: bool = True
+
+
+@dataclass(frozen=True)
+class ControlPlane:
+    """Where the masters and the etcd members are, and where they could be."""
+
+    masters: Mapping[str, str] = field(default_factory=dict)
+    """The host of each master by its name; "" for a vacant one."""
+    members: Mapping[str, str] = field(default_factory=dict)
+    """The host of each etcd member by its name; "" for a vacant one."""
+    membership: Mapping[str, Member] | None = None
+    """By host. None if etcd isn't the node's own, so that it is never changed."""
+    learner: Learner | None = None
+    launchers: Mapping[str, bool] = field(default_factory=dict)
+    """The hosts whose launchers start what the roster gives them, each with whether that includes etcd."""
+    reserved: Mapping[str, str] = field(default_factory=dict)
+    """The last host of each vacant name. cluster.json still has it there, so that host takes no other of its kind."""
+    former_hosts: Set[str] = frozenset()
+    """The hosts that have had an etcd member."""
+    zones: Mapping[str, str] = field(default_factory=dict)
+    wishes: Wishes = field(default_factory=Wishes)
+
+    def runs_etcd(self, host: str) -> bool:
+        """Whether the node runs etcd on a host, and not the operator. An unknown host is like all others."""
+        return self.launchers.get(host, bool(self.launchers) and all(self.launchers.values()))
+
+    @property
+    def strays(self) -> list[str]:
+        """The hosts whose members etcd still lists, although the roster has none there.
+
+        A member on a host that the cluster doesn't know is the operator's, and stays.
+        """
+        wanted = {*self.members.values(), self.learner.host if self.learner else ""}
+        known = self.former_hosts | self.launchers.keys()
+        return [host for host in self.membership or () if host in known and host not in wanted]
+
+    @property
+    def voters(self) -> dict[str, str]:
+        """The hosts of all members that may count for etcd's majority, by the names that operators see."""
+        named = {name: host for name, host in self.members.items() if host}
+        membership, learner = self.membership or {}, self.learner
+        voting = sorted(host for host, member in membership.items() if member.has_vote)
+        if learner is not None and learner.host in voting:
+            has_both = named.get(learner.name) in membership
+            named[f"{learner.name}-new" if has_both else learner.name] = learner.host
+        others = [host for host in voting if host not in named.values()]
+        return named | {f"etcd-extra-{number}": host for number, host in enumerate(others)}
+
+
+# --- changes. Each is one write, to the roster or to etcd's membership
+
+
+@dataclass(frozen=True)
+class BeginMove:
+    """Record a learner in the roster, once the ports of its host are found open. That host's launcher starts it."""
+
+    learner: Learner
+    reason: str
+
+
+@dataclass(frozen=True)
+class AddLearner:
+    """Add a member without a vote to the membership."""
+
+    host: str
+
+
+@dataclass(frozen=True)
+class Promote:
+    """Give a learner its vote. etcd refuses that until the learner has caught up."""
+
+    host: str
+
+
+@dataclass(frozen=True)
+class RemoveMember:
+    """Remove a member from the membership. If it leads the others, another one does so first."""
+
+    host: str
+
+
+@dataclass(frozen=True)
+class FinishMove:
+    """Record in the roster that the learner's host has that member."""
+
+    learner: Learner
+
+
+@dataclass(frozen=True)
+class AbandonMove:
+    """Delete the learner from the roster."""
+
+    learner: Learner
+    error: str
+    is_host_to_blame: bool
+
+
+@dataclass(frozen=True)
+class MoveMaster:
+    """Give a master another host in the roster, once its port is found open there."""
+
+    name: str
+    host: str
+    reason: str
+
+
+@dataclass(frozen=True)
+class Vacate:
+    """Record in the roster that no host has a master or a member."""
+
+    name: str
+
+
+@dataclass(frozen=True)
+class DismissSlave:
+    """Remove a slave without replicas from the topology."""
+
+    name: str
+
+
+@dataclass(frozen=True)
+class FinishRetirement:
+    """Record in the roster that a host has retired, and delete that wish."""
+
+    host: str
+
+
+@dataclass(frozen=True)
+class FinishJoin:
+    """Delete the wish of a new host, which has all that it should get."""
+
+    host: str
+
+
+MembershipChange = AddLearner | Promote | RemoveMember
+RosterChange = (
+    BeginMove | FinishMove | AbandonMove | MoveMaster | Vacate | FinishRetirement | FinishJoin
+)
+ControlChange = MembershipChange | RosterChange | DismissSlave

@@ -1,0 +1,130 @@
+"""When the leading master spreads contracts by itself (`chain.live_spreading`).
+
+That can't be undone, so all of this must hold in most seconds of a whole minute:
+
+1. Transactions wait, and more gas wouldn't help: the blocks have some left, or the slave has no more time.
+2. The contract's slave is busy, while other leading slaves have time, and cores on which to use it.
+3. That slave changes far more words and accounts than the others do, most of them in contracts that can be spread.
+4. The contract changes many different slots in each block (`shard.lanes.tallies`).
+5. The calls would divide if the storage did (`root.load.divisibility`).
+"""
+
+from __future__ import annotations
+
+from collections import Counter, deque
+from collections.abc import Container
+from typing import Final
+
+from quarkparsec.replication.placement.backlog import LASTING_SHARE, SATURATED_CORES
+from quarkparsec.root.load.advice import FULL_SHARE, PRESSED_CORES
+from quarkparsec.root.load.divisibility import PLAIN_GAIN, find_bottleneck
+from quarkparsec.root.load.minute import BUCKET_MS, WINDOW_MS, LastMinute, Period
+from quarkparsec.root.topology import Topology
+from quarkparsec.types import Address, Recipient, shard_of
+
+LASTING_MS: Final = WINDOW_MS
+"""For so long, a contract's storage must limit the chain."""
+
+CORES_MIN: Final = 3
+"""With fewer cores for all slaves, spreading costs more than it gains."""
+
+SPARE_CORES_MIN: Final = 0.75
+"""The time that the other leading slaves must have to spare, all together."""
+
+UNEVEN_CHANGES: Final = 2
+"""A slave with so many times the others' average of changes has far more."""
+
+CONTRACT_SHARE_MIN: Final = 1 / 128
+"""A contract with a smaller share of its slave's changes stays plain. Dozens of tokens may share one slave."""
+
+
+class SpreadingPolicy:
+    """The contracts that one leading master has watched and chosen."""
+
+    def __init__(self, minute: LastMinute) -> None:
+        self._minute: Final = minute
+        self._samples: Final = deque[tuple[int, dict[Address, str]]]()
+        """For each second, the contracts that have limited the chain, with their slaves."""
+        self.chosen: Final[dict[Address, str]] = {}
+        """The contracts to spread, the busiest first, with the reasons. The caller removes those that it begins."""
+
+    @property
+    def watched(self) -> tuple[Recipient, ...]:
+        """The contracts that are chosen, or will be if the present load lasts."""
+        found = self.chosen or (self._samples[-1][1] if self._samples else {})
+        return tuple([contract.recipient for contract in found])
+
+    def look(
+        self, now_ms: int, topology: Topology, exempt: Container[Recipient], *, has_backlog: bool
+    ) -> None:
+        """Judge the present load, and perhaps choose contracts. Call this at least once a second."""
+        samples = self._samples
+        if samples and now_ms < samples[-1][0] + BUCKET_MS:
+            return
+        limiting = self._limiting(topology, exempt) if has_backlog else {}
+        # After a gap, a few samples would stand for the whole minute.
+        if samples and now_ms > samples[-1][0] + LASTING_MS / 2:
+            samples.clear()
+        samples.append((now_ms, limiting))
+        while len(samples) > 1 and samples[1][0] <= now_ms - LASTING_MS:
+            samples.popleft()
+        if samples[0][0] > now_ms - LASTING_MS or not samples[0][1]:
+            return
+        for contract, slave in limiting.items():
+            if sum([contract in found for _, found in samples]) >= LASTING_SHARE * len(samples):
+                self.chosen[contract] = (
+                    f"storing its slots has held up {slave} for a minute, while transactions waited "
+                    "and other slaves had time"
+                )
+
+    def forget_load(self) -> None:
+        """Begin a new minute, because the last one no longer shows the chain as it is."""
+        self._samples.clear()
+
+    def _limiting(self, topology: Topology, exempt: Container[Recipient]) -> dict[Address, str]:
+        """Return the contracts whose storage limits the chain now, with their slaves."""
+        load = self._minute.latest()
+        is_full = load.fill >= FULL_SHARE * load.epochs
+        if find_bottleneck(load, PLAIN_GAIN, is_spread=True):
+            return {}
+        return {
+            contract: slave
+            for slave in self._overworked(topology, SATURATED_CORES if is_full else PRESSED_CORES)
+            for contract in _burdens(slave, load, topology, exempt)
+        }
+
+    def _overworked(self, topology: Topology, use_min: float) -> list[str]:
+        """Return the slaves that meet condition 2, and use at least this much of a core."""
+        cores = self._minute.cores
+        if (
+            cores.sample.total < CORES_MIN
+            or cores.sample.idle < SPARE_CORES_MIN
+            or cores.silent(topology)
+        ):
+            return []
+        uses = {slave: cores.used_by(slave) for slave in topology.holders}
+        used = sum(uses.values())
+        return [
+            slave
+            for slave, use in uses.items()
+            if use >= use_min and use * len(uses) - used >= SPARE_CORES_MIN
+        ]
+
+
+def _burdens(
+    slave: str, load: Period, topology: Topology, exempt: Container[Recipient]
+) -> list[Address]:
+    """Return the contracts of a slave that meet conditions 3 and 4, the busiest first."""
+    holders, changes = topology.holders, Counter[str]()
+    for shard_id, count in load.changes.items():
+        changes[holders[shard_id]] += count
+    own = changes.pop(slave, 0)
+    words = {
+        contract: count
+        for contract, count in load.changed_words.most_common()
+        if holders[shard_of(contract.shard_key, len(holders))] == slave
+        and count >= CONTRACT_SHARE_MIN * own
+        and contract.recipient not in exempt
+    }
+    is_uneven = own * (len({*holders}) - 1) >= UNEVEN_CHANGES * changes.total()
+    return [*words] if is_uneven and 2 * sum(words.values()) >= own else []

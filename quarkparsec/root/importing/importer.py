@@ -1,0 +1,371 @@
+"""A follower's epochs. They run like the producer's, but the plan and the shards' bodies come from a signed block.
+
+So the master builds the root block itself, from what its own shards have executed, and commits it only if it is the
+signed one. Summaries, fees, the supply, the order and every root are right by construction.
+
+An invalid block is *refuted*: the master drops it and all after it, and stays where it is. A block that a shard
+fails to execute may be valid, so it waits until the shard is back, unless another shard finds a lie in it.
+
+A block from the future of the follower's clock isn't invalid either. It waits until its time has come.
+
+Empty blocks need no shard, so many in a row are written at once.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from itertools import islice
+from typing import Any, Final
+
+from msgspec.structs import replace
+
+from quarkparsec.chain.block import RootBlock, ShardSummary
+from quarkparsec.chain.commitments import EMPTY_LISTS, ListRoots
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.header import differences
+from quarkparsec.chain.signed import BlockSignature, SignedBlock, is_bound
+from quarkparsec.codec import rlp
+from quarkparsec.errors import InvalidInput
+from quarkparsec.limits import BLOCK_HASH_WINDOW
+from quarkparsec.primitives.effects import Effects
+from quarkparsec.primitives.store import WriteBatch
+from quarkparsec.root.blocks import build_root_block
+from quarkparsec.root.epoch_plan import EpochPlan, lack_excerpts
+from quarkparsec.root.importing.relay import relay
+from quarkparsec.root.importing.successor import check_successor, plan_of, stated_load
+from quarkparsec.root.shard_tracker import ShardTracker
+from quarkparsec.root.states import AwaitingLane, AwaitingSeals, Refuted
+from quarkparsec.root.store import block_batch, copied_signatures, signature_batch
+from quarkparsec.types import ShardId, Wei
+from quarkparsec.wire.amounts import from_amount
+from quarkparsec.wire.epoch import (
+    Down,
+    ExcerptsMade,
+    ExcerptsRelayed,
+    GivenBlock,
+    Preview,
+    Round,
+    Tickets,
+)
+
+QUEUED_RANGES_MAX: Final = 3
+"""Block ranges that may wait: one is executed, and the next one is read ahead, while the third arrives."""
+
+WHOLE_LEGS_BYTES_MAX: Final = 2**14
+"""Every shard gets all legs of a block if they are this small: decoding them takes about as long as the round trip
+for excerpts would."""
+
+_NO_TICKETS: Final = Tickets(0, 0, 0)
+
+UNPREVIEWED_BYTES_MAX: Final = 2**12
+"""A shard's block of this size isn't worth a preview for its own sake."""
+
+DIVIDED_AHEAD_BYTES_MAX: Final = 2**20
+"""The legs of which a shard makes excerpts ahead. Its thread is busy, so they take its event loop some 30 ms."""
+
+
+class Importer:
+    """The signed blocks that wait in one leading master."""
+
+    def __init__(self, genesis: Genesis, effects: Effects[Any]) -> None:
+        self._genesis: Final = genesis
+        self._effects: Final = effects
+        self._queue: Final[deque[SignedBlock]] = deque()
+        self._ahead: tuple[SignedBlock, Previews] | None = None
+        """The block after the one that was opened last."""
+        self._range_count = 0
+        self._highest = 0
+        """The last block that a source claims to have."""
+        self.failure = ""
+        """Why the last attempt at the next block has broken off, through no fault of that block."""
+        self.latest_s = 0
+        """The latest timestamp that may be imported now."""
+        self.early: RootBlock | None = None
+        """The next block, while it waits for that reason."""
+        self.holds: Callable[[RootBlock], bool] = lambda _: False
+        """Whether a block must wait for the members' word (`members.inherited`). The role sets this."""
+        self.held: RootBlock | None = None
+        """The next block, while it waits for that."""
+
+    @property
+    def is_stalled(self) -> bool:
+        """Whether the next block waits for something that may take years."""
+        return bool(self.early or self.held)
+
+    def tip(self, head: RootBlock) -> RootBlock:
+        """The block that the next block range must follow."""
+        return self._queue[-1].root if self._queue else head
+
+    @property
+    def range_count(self) -> int:
+        """How many block ranges wait, wholly or in part."""
+        return self._range_count
+
+    @property
+    def waiting(self) -> Sequence[SignedBlock]:
+        """The blocks that wait, in order."""
+        return self._queue
+
+    def is_last(self, block: RootBlock) -> bool:
+        """Whether no later block is known of."""
+        return block.number >= max(self._highest, self.tip(block).number)
+
+    def add(self, head: RootBlock, blocks: Sequence[SignedBlock], highest: int) -> None:
+        """Queue an authenticated block range, unless another one has been quicker."""
+        if blocks[0].root.header.parent_hash == self.tip(head).hash:
+            self._queue.extend(blocks)
+            self._range_count, self._highest = self._range_count + 1, highest
+
+    def clear(self) -> None:
+        """Forget all that waits."""
+        self._queue.clear()
+        self._ahead = None
+        self._range_count, self.failure, self.early, self.held = 0, "", None, None
+
+    def empty_blocks(self, head: RootBlock) -> list[SignedBlock]:
+        """The next blocks that are valid, and neither have work nor change anything else."""
+        found: list[SignedBlock] = []
+        for given in islice(self._queue, BLOCK_HASH_WINDOW):
+            root, parent = given.root, found[-1].root if found else head
+            is_same = root.rules == parent.rules == root.next_rules is not None
+            if root.participants or not is_same or root.shard_count != parent.shard_count:
+                break
+            if self._is_early(root, parent):
+                break
+            if root_fault(self._genesis, root, parent) or result_fault(root, parent, {}, Wei(0)):
+                break
+            found.append(given)
+        return found
+
+    def next_plan(
+        self, head: RootBlock, shards: ShardTracker, round_: Round, *, is_upgraded: bool
+    ) -> EpochPlan | None:
+        """The epoch of the next block; None if there is none, it must wait or is invalid, or needs an absent
+        shard. `is_upgraded`: whether all slaves know excerpts and previews."""
+        if not self._queue:
+            return None
+        root = self._queue[0].root
+        self.early = root if self._is_early(root, head) else None
+        self.held = root if self.holds(root) else None
+        if self.is_stalled:
+            return None
+        needed = root.participants if root.shard_count == head.shard_count else range(len(shards))
+        if set(needed) & set(shards.away):
+            return None
+        if fault := root_fault(self._genesis, root, head):
+            self.refute(fault, is_in_root=True)
+            return None
+        try:
+            blocks = self._first_blocks(has_excerpts=is_upgraded)
+        except InvalidInput as error:
+            self.refute(str(error))
+            return None
+        plan = given_plan(self._queue[0], head, round_, blocks)
+        return self._with_previews(plan, head) if is_upgraded and len(self._queue) > 1 else plan
+
+    def take_excerpts(self, made: ExcerptsMade) -> None:
+        """Take what a shard has made of its preview, and relay all excerpts once they are complete."""
+        for message in self._ahead[1].take(made) if self._ahead else ():
+            self._effects.send(message)
+
+    def _first_blocks(self, *, has_excerpts: bool) -> dict[ShardId, GivenBlock]:
+        """The shards' blocks of the next epoch. Raises InvalidInput."""
+        ahead, self._ahead = self._ahead, None
+        if ahead and ahead[0] is self._queue[0]:
+            return ahead[1].blocks
+        return _shard_blocks(self._queue[0], has_excerpts=has_excerpts)
+
+    def _with_previews(self, plan: EpochPlan, head: RootBlock) -> EpochPlan:
+        """If the block after the plan's is malformed, its own epoch refutes it."""
+        following = self._queue[1]
+        with suppress(InvalidInput):
+            blocks = _shard_blocks(following, has_excerpts=True)
+            self._ahead = following, (previews := Previews(plan, head.shard_count, blocks))
+            return plan._replace(previews=previews.messages)
+        return plan
+
+    def _is_early(self, block: RootBlock, parent: RootBlock) -> bool:
+        """A block with its parent's time moves nothing into the future."""
+        return block.header.timestamp > max(self.latest_s, parent.header.timestamp)
+
+    def refute(self, reason: str, *, is_in_root: bool = False) -> None:
+        """The next block is invalid. Unless the root block alone shows that, the bodies may be to blame."""
+        end = next(index for index, each in enumerate(self._queue) if each.signature)
+        blocks = tuple(islice(self._queue, end + 1))
+        self._effects.announce(Refuted(blocks, reason, is_in_root or is_bound(blocks[0].root)))
+        self.clear()
+
+    def fail(self, down: Down) -> None:
+        """A shard has stopped in the middle of an epoch."""
+        if self._queue:
+            number = self._queue[0].root.number
+            self.failure = f"shard {down.shard_id} can't import block {number}: {down.reason}"
+
+    def batch(self, last: RootBlock) -> WriteBatch:
+        """The rows of the next blocks up to `last`, with their signatures."""
+        rows: WriteBatch = {}
+        for given in islice(self._queue, last.number + 1 - self._queue[0].root.number):
+            rows |= block_batch(given.root) | signature_batch(given.signature)
+        return rows
+
+    def keep_signature(self, signature: BlockSignature) -> None:
+        """Store the signature of a block that was imported without one."""
+        self._effects.persist(copied_signatures([signature.encode()]), sync=True)
+
+    def committed(self, head: RootBlock) -> None:
+        """The blocks up to `head` are durable."""
+        self.failure, self.early = "", None
+        while self._queue and self._queue[0].root.number <= head.number:
+            if self._queue.popleft().signature is not None:
+                self._range_count -= 1
+
+
+def root_fault(genesis: Genesis, block: RootBlock, parent: RootBlock) -> str:
+    """Why a root block is invalid, whatever its shards have done; "" if it isn't."""
+    found: list[str] = []
+    try:
+        check_successor(block, parent, genesis, found.append)
+    except InvalidInput as error:
+        found.append(str(error))
+    return found[0] if found else ""
+
+
+def given_plan(
+    given: SignedBlock,
+    parent: RootBlock,
+    round_: Round,
+    blocks: Mapping[ShardId, GivenBlock] | None = None,
+) -> EpochPlan:
+    """The epoch that should give a block. By default, each shard gets all legs. Raises InvalidInput."""
+    root = given.root
+    blocks = _shard_blocks(given, has_excerpts=False) if blocks is None else blocks
+    tickets = dict.fromkeys(root.participants, _NO_TICKETS)
+    return plan_of(root, parent)._replace(round=round_, tickets=tickets, given=root, blocks=blocks)
+
+
+def _shard_blocks(given: SignedBlock, *, has_excerpts: bool) -> dict[ShardId, GivenBlock]:
+    root = given.root
+    fields = {
+        shard_id: rlp.split_list(rlp.wrap_list(body))
+        for shard_id, body in zip(root.participants, given.bodies, strict=True)
+    }
+    if any(len(each) != 4 for each in fields.values()):
+        raise InvalidInput("the body of a shard block has four fields")
+    legs = {shard_id: each[1] for shard_id, each in fields.items()}
+    is_whole = not has_excerpts or sum(map(len, legs.values())) <= WHOLE_LEGS_BYTES_MAX
+    return {
+        shard_id: GivenBlock(
+            root.summaries[shard_id].header, entries, fees, legs if is_whole else {shard_id: own}
+        )
+        for shard_id, (entries, own, fees, _) in fields.items()
+    }
+
+
+def named_fault(now: AwaitingLane) -> str:
+    """The first lie that a shard has found; "" if none has. It counts even if other shards couldn't answer."""
+    for shard_id, ended in sorted(now.ended.items()):
+        if ended.fault:
+            return f"shard {shard_id}: {ended.fault}"
+    return ""
+
+
+def lane_fault(now: AwaitingLane, due: AwaitingSeals) -> str:
+    """Why the shards' blocks are invalid; "" if each is what its header says."""
+    if fault := named_fault(now):
+        return fault
+    for shard_id, ended in sorted(now.ended.items()):
+        credited, wanted = from_amount(ended.credited), due.fees.get(shard_id, 0)
+        if credited != wanted:
+            return f"shard {shard_id}: the coinbase was credited {credited}, but {wanted} was due"
+    return ""
+
+
+def result_fault(
+    block: RootBlock,
+    parent: RootBlock,
+    summaries: Mapping[ShardId, ShardSummary],
+    fees: Wei,
+    roots: ListRoots = EMPTY_LISTS,
+) -> str:
+    """How a root block differs from the one that the execution of its shards' blocks gives; "" if it doesn't."""
+    built = build_root_block(
+        parent,
+        plan_of(block, parent),
+        summaries,
+        fees,
+        demand=block.demand,
+        load=stated_load(block),
+        splits=block.shard_count != parent.shard_count,
+        roots=roots,
+        upcoming=block.upcoming,
+    )
+    if built == block:
+        return ""
+    for found, due in zip(block.summaries, built.summaries, strict=True):
+        for name in (name for name in found._fields if getattr(found, name) != getattr(due, name)):
+            return f"shard {found.shard_id}: the summary has the wrong {name.replace('_', ' ')}"
+    if block.fees_pending != built.fees_pending:
+        return f"{block.fees_pending} in fees is pending, but {built.fees_pending} should be"
+    return next(differences(block.header, built.header), "the epoch gives another root block")
+
+
+# Pipelining in a follower that catches up: while the shards execute a block, they get the next one, and exchange
+# its excerpts.
+#
+# All of that depends only on the next block's bytes, and no epoch waits for it. If a shard doesn't answer, perhaps
+# because its legs are invalid, that block's own epoch has the barrier for excerpts, and names the fault.
+
+
+class Previews:
+    """The shards' blocks of the epoch after the one that is open."""
+
+    def __init__(
+        self, plan: EpochPlan, shard_count: int, blocks: dict[ShardId, GivenBlock]
+    ) -> None:
+        """`plan` and `shard_count` are those of the open epoch."""
+        self.blocks: Final = blocks
+        """With their excerpts, once all shards have made theirs."""
+        self._round: Final = plan.round
+        self._made: Final[dict[ShardId, ExcerptsMade]] = {}
+        exchanges = _can_exchange(plan, shard_count, blocks)
+        participants = tuple(sorted(blocks)) if exchanges else ()
+        self.messages: Final = tuple(
+            [
+                Preview(shard_id, plan.round, block, participants, shard_count)
+                for shard_id, block in blocks.items()
+                if exchanges or (shard_id in plan.blocks and _is_large(shard_id, block))
+            ]
+        )
+
+    def take(self, made: ExcerptsMade) -> list[ExcerptsRelayed]:
+        """Keep a shard's excerpts. Returns the messages for all shards if those were the last ones."""
+        is_awaited = made.shard_id in self.blocks and made.shard_id not in self._made
+        if made.round != self._round or not is_awaited:
+            return []
+        self._made[made.shard_id] = made
+        if len(self._made) < len(self.blocks):
+            return []
+        relayed, messages = relay(self._made.values()), []
+        for shard_id, block in self.blocks.items():
+            excerpts = relayed.get(shard_id, {})
+            self.blocks[shard_id] = replace(block, excerpts=excerpts)
+            messages.append(ExcerptsRelayed(shard_id, self._round, excerpts))
+        return messages
+
+
+def _can_exchange(plan: EpochPlan, shard_count: int, blocks: dict[ShardId, GivenBlock]) -> bool:
+    """Whether the next block needs excerpts, and all its shards are at work now, and won't be split."""
+    return (
+        lack_excerpts(blocks)
+        and blocks.keys() <= plan.blocks.keys()
+        and plan.given is not None
+        and plan.given.shard_count == shard_count
+        and max(len(block.legs[shard_id]) for shard_id, block in blocks.items())
+        <= DIVIDED_AHEAD_BYTES_MAX
+    )
+
+
+def _is_large(shard_id: ShardId, block: GivenBlock) -> bool:
+    return len(block.entries) + len(block.legs[shard_id]) > UNPREVIEWED_BYTES_MAX

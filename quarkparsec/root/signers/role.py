@@ -1,0 +1,550 @@
+"""Whether a cluster produces the chain's blocks or follows them, and when it may sign.
+
+    producer ── a block names a producer whose key it lacks ──> follower
+    follower ── a block names a producer whose key it has, the owner appoints it, or its operator resumes ──> producer
+
+The role is a row of the root chain, written with the block that changes it. A producer that is shown a higher tenure
+follows from that moment on (`tenures`), and so does one that is shown the certificate of a block that it lacks.
+
+A key must never sign two histories. So a follower takes over by itself only if it was already following when the
+handover was made, and knows of no later block. Otherwise it may be reading its own past. For the same reason, a
+restored producer signs nothing until its operator resumes, and neither does one that is shown its own signature on a
+block that it doesn't have. A retired key's signature stops nothing: it may have been replaced because it was stolen.
+
+A producer without the key still makes blocks, which nobody can follow. One later signature vouches for them all.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any, Final, NamedTuple
+
+import msgspec
+from msgspec.structs import replace
+
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.members.attestations import Attestation, Statement
+from quarkparsec.chain.members.quorum import Quorum
+from quarkparsec.chain.rules import ChainRules
+from quarkparsec.chain.signed import (
+    BlockSignature,
+    Key,
+    SignedBlock,
+    appointment_number_max,
+    appointment_text,
+    is_appointed,
+    is_succession,
+    numbered,
+    rules_after,
+)
+from quarkparsec.codec.json_text import read_typed_json
+from quarkparsec.codec.quantities import data
+from quarkparsec.errors import Corrupt, Rejected, malformed_as
+from quarkparsec.limits import RANGE_UNSIGNED_MAX
+from quarkparsec.primitives.effects import Effects
+from quarkparsec.primitives.store import MemoryStore, Reader, WriteBatch
+from quarkparsec.root.importing.importer import Importer
+from quarkparsec.root.members.attester import Attester
+from quarkparsec.root.members.certificates import restored_certificates
+from quarkparsec.root.members.certifier import Certifier
+from quarkparsec.root.members.landmarks import LandmarkCertifier
+from quarkparsec.root.signers.anchor import Anchor
+from quarkparsec.root.signers.authority import Appointment
+from quarkparsec.root.signers.tenures import Tenures, is_same_succession
+from quarkparsec.root.store import ROLE_ROW, RootStore
+from quarkparsec.types import Epoch, Hash32, Recipient
+from quarkparsec.wire.network import SourceStatus
+
+Keys = Mapping[Recipient, Key]
+"""The keys of a cluster, by their addresses."""
+
+RESUME: Final = "`quarkparsec handover --resume`"
+
+
+class NetworkSettings(NamedTuple):
+    """What a master is told when it starts."""
+
+    sources: tuple[str, ...]
+    """The URLs that it is to follow."""
+    keys: Keys
+    anchor: Hash32 | None = None
+    """The hash of a block that its chain must have."""
+
+
+ALONE: Final = NetworkSettings((), {})
+
+
+class StoredRole(msgspec.Struct, frozen=True):
+    """The row of the root chain that holds the role."""
+
+    follows: bool | None = None
+    """Whether the cluster follows. None: it does if it has sources."""
+    sources: tuple[str, ...] = ()
+    """The URLs that a handover has named."""
+    since_s: int = 0
+    """Since when this database has followed, by the wall clock; 0 if it never has."""
+    signing_refusal: str = msgspec.field(default="", name="doubt")
+    """Why the cluster signs nothing; "" if it may sign."""
+    left: tuple[str, ...] = ()
+    """The configured sources when it last took over. An operator who names another one wants it to follow."""
+    is_paused: bool = False
+    """Whether the operator has paused the follower."""
+
+    def is_follower(self, settings: NetworkSettings) -> bool:
+        """Whether a master that starts with these settings follows."""
+        is_told = not set(settings.sources) <= set(self.left)
+        return bool(settings.sources) if self.follows is None else self.follows or is_told
+
+    def batch(self) -> WriteBatch:
+        """The write batch that stores this role."""
+        return {ROLE_ROW: msgspec.json.encode(self)}
+
+    @classmethod
+    def read(cls, reader: Reader) -> StoredRole:
+        """The role in a root chain. Raises Corrupt."""
+        with malformed_as(Corrupt, "the role of the cluster"):
+            return read_typed_json(reader.get(ROLE_ROW) or b"{}", cls)
+
+
+def without_urls(key: bytes, row: bytes) -> bytes:
+    """A row of the root chain as a backup has it. URLs may have secrets. Raises Corrupt."""
+    if key != ROLE_ROW:
+        return row
+    role = StoredRole.read(MemoryStore({key: row}))
+    return msgspec.json.encode(replace(role, sources=(), left=()))
+
+
+def restored_batch(genesis: Genesis, reader: Reader, *, follows: bool = False) -> WriteBatch:
+    """The role of a root chain from a backup. A follower stays one. `follows`: the new cluster was made as one."""
+    role, head = StoredRole.read(reader), RootStore(reader).head()
+    rows = restored_certificates(genesis, reader)
+    if role.follows:
+        return rows | StoredRole(follows=True, sources=role.sources).batch()
+    if follows:
+        return rows | StoredRole(follows=True).batch()
+    if rules_after(genesis, head).producer is None:
+        return rows
+    signing_refusal = (
+        f"it was restored from a backup of block {head.number}, and may have signed later ones"
+    )
+    return rows | StoredRole(signing_refusal=signing_refusal).batch()
+
+
+class Role:
+    """The role of one leading master. Its writes are in order with the blocks, so a change counts at once."""
+
+    def __init__(
+        self,
+        genesis: Genesis,
+        reader: Reader,
+        settings: NetworkSettings,
+        importer: Importer,
+        effects: Effects[Any],
+    ) -> None:
+        self.keys = settings.keys
+        self.appointed: ChainRules | None = None
+        """The rules of the next block, if this cluster has just been appointed."""
+        self.tenures: Final = Tenures(genesis, reader)
+        self.anchor: Final = Anchor(settings.anchor, reader, self.tenures, effects)
+        self.certifier: Final = Certifier(genesis, reader, effects)
+        self.attester: Final = Attester(reader, self.certifier, effects)
+        self.landmarks: Final = LandmarkCertifier(reader, self.certifier.certificates, effects)
+        self._genesis: Final = genesis
+        self._chain: Final = RootStore(reader)
+        self._configured: Final = settings.sources
+        self._importer: Final = importer
+        importer.holds = self.holds
+        self._effects: Final = effects
+        self._stored = StoredRole.read(reader)
+        self._has_resumed = False
+        self._pause_write: int | None = None
+        """The write of the last `pause`, until it is durable."""
+        self._proven: Final[dict[Epoch, RootBlock]] = {}
+        """The certified blocks in the places of appointments that were ahead, and of lost or held blocks."""
+        self._witnessed = 0
+        """The highest block on which a follower has shown the signature of this chain's producer."""
+        if self._stored.follows is False and self._stored.is_follower(settings):
+            self._stored = replace(self._stored, follows=True, since_s=0, sources=())
+
+    @property
+    def follows(self) -> bool:
+        """Whether the next block comes from elsewhere."""
+        stored = bool(self.tenures.ahead) or self._stored.follows
+        return self.appointed is None and (bool(self._configured) if stored is None else stored)
+
+    @property
+    def sources(self) -> tuple[str, ...]:
+        """The URLs to follow, the best one first."""
+        return tuple(dict.fromkeys((*self._stored.sources, *self._configured)))
+
+    @property
+    def signing_refusal(self) -> str:
+        """Why this cluster signs nothing; "" if it may."""
+        return self._stored.signing_refusal
+
+    @property
+    def lacks_anchor(self) -> bool:
+        """Whether this follower's blocks may be of another history than its operator trusts."""
+        return self.follows and self.anchor.missing is not None
+
+    @property
+    def is_paused(self) -> bool:
+        """Whether this follower takes no further block range, and its members sign nothing."""
+        return self._stored.is_paused and self.follows
+
+    @property
+    def is_pause_settled(self) -> bool:
+        """Whether the last `pause` is durable, and a paused follower has imported its last block."""
+        return self._pause_write is None and not (self.is_paused and self._importer.range_count)
+
+    def pause(self, is_paused: bool) -> None:
+        """Pause this follower, or let it go on. Raises Rejected.
+
+        The ranges that wait are still imported, because only their last blocks have the producer's signature.
+        """
+        if is_paused and not self.follows:
+            raise Rejected("this cluster produces the chain; only a follower can be paused")
+        if is_paused != self._stored.is_paused:
+            self._stored = replace(self._stored, is_paused=is_paused)
+            self._pause_write = self._effects.persist(self._stored.batch(), sync=True)
+
+    def to_attest(self) -> list[tuple[Recipient, Statement]]:
+        """What the keys of this cluster's members should sign now. While an appointment is ahead, the last blocks
+        may be a deposed key's own."""
+        return (
+            []
+            if self.is_paused or self.tenures.ahead or self.lacks_anchor
+            else self.attester.wanted(produces=not self.follows)
+        )
+
+    def written(self, token: int) -> None:
+        """A write batch is durable."""
+        self.attester.written(token)
+        if token == self._pause_write:
+            self._pause_write = None
+
+    def check_produces(self) -> None:
+        """Raise Rejected if only another cluster can change the chain."""
+        if self.follows:
+            raise Rejected("this cluster follows the chain; only its producer can change it")
+
+    def note_time(self, clock_ms: int) -> None:
+        """The wall clock has been read."""
+        self.attester.expiries.clock_s = clock_ms // 1_000
+        if self.follows and not self._stored.since_s:
+            self._store(since_s=max(1, clock_ms // 1_000))
+
+    def batch(self, parent: RootBlock, block: RootBlock) -> WriteBatch:
+        """What to write with a new block."""
+        before, after = (rules_after(self._genesis, each).producer for each in (parent, block))
+        old, followed, self.appointed = self._stored, self.follows, None
+        rows = self.tenures.follow(block) | self.landmarks.batch() | self.anchor.batch()
+        if followed:
+            is_handed = after != before and after in self.keys and not is_appointed(block)
+            is_live_handover = (
+                0 < old.since_s <= block.header.timestamp
+                and self._importer.is_last(block)
+                and not self.anchor.missing
+                and not (old.signing_refusal or self.tenures.ahead or self._lacks_certified(block))
+            )
+            self._stored = replace(old, follows=not (is_handed and is_live_handover))
+        elif is_appointed(block):
+            self._stored = replace(old, follows=False, signing_refusal="")
+        elif after != before and after not in self.keys:
+            self._stored = replace(old, follows=True, since_s=max(1, block.header.timestamp))
+        if (followed and not self.follows) or is_appointed(block):
+            self._stored = replace(self._stored, left=self._configured)
+        if old.is_paused and not self.follows:
+            self._stored = replace(self._stored, is_paused=False)
+        if is_succession(block):
+            self._witnessed = 0
+        return rows if self._stored == old else rows | self._stored.batch()
+
+    def learn(self, succession: SignedBlock) -> bool:
+        """Admit a succession if it leads to a higher tenure, and follow from now on. Returns whether it does."""
+        is_higher = not self._is_void(succession.root) and self.tenures.learn([succession])
+        if is_higher:
+            self.appointed, self._stored = None, replace(self._stored, follows=True)
+            self._effects.persist(self.tenures.batch() | self._stored.batch(), sync=True)
+        return is_higher
+
+    def hear(
+        self, attestations: Iterable[tuple[Attestation, Recipient]], is_for_sources: bool
+    ) -> bool:
+        """Count attestations, each with its signer. Returns whether they certify a block that this chain lacks."""
+        certifier = self.certifier
+        before = certifier.certificates.missed
+        certifier.take(attestations, is_for_sources=is_for_sources)
+        self._drop_void()
+        if certifier.certificates.missed in (None, before):
+            return False
+        if not self.follows:
+            self.appointed = None
+            self._store(follows=True)
+        return True
+
+    @property
+    def unproven(self) -> Epoch | None:
+        """The block of the last appointment that is ahead, if the members may have certified another one there."""
+        if not (self.tenures.ahead and self.tenures.authority.has_members):
+            return None
+        number = self.tenures.ahead[-1].root.number
+        return None if number in self._proven else number
+
+    def take_proven(self, block: RootBlock) -> None:
+        """The members have certified this block, or a later one of its history."""
+        held = self._importer.held
+        if block.number in (self.unproven, held and held.number) or self._has_other(block):
+            self._proven[block.number] = block
+            self._drop_void()
+        if held and not self.allows(self._importer.waiting):
+            self._importer.clear()
+
+    def holds(self, block: RootBlock) -> bool:
+        """Whether the next block must wait until the members have certified it, or the operator accepts it."""
+        return block.number not in self._proven and self.attester.inherited.replaces_members(block)
+
+    @property
+    def disproved(self) -> int:
+        """A block of this chain in whose place the members have certified another; 0 if none is known."""
+        lost = (each.number for each in self._proven.values() if self._has_other(each))
+        return self.certifier.lost_from or min(lost, default=0)
+
+    def allows(self, blocks: Sequence[SignedBlock]) -> bool:
+        """Whether the blocks after the head can lead to the anchor, and to all that is certified."""
+        fits = all(self._proven.get(it.number, it).hash == it.hash for it, _, _ in blocks)
+        fits = fits and all(self.anchor.allows(it) for it, _, _ in blocks)
+        return fits and not self.disproved and self.certifier.allows(blocks)
+
+    def _has_other(self, block: RootBlock) -> bool:
+        return self._chain.hash_of(block.number) not in (None, block.hash)
+
+    def _is_void(self, succession: RootBlock) -> bool:
+        """Whether the members have certified a history without a succession."""
+        proven = self._proven.get(succession.number, succession)
+        return not is_same_succession(succession, proven) or self.certifier.is_dropped_by(
+            succession
+        )
+
+    def _drop_void(self) -> None:
+        kept = [each for each in self.tenures.ahead if not self._is_void(each.root)]
+        if len(kept) < len(self.tenures.ahead):
+            self.tenures.replace_ahead(kept)
+            self._effects.persist(self.tenures.batch(), sync=True)
+
+    def leads_on(self, head: RootBlock, blocks: Sequence[SignedBlock]) -> bool:
+        """Whether the blocks after `head` can lead to the highest tenure, and to all that is certified."""
+        later = [block for block in blocks if block.root.number > head.number]
+        if self.tenures.has_outranked_appointment(later):
+            return False
+        missed = self.certifier.certificates.missed or self.anchor.missing
+        if not (self.tenures.ahead or missed or self._proven):
+            return True
+        return self.tenures.leads_on(head, later) and self.allows(later)
+
+    def witness(self, head: RootBlock, shown: BlockSignature) -> None:
+        """A follower has shown a signature on a block that this chain lacks. Raises InvalidInput."""
+        signer = shown.signer(self._genesis)
+        if signer == self.tenures.own.producer:
+            self._witnessed = max(self._witnessed, shown.number)
+        has_block = self._chain.hash_of(shown.number) == shown.block_hash
+        is_known = shown.number > head.number or shown.number >= self._chain.oldest()
+        if (
+            self._is_in_use(signer)
+            and is_known
+            and not (has_block or self.follows or self.signing_refusal or self._has_resumed)
+        ):
+            self._store(
+                signing_refusal=f"its key has signed a block {shown.number} that this chain lacks"
+            )
+
+    def _is_in_use(self, key: Recipient) -> bool:
+        """Whether a key of this cluster is the producer's, or a newer one, which may have been in blocks that it
+        lacks."""
+        keys, authority = list(self.keys), self.tenures.authority
+        first = next((at for at, each in enumerate(keys) if each == authority.tenure.producer), 0)
+        return key in keys[first:] and not authority.is_retired(key)
+
+    # --- operators' requests
+
+    def check_has_key(self, producer: Recipient | None) -> None:
+        """Raise Rejected if a change of rules names a producer whose blocks this cluster couldn't sign."""
+        if producer is not None and producer not in self.keys:
+            raise Rejected(
+                f"the leading master lacks the key of {data(producer)}; put it into producer.key on "
+                "every master's host, or let `quarkparsec handover` give the chain to another cluster"
+            )
+
+    def check_hands_over(self, head: RootBlock, successor: Recipient) -> None:
+        """Raise Rejected unless a successor could learn of a handover."""
+        self.check_produces()
+        if rules_after(self._genesis, head).producer not in self.keys or self.signing_refusal:
+            raise Rejected(
+                "this cluster doesn't sign its blocks, so no other could take them over"
+            )
+        if successor in self.keys:
+            raise Rejected(
+                f"this cluster has the key of {data(successor)} itself, so both would produce"
+            )
+
+    def expect_source(self, url: str) -> None:
+        """Follow this URL first, once a handover is complete."""
+        self._store(sources=(url,))
+
+    def resume(self, head: RootBlock) -> None:
+        """Produce and sign from the head on, whatever was signed before. Raises Rejected."""
+        producer = rules_after(self._genesis, head).producer
+        if producer is None:
+            raise Rejected("this chain has no producer")
+        if self.tenures.ahead:
+            raise Rejected(f"the chain has gone on without this cluster: {self.tenures.highest}")
+        self._check_has_certified(head)
+        if producer not in self.keys:
+            raise Rejected(f"this cluster lacks the key of the producer, {data(producer)}")
+        if not (self.follows or self.signing_refusal):
+            raise Rejected("this cluster produces and signs already")
+        self._check_is_idle()
+        self._store(follows=False, signing_refusal="", left=self._configured, is_paused=False)
+        self._has_resumed = True
+
+    def appointment(self, head: RootBlock, quorum: Quorum | None = None) -> str:
+        """What the owner or the members must sign to appoint this cluster. `quorum`: the members from then on, if
+        they are to change. Raises Rejected."""
+        if not self.follows:
+            raise Rejected("this cluster produces already")
+        rules = rules_after(self._genesis, head)
+        if rules.owner is None and not rules.members:
+            raise Rejected("this chain has no owner or members who could appoint a producer")
+        self._check_has_certified(head)
+        if self.candidate is None:
+            raise Rejected("this cluster has no key to produce with")
+        if not self._importer.is_stalled:
+            self._check_is_idle()
+        if not rules.members:
+            self._check_is_vouched_for(head)
+        tenures = self.tenures
+        if tenures.lost_from(head) and self.candidate == tenures.own.producer:
+            raise Rejected(
+                "this cluster's key has been deposed; `quarkparsec rewind` gives it a new one"
+            )
+        if quorum is not None and not (rules.members and quorum.members):
+            raise Rejected("only a chain with members can get others by an appointment")
+        after = rules.appointed(Epoch(head.number + 1), self.candidate, b"", quorum)
+        if rules.members and (fault := after.fault()):
+            raise Rejected(fault)
+        others = None if after.quorum[:2] == rules.quorum[:2] else after.quorum
+        number = self._appointment_after(head)
+        self._check_outranks_known(Appointment(number, after.since, head.hash, self.candidate))
+        return appointment_text(
+            self._genesis, head.number, head.hash, self.candidate, number, others
+        )
+
+    def check_loses_nothing(self, head: RootBlock, sources: Sequence[SourceStatus]) -> None:
+        """Raise Rejected if an appointment would drop blocks that are known to exist, or are still being made."""
+        advice = "or add --force, which loses their receipts"
+        if self.tenures.ahead:
+            raise Rejected(
+                f"this cluster lacks the blocks of a later producer: {self.tenures.highest}. "
+                f"Appoint a cluster that has them, {advice}"
+            )
+        if any(each.hops == 0 for each in sources):
+            raise Rejected(
+                "the producer still answers, and may be giving receipts. Stop it first, or run "
+                f"`quarkparsec handover URL` there, which loses none; {advice}"
+            )
+        claimed = max([self._importer.tip(head).number, *(each.head for each in sources)])
+        if (last := max(claimed, self._witnessed)) > head.number:
+            first = head.number + 1
+            blocks = f"block {last}" if first == last else f"blocks {first} to {last}"
+            who = "a source" if claimed == last else "a follower"
+            raise Rejected(
+                f"{who} of this cluster has {blocks}, which this one lacks. Fetch them with --follow "
+                f"and its URL, appoint that cluster instead, {advice}"
+            )
+
+    def appoint(self, head: RootBlock, signature: bytes, quorum: Quorum | None = None) -> None:
+        """Produce the next block, as the owner's signature allows, or the members' in a row. Raises Rejected."""
+        text, number = self.appointment(head, quorum), Epoch(head.number + 1)
+        before = head.next_rules or self._genesis.rules.made_true(number)
+        producer = self.candidate or Recipient(b"")
+        appointment = numbered(signature, self._appointment_after(head))
+        rules = before.appointed(number, producer, appointment, quorum)
+        if fault := self.tenures.authority.appointment_fault(rules, head.hash):
+            owners = (
+                f"that is not the signature of the owner, {data(before.owner or b'')}, of {text!r}"
+            )
+            raise Rejected(fault if before.members else owners)
+        self.appointed = rules
+        self._importer.clear()
+
+    @property
+    def candidate(self) -> Recipient | None:
+        """The address under which this cluster would produce: that of its newest key."""
+        return list(self.keys)[-1] if self.keys else None
+
+    @property
+    def _next_appointment(self) -> int:
+        return self.tenures.highest.appointment.number + 1
+
+    def _appointment_after(self, head: RootBlock) -> int:
+        """Choose the number of an appointment after `head`. Equal numbers rank by their blocks."""
+        revision = rules_after(self._genesis, head).revision
+        return min(self._next_appointment, appointment_number_max(revision, head.number + 1))
+
+    def _check_outranks_known(self, appointment: Appointment) -> None:
+        """Raise Rejected if clusters would ignore an appointment. That only happens at the highest number."""
+        known = self.tenures.highest.appointment
+        if appointment > known:
+            return
+        advice = "Appoint a cluster that has that block"
+        if appointment[:3] == known[:3]:
+            advice += f", or give this one a key whose address is above {data(known.producer)}"
+        raise Rejected(
+            f"the appointment of block {known.block} has the highest number, {known.number}, "
+            f"and would outrank this one. {advice}"
+        )
+
+    def _lacks_certified(self, head: RootBlock) -> bool:
+        """Whether a chain that ends with this block lacks one that is certified."""
+        missed = self.certifier.certificates.missed
+        return missed is not None and missed.statement.block_hash != head.hash
+
+    def _check_has_certified(self, head: RootBlock) -> None:
+        if self.lacks_anchor:
+            raise Rejected("this cluster lacks the block of its --anchor")
+        missed = self.certifier.certificates.missed
+        if missed is not None and self._lacks_certified(head):
+            raise Rejected(
+                f"the members have certified a block {missed.number} that this cluster lacks, and nothing may drop "
+                "it. Follow a cluster that has it, or let that one produce. If blocks still come, the members must "
+                "first run `quarkparsec pause`"
+            )
+
+    def _check_is_idle(self) -> None:
+        if self._importer.range_count:
+            raise Rejected(
+                "this cluster is still importing blocks; try again when it has them all"
+            )
+
+    def _check_is_vouched_for(self, head: RootBlock) -> None:
+        """Others take the blocks before an owner's appointment only with their own producer's signature.
+
+        It comes with the last block of a range, so it is missing after an interrupted import or a rewind.
+        """
+        numbers = range(head.number, max(-1, head.number - RANGE_UNSIGNED_MAX - 1), -1)
+        last = next((each for each in numbers if not each or self._chain.signature(each)), None)
+        if last == head.number:
+            return
+        reason = f"no source has sent the signature that vouches for block {head.number}"
+        is_own = rules_after(self._genesis, head).producer in self.keys
+        if last is None or last < self._chain.oldest() or is_own:
+            raise Rejected(reason)
+        raise Rejected(
+            f"{reason}. Follow a cluster that has later blocks, appoint another one, or stop this one and run "
+            f"`quarkparsec rewind {last}`, which loses the receipts after that block"
+        )
+
+    def _store(self, **changes: Any) -> None:
+        self._stored = replace(self._stored, **changes)
+        self._effects.persist(self._stored.batch(), sync=True)

@@ -1,0 +1,153 @@
+"""The tenure of a cluster's own chain, and the highest one that the cluster has seen (`authority`).
+
+The *proof* of a tenure is a list of signed successions. A cluster admits one only from the keys of the highest tenure
+that it knows. So a former key proves nothing. Its own chain has most of the proof. The successions that it has only
+been shown are *ahead*, and have a row of their own until the chain reaches them. On a chain with members, only their
+appointments can be ahead.
+
+A chain that contradicts one of those has *lost* blocks: they are in no history that goes on.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
+from functools import reduce
+
+import msgspec
+
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.signed import (
+    BlockSignature,
+    SignedBlock,
+    is_appointed,
+    is_succession,
+)
+from quarkparsec.errors import MALFORMED, Corrupt, InvalidInput
+from quarkparsec.primitives.store import Reader, WriteBatch
+from quarkparsec.root.directory import Directory
+from quarkparsec.root.signers.authority import Appointment, Authority, Tenure
+from quarkparsec.root.store import TENURE_ROW, RootStore
+from quarkparsec.types import Epoch
+
+
+class Tenures:
+    """The tenure of a root chain, and the highest one that its cluster has seen."""
+
+    def __init__(self, genesis: Genesis, reader: Reader, last: int | None = None) -> None:
+        """`last`: pretend that the chain ends with this block. Raises Corrupt."""
+        self.authority = self._highest = stored_authority(genesis, reader, last)
+        """Who signs the blocks of the own chain."""
+        self.ahead: tuple[SignedBlock, ...] = ()
+        """The successions that lead from `own` to `highest`."""
+        self.learn(_read_ahead(reader))
+
+    @property
+    def own(self) -> Tenure:
+        """The last tenure of the own chain."""
+        return self.authority.tenure
+
+    @property
+    def highest(self) -> Tenure:
+        """The tenure after the successions that are ahead."""
+        return self._highest.tenure
+
+    def learn(self, successions: Iterable[SignedBlock]) -> bool:
+        """Admit those of some successions that lead higher. Returns whether any does."""
+        before = self._highest
+        for each in successions:
+            if (after := admitting(self._highest, each)) is not self._highest:
+                self._highest, self.ahead = after, (*self.ahead, each)
+        return self._highest is not before
+
+    def follow(self, block: RootBlock) -> WriteBatch:
+        """The chain has got another block. Returns what to write with it."""
+        if not is_succession(block):
+            return {}
+        ahead, self.authority = self.ahead, self.authority.after_valid(block)
+        self.replace_ahead(ahead)
+        return self.batch() if ahead else {}
+
+    def replace_ahead(self, successions: Iterable[SignedBlock]) -> None:
+        """Know nothing but the own chain and these successions."""
+        self._highest, self.ahead = self.authority, ()
+        self.learn(successions)
+
+    def batch(self) -> WriteBatch:
+        """The write that stores what is ahead."""
+        pairs = [(root.encode(), each.encode()) for root, _, each in self.ahead if each]
+        return {TENURE_ROW: msgspec.msgpack.encode(pairs) if pairs else None}
+
+    def lost_from(self, head: RootBlock) -> int:
+        """The first block of this chain that is known to be lost; 0 if none is. Earlier ones may be lost, too."""
+        numbers = (_contradicted(each.root, head) for each in self.ahead)
+        return min(filter(None, numbers), default=0)
+
+    def has_outranked_appointment(self, blocks: Sequence[SignedBlock]) -> bool:
+        """Return whether the next blocks of the chain have an appointment with a lower number than one before it.
+
+        Light clients and snap sync refuse such an appointment, so they could never prove a later block.
+        """
+        appointments = [self.own.appointment]
+        appointments += [Appointment.of(root) for root, _, _ in blocks if is_appointed(root)]
+        return appointments != sorted(appointments)
+
+    def leads_on(self, head: RootBlock, blocks: Sequence[SignedBlock]) -> bool:
+        """Whether the blocks after `head` can lead to the highest tenure."""
+        # An appointment may go on from any block, so the successions before the last one needn't be on the way.
+        appointments = [index for index, each in enumerate(self.ahead) if is_appointed(each.root)]
+        for succession, _, _ in self.ahead[max(appointments, default=0) :]:
+            for block in (head, *(each.root for each in blocks)):
+                if is_same_succession(succession, block):
+                    break
+                if _contradicted(succession, block):
+                    return False
+        return True
+
+
+def admitting(authority: Authority, succession: SignedBlock) -> Authority:
+    """The authority after a signed succession; the same one if that proves nothing."""
+    with suppress(InvalidInput):
+        if succession.signature is not None:
+            return authority.after(succession.root, succession.signature)
+    return authority
+
+
+def is_same_succession(succession: RootBlock, block: RootBlock) -> bool:
+    """Whether a block does what a succession does. An appointed key can sign several first blocks."""
+    if is_appointed(succession):
+        return Appointment.of(block) == Appointment.of(succession)
+    return block.hash == succession.hash
+
+
+def _contradicted(succession: RootBlock, head: RootBlock) -> int:
+    """Which block of a chain that lacks a succession stands in its way; 0 if none does yet."""
+    if head.number >= succession.number:
+        return succession.number
+    is_other_parent = succession.header.parent_hash != head.hash
+    return head.number if head.number == succession.number - 1 and is_other_parent else 0
+
+
+def stored_authority(genesis: Genesis, reader: Reader, last: int | None = None) -> Authority:
+    """Who signs the blocks of a root chain, or those up to `last`. Raises Corrupt."""
+    own = (each for each in successions_of(genesis, reader) if last is None or each.number <= last)
+    return reduce(Authority.after_valid, own, Authority.first(genesis))
+
+
+def successions_of(genesis: Genesis, reader: Reader) -> Iterator[RootBlock]:
+    """The blocks of a root chain that change the producer, the owner or the members. Raises Corrupt."""
+    chain, directory = RootStore(reader), Directory(reader, genesis)
+    yield from map(chain.require, directory.successions(Epoch(0)))
+    yield from filter(is_succession, directory.missing(chain))
+
+
+def _read_ahead(reader: Reader) -> list[SignedBlock]:
+    try:
+        row = reader.get(TENURE_ROW) or b"\x90"
+        return [
+            SignedBlock(RootBlock.decode(block), (), BlockSignature.decode(signature))
+            for block, signature in msgspec.msgpack.decode(row, type=list[tuple[bytes, bytes]])
+        ]
+    except (InvalidInput, *MALFORMED) as error:
+        raise Corrupt(f"the proof of the highest tenure: {error}") from error

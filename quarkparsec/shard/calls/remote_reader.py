@@ -1,0 +1,148 @@
+"""Reads a snapshot of a shard's database from another process, and limits what that costs the process.
+
+*In the sandbox*, `RemoteReader` asks the slave for rows, and has it pass queries on to other shards. A shard keeps
+only the hashes of the last root blocks, so older ones come from the master.
+
+*In the slave*, `DutyCycle` says how long to pause between answers, so that one sandbox takes no more than a fixed
+share of the time. Unused time is saved up, so occasional reads never wait. Very short pauses are skipped, because
+switching threads would cost as much as they save. A query to another shard counts, too (`asking_ms`). So a call
+can't keep other slaves busy either.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from typing import Any, Final
+
+from quarkparsec.errors import InvariantBroken, PrunedHistory, answer_of
+from quarkparsec.limits import (
+    ANSWERED_BYTES_PER_MS,
+    ASKED_BYTES_PER_MS,
+    ASKING_MS,
+    SCANNED_ROWS_MAX,
+    SCANNED_ROWS_MIN,
+)
+from quarkparsec.shard.blocks.rows import ROOT, epoch_of
+from quarkparsec.shard.calls.messages import (
+    AskShards,
+    Get,
+    PassedOn,
+    SandboxRead,
+    SandboxTask,
+    Scan,
+    Scanned,
+    ShardAnswers,
+    Value,
+)
+from quarkparsec.shard.calls.row_cache import RowCache
+from quarkparsec.shard.calls.state_reader import StateReader
+from quarkparsec.shard.queries.accounts import ReadWords
+from quarkparsec.shard.queries.query import Query, Result
+from quarkparsec.shard.queries.table import encode_query, read_response
+from quarkparsec.state.tables import HEAD_KEY, PLACE_KEY
+from quarkparsec.types import shard_of
+from quarkparsec.wire.copies import ReadRootHashes, RootHashes
+from quarkparsec.wire.envelope import Message, raise_failure
+from quarkparsec.wire.queries import QueryRequest, Response
+
+AskSlave = Callable[[SandboxRead], object]
+"""Sends a query to the process that has the database, and returns its answer."""
+
+
+def reader_of(task: SandboxTask, cache: RowCache, ask: AskSlave) -> StateReader:
+    """The state that a sandbox's task is about. Raises Elsewhere, PrunedHistory."""
+    remote, count, epoch = (
+        RemoteReader(task, ask),
+        task.query.shard_count,
+        task.query.environment.epoch,
+    )
+    return StateReader(
+        remote,
+        remote.request,
+        cache,
+        count,
+        epoch,
+        fetches_ahead=True,
+        ask_words=remote.request_words,
+    )
+
+
+class RemoteReader:
+    """A `Reader` of one task's snapshot."""
+
+    def __init__(self, task: SandboxTask, ask: AskSlave) -> None:
+        self._task: Final = task
+        self._ask: Final = ask
+        self._hashes: Final[dict[bytes, bytes]] = {}
+        """The block hashes that the master was asked for, by their keys."""
+
+    def get(self, key: bytes) -> bytes | None:
+        if key.startswith(ROOT):
+            return self._hashes.get(key) or self._get(key) or self._old_hash(key)
+        if key == HEAD_KEY:
+            return self._task.head
+        if key in self._task.rows:
+            return self._task.rows[key]
+        return self._task.place if key == PLACE_KEY else self._get(key)
+
+    def scan(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes]]:
+        """Most scans need few rows, but some need thousands, so each query asks for more than the last one."""
+        rows_max = SCANNED_ROWS_MIN
+        while True:
+            answer = answer_of("the slave", self._ask(Scan(start, stop, rows_max)), Scanned)
+            yield from answer.rows
+            if answer.are_all:
+                return
+            start = answer.rows[-1][0] + b"\x00"
+            rows_max = min(4 * rows_max, SCANNED_ROWS_MAX)
+
+    def request(self, query: Query[Any, Result], /) -> Result:
+        """The answer of the shard with the query's key. Raises Elsewhere, Unavailable."""
+        answer = self._ask(request_for(query, self._task.query.shard_count))
+        return read_response(query, answer_of("the slave", answer, Response).value)
+
+    def request_words(self, queries: list[ReadWords]) -> list[list[int]]:
+        """The words of several shards, which are asked at once."""
+        asked = AskShards([request_for(query, self._task.query.shard_count) for query in queries])
+        answers = answer_of("the slave", self._ask(asked), ShardAnswers).answers
+        return list(map(words_of, queries, answers))
+
+    def _old_hash(self, key: bytes) -> bytes:
+        """The hash of a block that the shard no longer has, from the master. Raises Unavailable, PrunedHistory."""
+        number = epoch_of(key, ROOT)
+        answer = answer_of("the slave", self._ask(ReadRootHashes(number, number)), RootHashes)
+        if not answer.hashes:
+            raise PrunedHistory(f"the hash of block {number} is no longer kept")
+        self._hashes[key] = answer.hashes[0]
+        return answer.hashes[0]
+
+    def _get(self, key: bytes) -> bytes | None:
+        answer = answer_of("the slave", self._ask(Get(key)), Value)
+        return answer.value
+
+
+def request_for(query: Query[Any, Any], shard_count: int) -> QueryRequest:
+    """A query as a message to the shard with its key."""
+    key = query.place
+    if not isinstance(key, int):
+        raise InvariantBroken("only a gateway knows where an account lives")
+    return QueryRequest(shard_of(key, shard_count), shard_count, encode_query(query))
+
+
+def result_of(query: Query[Any, Result], answer: Message) -> Result:
+    """What a shard has answered. Raises its error."""
+    return read_response(query, answer_of("a shard", raise_failure(answer), Response).value)
+
+
+def words_of(query: ReadWords, answer: Message) -> list[int]:
+    """The words that a shard has sent ahead; none if it is away, or of a release without this query."""
+    return read_response(query, answer.value) if isinstance(answer, Response) else []
+
+
+def asking_ms(query: PassedOn, answer: object) -> float:
+    """What a query that was passed on has cost the slaves."""
+    asked_bytes = len(query.query) if isinstance(query, QueryRequest) else 0
+    answered_bytes = len(answer.value) if isinstance(answer, Response) else 0
+    return max(
+        ASKING_MS, asked_bytes / ASKED_BYTES_PER_MS + answered_bytes / ANSWERED_BYTES_PER_MS
+    )

@@ -1,0 +1,127 @@
+"""The sender and the recipient of a transfer in lane 3, as one EVM would find them that runs the block in order.
+
+The shards debit all their transfers first, and credit them in lane 4. A true block lists the transfers shard after
+shard, so there each one finds the money of those before it.
+
+- An account of the shard that runs again gets its earlier credits before a transfer is traced. The shard's own block
+  lists them by source.
+- A recipient in another shard is read after the block. Then everything is taken back that its shard's block did to
+  it from this transfer on: credits, its own transfers, and the fees of a coinbase.
+
+So a trace reads at most one more block for each shard that gets money, and executes nothing there.
+"""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from typing import Final
+
+from quarkparsec.chain.block import BodyEntry, ShardBlock
+from quarkparsec.chain.fees import effective_gas_price, floor_gas, intrinsic_gas
+from quarkparsec.chain.fork import Fork
+from quarkparsec.chain.legs import Credit
+from quarkparsec.chain.transaction import Transaction, decode_transaction
+from quarkparsec.shard.calls.past_shard import PastShards
+from quarkparsec.shard.calls.state_reader import AskAny
+from quarkparsec.shard.queries.accounts import Lend
+from quarkparsec.shard.queries.blocks import ReadBlock
+from quarkparsec.state.account import Account
+from quarkparsec.state.working_state import WorkingState
+from quarkparsec.types import Address, Nonce, Recipient, ShardId, ShardKey, Wei, shard_of
+from quarkparsec.wire.borrowing import EntryCopy
+
+
+class TransferParties:
+    """Follows the transfers of one shard's true block."""
+
+    def __init__(self, block: ShardBlock, fork: Fork, after: PastShards, ask: AskAny) -> None:
+        """`after`: all shards after the block's epoch."""
+        self._epoch: Final = block.number
+        self._fork: Final = fork
+        self._after: Final = after
+        self._ask: Final = ask
+        self._place: Final = after.own.place
+        self._owed: Final[Counter[Address]] = Counter()
+        """What earlier transfers have sent to this shard, and the journal doesn't have yet."""
+        for source, credit in _credits(block):
+            if source < self._place.shard_id:
+                self._owed[Address(credit.recipient, credit.shard_key)] += credit.amount
+        self._keys: Final = {address.recipient: address.shard_key for address in self._owed}
+        self._sent: Final[Counter[tuple[ShardId, Recipient]]] = Counter()
+        """What this shard's earlier transfers have sent to other shards."""
+        self._later: Final[dict[ShardId, _Later]] = {}
+
+    def pass_by(self, transfer: Transaction, frame_key: ShardKey) -> None:
+        """Note that a transfer is over."""
+        if transfer.to is None:
+            return
+        if self._place.owns(frame_key):
+            self._owed[Address(transfer.to, frame_key)] += transfer.value
+            self._keys[transfer.to] = frame_key
+        else:
+            self._sent[shard_of(frame_key, self._place.shard_count), transfer.to] += transfer.value
+
+    def catch_up(self, state: WorkingState, transfer: Transaction) -> None:
+        """Credit the two parties of the next transfer with what they have been sent here so far."""
+        for party in (transfer.sender, transfer.to):
+            if party in self._keys:
+                address = Address(party, self._keys.pop(party))
+                state.credit(address, self._owed.pop(address))
+
+    def owed(self, address: Address) -> int:
+        """What earlier transfers have sent to an account of this shard, and the journal doesn't have yet."""
+        return self._owed[address]
+
+    def recipient(self, address: Address) -> EntryCopy:
+        """The account in another shard to which the next transfer goes."""
+        recipient, shard_key = address
+        copy = self._after.lend(Lend(recipient, shard_key, self._epoch))
+        if copy.is_reference or not copy.account:
+            return EntryCopy(recipient, b"")
+        shard_id = shard_of(shard_key, self._place.shard_count)
+        if shard_id not in self._later:
+            block = self._ask(ReadBlock(shard_id, self._epoch))
+            self._later[shard_id] = _Later(block, shard_id, self._place.shard_id, self._fork)
+        account, (gain, sent) = Account.decode(copy.account), self._later[shard_id].of(recipient)
+        account = account._replace(
+            nonce=Nonce(account.nonce - sent),
+            balance=Wei(account.balance - gain + self._sent[shard_id, recipient]),
+        )
+        return EntryCopy(recipient, b"" if account.is_blank else account.encode())
+
+
+class _Later:
+    """What the block of one shard does to its accounts from the first transfer of the shard `source` on."""
+
+    def __init__(self, block: ShardBlock, shard_id: ShardId, source: ShardId, fork: Fork) -> None:
+        self._base_fee: Final = block.header.base_fee
+        self._fork: Final = fork
+        self._gains: Final = Counter({block.header.coinbase: block.fees})
+        for sender, credit in _credits(block):
+            if sender >= source:
+                self._gains[credit.recipient] += credit.amount
+        self._transfers: Final[dict[Recipient, list[BodyEntry]]] = defaultdict(list)
+        for entry in block.transfers if shard_id > source else ():
+            self._transfers[entry.sender].append(entry)
+        self._counts: Final[Counter[Recipient]] = Counter()
+
+    def of(self, account: Recipient) -> tuple[int, int]:
+        """By how much the balance and the nonce of an account rise."""
+        for entry in self._transfers.pop(account, ()):
+            transfer = decode_transaction(entry.raw, entry.sender)
+            gas = max(intrinsic_gas(transfer, self._fork), floor_gas(transfer, self._fork))
+            self._gains[account] -= (
+                gas * effective_gas_price(transfer, self._base_fee) + transfer.value
+            )
+            self._counts[account] += 1
+        return self._gains[account], self._counts[account]
+
+
+def _credits(block: ShardBlock) -> list[tuple[ShardId, Credit]]:
+    """The money that a block has received, with the shards that sent it."""
+    return [
+        (source, credit)
+        for source, some in block.legs.credits
+        for credit in some
+        if isinstance(credit, Credit)
+    ]

@@ -1,0 +1,384 @@
+"""Queries about accounts: balance and nonce, code, storage, proofs."""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections.abc import Sequence
+from typing import Final
+
+from msgspec import Struct
+
+from quarkparsec.codec.rlp import scalar_bytes
+from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
+from quarkparsec.errors import PrunedHistory, Rejected
+from quarkparsec.limits import LENT_AT_ONCE_MAX, LENT_CODE_BYTES_MAX
+from quarkparsec.runners.block_context import STUB
+from quarkparsec.shard.queries.query import (
+    AccountQuery,
+    KeyQuery,
+    Result,
+    Sent,
+    ShardQuery,
+)
+from quarkparsec.shard.queries.shard import Shard
+from quarkparsec.state.account import Account, Spread
+from quarkparsec.state.proof import Proof
+from quarkparsec.state.readers.shard import ShardReader
+from quarkparsec.state.stored import decode_flat_keys
+from quarkparsec.state.view import ShardView, StateView
+from quarkparsec.state.visibility import seen_under
+from quarkparsec.types import (
+    RECIPIENT_BYTES,
+    Address,
+    Epoch,
+    Hash32,
+    Nonce,
+    Recipient,
+    ShardKey,
+    Slot,
+)
+from quarkparsec.wire.borrowing import EntryCopy
+
+PROOF_LIGHT_SLOTS_MAX: Final = 32
+"""The most slots that are proved without a thread. They take about a millisecond."""
+
+PROOF_LIGHT_CHANGES_BYTES_MAX: Final = 2**10
+"""The most bytes of later changes that a proof undoes without a thread. They take some milliseconds."""
+
+READ_ACCOUNTS_MAX: Final = 200
+"""Accounts in one `ReadAccounts`. Each takes two seeks, while the slave's shards wait."""
+
+SentProof = tuple[bytes, list[bytes], list[tuple[bytes, list[bytes]]]]
+"""The encoded account (b"" if there is none), its proof, and the word and the proof of each slot."""
+
+SentAccountInfo = tuple[bytes, int]
+"""A balance and a nonce."""
+
+
+class AccountInfo(Struct, frozen=True, gc=False):
+    """What wallets want to know of an account."""
+
+    balance: int
+    nonce: int
+
+
+def info_of(account: Account | None) -> AccountInfo:
+    """The balance and the nonce of an account that may not exist."""
+    return AccountInfo(0, 0) if account is None else AccountInfo(account.balance, account.nonce)
+
+
+class StateQuery(KeyQuery[Sent, Result], frozen=True):
+    """A query about the state after an epoch."""
+
+    epoch: Epoch
+
+    @property
+    def since(self) -> Epoch:
+        return self.epoch
+
+    @property
+    def as_of(self) -> Epoch:
+        return self.epoch
+
+    def seen(self, view: StateView) -> Account | None:
+        """The account as it appears under the key."""
+        account = view.account(self.recipient, self.key)
+        return None if account is None else seen_under(self.key, account, view.code)
+
+
+class ReadAccount(StateQuery[bytes | None, Account | None], frozen=True):
+    """Read an account; None if it doesn't exist."""
+
+    def handle(self, shard: Shard) -> bytes | None:
+        account = self.seen(shard.view(self.epoch))
+        return None if account is None else account.encode()
+
+    def read(self, sent: bytes | None) -> Account | None:
+        return None if sent is None else Account.decode(sent)
+
+
+class EntriesQuery(ShardQuery[Sent, Result], frozen=True):
+    """A query about some entries of one shard after an epoch."""
+
+    epoch: Epoch
+    recipients: Sequence[Recipient]
+
+    @property
+    def since(self) -> Epoch:
+        return self.epoch
+
+
+class ReadAccounts(EntriesQuery[list[bytes], list[Account | None]], frozen=True):
+    """Read accounts as one shard sees them, wherever they live; None for those of which it has nothing."""
+
+    def handle(self, shard: Shard) -> list[bytes]:
+        accounts = map(shard.view(self.epoch).account, self.recipients)
+        return [b"" if each is None else each.encode() for each in accounts]
+
+    def read(self, sent: list[bytes]) -> list[Account | None]:
+        return [Account.decode(each) if each else None for each in sent]
+
+
+class ReadAccountInfos(
+    EntriesQuery[list[SentAccountInfo | None], list[AccountInfo | None]],
+    frozen=True,
+    tag="ReadPursesAtHome",
+):
+    """Read the balances and nonces of accounts in one shard; None for contracts that live elsewhere.
+
+    A home knows which those are (`state/visibility.py`), so nobody has to ask the directory first.
+    """
+
+    def handle(self, shard: Shard) -> list[SentAccountInfo | None]:
+        view = shard.view(self.epoch)
+        return [
+            _sent_account_info(each) if each is None or view.place.owns(each.shard_key) else None
+            for each in map(view.account, self.recipients)
+        ]
+
+    def read(self, sent: list[SentAccountInfo | None]) -> list[AccountInfo | None]:
+        return [None if each is None else _read_account_info(each) for each in sent]
+
+
+def _sent_account_info(account: Account | None) -> SentAccountInfo:
+    return (b"", 0) if account is None else (scalar_bytes(account.balance), account.nonce)
+
+
+def _read_account_info(sent: SentAccountInfo) -> AccountInfo:
+    balance, nonce = sent
+    return AccountInfo(int.from_bytes(balance, "big"), nonce)
+
+
+class ReadCode(StateQuery[bytes, bytes], frozen=True):
+    """Read the code of an account, as contracts with the query's key see it; b"" if it has none."""
+
+    def handle(self, shard: Shard) -> bytes:
+        view = shard.view(self.epoch)
+        account = self.seen(view)
+        if account is None or not account.has_code:
+            return b""
+        is_foreign = self.key not in (None, account.shard_key)
+        if is_foreign and not shard.shows_code_to_all(self.recipient):
+            return STUB
+        return view.code(account.code_hash)
+
+    def read(self, sent: bytes) -> bytes:
+        return sent
+
+
+class ReadStorage(StateQuery[list[bytes], Sequence[int]], frozen=True):
+    """Read the words in some slots of an account; none if it is spread, because then its parts have them."""
+
+    slots: tuple[Slot, ...]
+
+    def handle(self, shard: Shard) -> list[bytes]:
+        view = shard.view(self.epoch)
+        account = self.seen(view)
+        if account is not None and account.spread is Spread.STORAGE:
+            return []
+        if account is None or account.storage_root == EMPTY_TRIE_ROOT:
+            return [b""] * len(self.slots)
+        holder = view.holder(self.recipient, self.key)
+        return [scalar_bytes(view.storage(holder, slot)) for slot in self.slots]
+
+    def read(self, sent: list[bytes]) -> Sequence[int]:
+        return [int.from_bytes(word, "big") for word in sent]
+
+
+class Lend(AccountQuery[EntryCopy, EntryCopy], frozen=True):
+    """Read what one shard has of an account, as a transaction of another shard would borrow it."""
+
+    shard_key: ShardKey
+    """The shard to ask is the one with this key."""
+    epoch: Epoch
+    slots: tuple[Slot, ...] = ()
+    with_code: bool = False
+
+    @property
+    def place(self) -> ShardKey:
+        return self.shard_key
+
+    @property
+    def since(self) -> Epoch:
+        return self.epoch
+
+    def handle(self, shard: Shard) -> EntryCopy:
+        return self.lent_by(shard.view(self.epoch))
+
+    def lent_by(self, view: ShardView) -> EntryCopy:
+        """The answer from a state that is at hand."""
+        address = Address(self.recipient, self.shard_key)
+        return ShardReader(view, view.place).lend(address, self.slots, with_code=self.with_code)
+
+    def read(self, sent: EntryCopy) -> EntryCopy:
+        return sent
+
+
+class LendMany(ShardQuery[list[EntryCopy], list[EntryCopy]], frozen=True):
+    """Answer several `Lend`s of one shard: at least the first, and the others until there is much code."""
+
+    wanted: list[Lend]
+
+    @property
+    def since(self) -> Epoch:
+        return max((each.epoch for each in self.wanted), default=Epoch(0))
+
+    def handle(self, shard: Shard) -> list[EntryCopy]:
+        if sum(len(each.slots) or 1 for each in self.wanted) > LENT_AT_ONCE_MAX:
+            raise Rejected(f"a shard lends at most {LENT_AT_ONCE_MAX} entries at once")
+        views = {epoch: shard.view(epoch) for epoch in {each.epoch for each in self.wanted}}
+        copies: list[EntryCopy] = []
+        code_bytes = 0
+        for each in self.wanted:
+            copies.append(each.lent_by(views[each.epoch]))
+            code_bytes += len(copies[-1].code)
+            if code_bytes >= LENT_CODE_BYTES_MAX:
+                break
+        return copies
+
+    def read(self, sent: list[EntryCopy]) -> list[EntryCopy]:
+        return sent
+
+
+class ReadWords(ShardQuery[list[bytes], list[int]], frozen=True):
+    """Read words by recipient ‖ slot, without their accounts. The asker knows that those live in this shard."""
+
+    epoch: Epoch
+    keys: list[bytes]
+
+    @property
+    def since(self) -> Epoch:
+        return self.epoch
+
+    def handle(self, shard: Shard) -> list[bytes]:
+        if len(self.keys) > LENT_AT_ONCE_MAX:
+            raise Rejected(f"a shard lends at most {LENT_AT_ONCE_MAX} entries at once")
+        storage = shard.view(self.epoch).storage
+        return [
+            scalar_bytes(storage(Recipient(key[:RECIPIENT_BYTES]), Slot(key[RECIPIENT_BYTES:])))
+            for key in self.keys
+        ]
+
+    def read(self, sent: list[bytes]) -> list[int]:
+        return list(map(int.from_bytes, sent))
+
+
+class ReadChangedKeys(ShardQuery[list[bytes] | None, list[bytes] | None], frozen=True):
+    """Read the keys of the accounts and words that the blocks after one epoch have changed, up to another.
+
+    None if they are many, or no longer known.
+    """
+
+    after: Epoch
+    until: Epoch
+
+    @property
+    def since(self) -> Epoch:
+        return self.until
+
+    def handle(self, shard: Shard) -> list[bytes] | None:
+        return shard.changed_lists(self.after, self.until)
+
+    def read(self, sent: list[bytes] | None) -> list[bytes] | None:
+        return None if sent is None else [key for each in sent for key in decode_flat_keys(each)]
+
+
+class ReadPendingNonce(KeyQuery[int, Nonce], frozen=True, kw_only=True):
+    """Read the nonce after all executable transactions of an account in the pool."""
+
+    head: int = 0
+    """The gateway sets it to its latest block. A leader that lacks that one may not know that a nonce is used up."""
+
+    @property
+    def since(self) -> Epoch:
+        return Epoch(self.head)
+
+    @property
+    def reads_pool(self) -> bool:
+        return True
+
+    def handle(self, shard: Shard) -> int:
+        pending = shard.pending_nonce(self.recipient)
+        if pending is not None:
+            return pending
+        account = shard.view().account(self.recipient)
+        return account.nonce if account else 0
+
+    def read(self, sent: int) -> Nonce:
+        return Nonce(sent)
+
+
+class Prove(KeyQuery[SentProof, Proof], frozen=True):
+    """Prove an account and some of its slots against the state root of its shard after an epoch."""
+
+    slots: tuple[Slot, ...]
+    epoch: Epoch | None = None
+    """The epoch whose state is proved; None for the shard's last block."""
+
+    @property
+    def since(self) -> Epoch:
+        return self.epoch or Epoch(0)
+
+    @property
+    def as_of(self) -> Epoch | None:
+        return self.epoch
+
+    def is_heavy(self, shard: Shard) -> bool:
+        if len(self.slots) > PROOF_LIGHT_SLOTS_MAX:
+            return True
+        return self.epoch is not None and shard.changes_exceed(
+            self.epoch, PROOF_LIGHT_CHANGES_BYTES_MAX
+        )
+
+    def proof_of(self, shard: Shard) -> Proof:
+        """The proof, whatever key the account has."""
+        return shard.prove(self.recipient, self.slots, self.epoch)
+
+    def handle(self, shard: Shard) -> SentProof:
+        proof = self.proof_of(shard)
+        account = proof.account
+        if account is not None and seen_under(self.key, account, shard.view().code) != account:
+            raise Rejected(
+                f"nothing to prove under key {self.key:#010x}: "
+                f"0x{self.recipient.hex()} has key {account.shard_key:#010x} in its shard"
+            )
+        slots = [(scalar_bytes(word), nodes) for word, nodes in proof.slots]
+        return b"" if account is None else account.encode(), proof.nodes, slots
+
+    def read(self, sent: SentProof) -> Proof:
+        account, nodes, slots = sent
+        words = [(int.from_bytes(word, "big"), proof) for word, proof in slots]
+        return Proof(Account.decode(account) if account else None, nodes, words)
+
+
+class ProveBeforeSplit(Prove, frozen=True, kw_only=True):
+    """Prove an account after an epoch that a split has followed: the new half lacks the headers of that time."""
+
+    roots: tuple[Hash32, ...]
+    """The state roots of all shards then."""
+
+    def proof_of(self, shard: Shard) -> Proof:
+        return shard.prove(self.recipient, self.slots, self.epoch, self.roots)
+
+
+# The query for the epoch in which an account used a nonce.
+
+
+class FindNonce(StateQuery[int | None, Epoch | None], frozen=True):
+    """Find the epoch in which an account used a nonce; None if none has, up to `epoch`. Raises PrunedHistory."""
+
+    nonce: int
+
+    def handle(self, shard: Shard) -> int | None:
+        def nonce_after(epoch: int) -> int:
+            account = shard.view(Epoch(epoch)).account(self.recipient)
+            return account.nonce if account else 0
+
+        kept = range(shard.oldest_state(), self.epoch + 1)
+        index = bisect_right(kept, self.nonce, key=nonce_after)
+        if index == 0 and kept.start:
+            raise PrunedHistory(f"the states before block {kept.start} are no longer kept")
+        return kept[index] if 0 < index < len(kept) else None
+
+    def read(self, sent: int | None) -> Epoch | None:
+        return None if sent is None else Epoch(sent)

@@ -1,0 +1,103 @@
+"""The base classes of all queries.
+
+A query is about an account (`AccountQuery`) or about a shard (`ShardQuery`). `place` tells the gateway which
+shard to ask. The slave that holds the shard calls `handle` once the shard has applied root block `since`. The result
+is sent back as msgpack and checked against the annotation of `handle`. Then `read` converts it for the caller.
+Integers in msgpack have at most 64 bits, so amounts are sent as bytes.
+
+Shards can be split while a query is on its way, so it is sent with the shard count that the gateway knows. If the
+slave knows a lower count, it waits until it learns of the split. If it knows a higher one, it raises Elsewhere, and
+the gateway asks again.
+"""
+
+from __future__ import annotations
+
+from abc import abstractmethod
+from typing import Generic, Self, TypeVar
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from quarkparsec.shard.queries.shard import Shard
+from quarkparsec.types import Address, Epoch, Recipient, ShardId, ShardKey
+
+Sent = TypeVar("Sent")
+"""The type that the shard sends back."""
+Result = TypeVar("Result", covariant=True)
+"""The type that the caller gets."""
+
+
+class Query(Struct, Generic[Sent, Result], frozen=True, tag=True, array_like=True):
+    """A query to one shard."""
+
+    @property
+    @abstractmethod
+    def place(self) -> ShardKey | Recipient | Address:
+        """The shard to ask: that of a shard key, or the one where an account lives."""
+
+    @property
+    def since(self) -> Epoch:
+        """The root block that the shard must have applied before it answers."""
+        return Epoch(0)
+
+    @property
+    def as_of(self) -> Epoch | None:
+        """The epoch after which its account is to be found; None for the latest one."""
+        return None
+
+    @property
+    def reads_pool(self) -> bool:
+        """Whether the answer depends on the waiting transactions."""
+        return False
+
+    def under(self, key: ShardKey) -> Self:
+        """This query under a shard key, unless it already has one or doesn't depend on it."""
+        return self
+
+    def is_heavy(self, shard: Shard) -> bool:
+        """Whether the answer takes so long that it needs a thread. Then it may only read snapshots."""
+        return False
+
+    @abstractmethod
+    def handle(self, shard: Shard) -> Sent:
+        """Answer the query from the shard's data."""
+
+    @abstractmethod
+    def read(self, sent: Sent) -> Result:
+        """Convert the shard's answer for the caller."""
+
+
+class ShardQuery(Query[Sent, Result], frozen=True):
+    """A query about a shard's blocks or its database."""
+
+    shard_id: ShardId
+
+    @property
+    def place(self) -> ShardKey:
+        return ShardKey(self.shard_id)  # a shard always holds the key that equals its id
+
+
+class AccountQuery(Query[Sent, Result], frozen=True):
+    """A query about an account."""
+
+    recipient: Recipient
+
+    @property
+    def place(self) -> ShardKey | Recipient | Address:
+        return self.recipient
+
+
+class KeyQuery(AccountQuery[Sent, Result], frozen=True, kw_only=True):
+    """A query about an account, perhaps as it appears under a shard key (`state/visibility.py`).
+
+    A contract is the same whatever the key. A user has an account at home, and others for each key that is named.
+    """
+
+    key: ShardKey | None = None
+
+    @property
+    def place(self) -> Recipient | Address:
+        return self.recipient if self.key is None else Address(self.recipient, self.key)
+
+    def under(self, key: ShardKey) -> Self:
+        return replace(self, key=key) if self.key is None else self

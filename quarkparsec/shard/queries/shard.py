@@ -1,0 +1,136 @@
+"""The data that a shard answers queries from: its current state, blocks and pool."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from typing import Final
+
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.errors import Elsewhere
+from quarkparsec.limits import CHANGED_BLOCKS_MAX, CHANGED_KEYS_BYTES_MAX
+from quarkparsec.primitives.store import Reader, Source
+from quarkparsec.shard.blocks.store import BlockStore
+from quarkparsec.shard.index.progress import IndexProgress, read_progress
+from quarkparsec.shard.queries.state_pages import state_page
+from quarkparsec.shard.txpool.pool import Pool
+from quarkparsec.state.history import changed_lists, changes_bytes
+from quarkparsec.state.proof import Proof, prove
+from quarkparsec.state.stored import StateHead, read_oldest, read_place
+from quarkparsec.state.view import StateView
+from quarkparsec.types import Epoch, Hash32, Nonce, Recipient, ShardId, Slot
+
+
+class Shard:
+    """One shard, as one of `shard_count`."""
+
+    def __init__(
+        self,
+        genesis: Genesis,
+        shard_id: ShardId,
+        pool: Pool | None,
+        store: Source,
+        shard_count: int,
+    ) -> None:
+        """`pool`: None in a replica that doesn't lead."""
+        self._genesis: Final = genesis
+        self._shard_id: Final = shard_id
+        self._pool: Final = pool
+        self._store: Final = store
+        self._shard_count: Final = shard_count
+        self._last: tuple[Epoch, StateView] | None = None
+        """The view that was last asked for by its epoch."""
+
+    def view(self, epoch: Epoch | None = None) -> StateView:
+        """The state after an epoch, by default the last one. Raises PrunedHistory, and Elsewhere after a split."""
+        if self._last is not None and self._last[0] == epoch:
+            return self._last[1]
+        view = StateView(self._store.snapshot(), epoch)
+        if view.place.shard_count != self._shard_count:
+            raise Elsewhere(f"shard {self._shard_id} has been split")
+        if epoch is not None:
+            self._last = epoch, view
+        return view
+
+    def blocks(self) -> BlockStore:
+        """The committed blocks."""
+        return BlockStore(self._store.snapshot())
+
+    def shows_code_to_all(self, contract: Recipient) -> bool:
+        """Whether contracts with any shard key see this one's code (`runners/evm/contract_rule.py`)."""
+        return self._genesis.contract_calls == "any_key" or contract in self._genesis.everywhere
+
+    def pending_nonce(self, sender: Recipient) -> Nonce | None:
+        """The nonce after a sender's executable transactions in the pool, or None if there are none."""
+        return self.pool().pending_nonce(sender)
+
+    def pool(self) -> Pool:
+        """The waiting transactions. Raises Elsewhere if another replica has them."""
+        if self._pool is None:
+            raise Elsewhere(f"another replica leads shard {self._shard_id}")
+        return self._pool
+
+    def prove(
+        self,
+        recipient: Recipient,
+        slots: Iterable[Slot],
+        epoch: Epoch | None,
+        roots: Sequence[Hash32] = (),
+    ) -> Proof:
+        """An account and some of its slots, with the trie nodes that prove them after an epoch, or now.
+
+        `roots`: the state roots of all shards after that epoch, if known.
+        """
+        snapshot, then = self._store.snapshot(), None
+        if epoch is not None and roots:
+            then = StateHead(epoch, roots[self._shard_id % len(roots)])
+        elif epoch is not None:
+            then = BlockStore(snapshot).state_after(epoch)
+        return prove(snapshot, recipient, slots, then)
+
+    def changes_exceed(self, epoch: Epoch, size_bytes: int) -> bool:
+        """Whether the keys that have changed after an epoch take more than this."""
+        return changes_bytes(self._store, epoch, None, size_bytes) > size_bytes
+
+    def changed_lists(self, after: Epoch, until: Epoch) -> list[bytes] | None:
+        """The `few_changed_lists` of this shard. Raises Elsewhere after a split."""
+        snapshot = self._store.snapshot()
+        if read_place(snapshot).shard_count != self._shard_count:
+            raise Elsewhere(f"shard {self._shard_id} has been split")
+        return few_changed_lists(snapshot, after, until)
+
+    def state_page(
+        self, epoch: Epoch, shard_count: int, start: bytes
+    ) -> tuple[list[tuple[bytes, bytes]], bytes]:
+        """Some rows of the state after an epoch with so many shards, and where the rest begins.
+
+        Raises PrunedHistory.
+        """
+        snapshot = self._store.snapshot()
+        is_split = StateView(snapshot, epoch).place.shard_count != shard_count
+        return state_page(snapshot, epoch, start, is_split=is_split)
+
+    def oldest_state(self) -> Epoch:
+        """The oldest epoch whose state is still kept."""
+        return read_oldest(self._store)
+
+    def index_progress(self) -> IndexProgress:
+        """How far the history index is."""
+        return read_progress(self._store.snapshot())
+
+    def size_bytes(self) -> int:
+        """The approximate size of the database."""
+        return self._store.size_bytes()
+
+
+def few_changed_lists(snapshot: Reader, after: Epoch, until: Epoch) -> list[bytes] | None:
+    """For each block between two epochs, the encoded keys that it has changed. None if they are many, or pruned."""
+    if after < read_oldest(snapshot):
+        return None
+    lists: list[bytes] = []
+    size_bytes = 0
+    for _, encoded in changed_lists(snapshot, after, until):
+        size_bytes += len(encoded)
+        if size_bytes > CHANGED_KEYS_BYTES_MAX or len(lists) == CHANGED_BLOCKS_MAX:
+            return None
+        lists.append(encoded)
+    return lists

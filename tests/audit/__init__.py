@@ -1,3 +1,0 @@
-"""Tests of quarkparsec/audit, with databases that were tampered with."""
-
-MARKERS = ("computing",)

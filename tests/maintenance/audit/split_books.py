@@ -1,0 +1,43 @@
+"""The databases of a simulated cluster that splits its shards."""
+
+from __future__ import annotations
+
+from functools import cache
+from typing import Any
+
+from quarkparsec.shard.events import SplitDatabase
+from tests.maintenance.audit.books import Books, books_of
+from tests.simulation.faults import Faults
+from tests.simulation.process import Process
+from tests.simulation.split_work import SEED, work
+from tests.simulation.world import Machines, World
+
+
+class Watched(World):
+    """Saves the databases just before the first shard divides."""
+
+    divided: Books | None = None
+
+    def announced(self, process: Process, effect: Any) -> None:
+        if isinstance(effect, SplitDatabase) and self.divided is None:
+            self.divided = books_of(self)
+        super().announced(process, effect)
+
+
+@cache
+def _run() -> Watched:
+    world = Watched(SEED, Machines(), Faults(), work())
+    world.run()
+    return world
+
+
+def books() -> Books:
+    """A new copy of the databases after the split and the sweep."""
+    return books_of(_run())
+
+
+def books_before_the_split() -> Books:
+    """A new copy of the databases just before the first shard divided."""
+    divided = _run().divided
+    assert divided is not None
+    return divided.copy()

@@ -1,0 +1,211 @@
+"""A repository in memory, a cluster that is a list of blocks, and a restore without a disk."""
+
+from quarkparsec.chain.signed import BlockSignature, SignedBlock, is_succession
+from quarkparsec.errors import Corrupt, PrunedHistory, Unavailable
+from quarkparsec.maintenance.backups import layout
+from quarkparsec.maintenance.backups.block_import import BlockImport
+from quarkparsec.maintenance.backups.block_writer import BlockWriter
+from quarkparsec.maintenance.backups.layout import BlockId, Manifest
+from quarkparsec.maintenance.backups.repository import Repository
+from quarkparsec.maintenance.backups.restore_plan import RestorePlan, RestoreTarget
+from quarkparsec.maintenance.backups.roll_forward import (
+    Allowances,
+    RollForward,
+    check_reaches_certified,
+)
+from quarkparsec.maintenance.backups.timelines import KeptBlocks
+from quarkparsec.network.block_range import BlockRange
+from quarkparsec.primitives.progress import untracked
+from quarkparsec.primitives.store import MemoryStore
+from quarkparsec.root.genesis import genesis_root_block
+from tests.simulation.clusters.cluster import first_disks
+from tests.simulation.clusters.node import address_of, key_of
+from tests.simulation.theft.blocks import RETIRED, forge_of
+
+
+class MemoryFiles:
+    """Implements `Files`. `before` and `after` are called around each operation, and may raise."""
+
+    def __init__(self):
+        self.contents = {}
+        self.listed = []
+        self.before = self.after = lambda: None
+
+    def __str__(self):
+        return "memory"
+
+    def read(self, path, bytes_max):
+        self.before()
+        if len(self.contents.get(path, b"")) > bytes_max:
+            raise Corrupt(f"{path} is too large")
+        return self.contents.get(path)
+
+    def write(self, path, contents):
+        self.before()
+        self.contents[path] = contents
+        self.after()
+
+    def create(self, path, contents):
+        self.before()
+        self.contents.setdefault(path, contents)
+        self.after()
+
+    def list(self, folder):
+        self.before()
+        self.listed.append(folder)
+        inside = {
+            path.removeprefix(f"{folder}/").partition("/"): len(contents)
+            for path, contents in self.contents.items()
+            if path.startswith(f"{folder}/")
+        }
+        return {name: 0 if slash else size for (name, slash, _), size in inside.items()}
+
+    def delete(self, folder, names):
+        for name in names:
+            self.before()
+            self.contents.pop(f"{folder}/{name}", None)
+
+    def of_timeline(self, timeline, kind=""):
+        prefix = f"{layout.timeline_folder(timeline)}/{kind}"
+        return {
+            path: stored
+            for path, stored in sorted(self.contents.items())
+            if path.startswith(prefix)
+        }
+
+
+def failing(chance, rate):
+    """A hook for `MemoryFiles`."""
+
+    def fail():
+        if chance.random() < rate:
+            raise Unavailable("the repository is away")
+
+    return fail
+
+
+class ListedChain:
+    """Implements `BlockSource`. It has the first `head` blocks of a list, and ends a range after `range_blocks`."""
+
+    def __init__(self, genesis, blocks=(), mark="first", signers=(RETIRED,)):
+        self.genesis, self.mark = genesis, mark
+        self.blocks = [SignedBlock(genesis_root_block(genesis), ()), *blocks]
+        self.head, self.oldest, self.range_blocks, self.follows = 0, 0, 3, False
+        self.keys = {address_of(name): key_of(name) for name in signers}
+        self.certificates = []
+
+    def kept(self):
+        return KeptBlocks(self.oldest, self.head, self.follows)
+
+    def block(self, number):
+        if number < self.oldest:
+            raise PrunedHistory(f"block {number} is pruned")
+        assert number <= self.head
+        return self.blocks[number].root
+
+    def block_range(self, first, count, *, is_signed):
+        self.block(first - 1)
+        blocks = []
+        for given in self.blocks[
+            first : min(self.head + 1, first + min(count, self.range_blocks))
+        ]:
+            blocks.append(given._replace(signature=None))
+            if is_succession(given.root):
+                break
+        if is_signed:
+            if (key := self.keys.get(blocks[-1].root.producer)) is None:
+                return None
+            signature = BlockSignature.make(self.genesis, blocks[-1].root, key)
+            blocks[-1] = blocks[-1]._replace(signature=signature)
+        return BlockRange.of(blocks, len(blocks))
+
+    def certificate(self, block):
+        later = [found for found in self.certificates if found.number >= block]
+        return (later[0] if block else later[-1]) if later else None
+
+    def grow(self, count=1, after_s=1):
+        """Add empty blocks. Another `after_s` gives another history."""
+        for _ in range(count):
+            self.add(_child(bool(self.genesis.members), self.blocks[self.head].root, after_s))
+
+    def add(self, root):
+        self.blocks[self.head + 1 :] = [SignedBlock(root, ())]
+        self.head += 1
+
+    def copy(self, head, mark):
+        """A cluster that has this one's blocks up to `head`."""
+        other = ListedChain(self.genesis, self.blocks[1 : head + 1], mark)
+        other.head = head
+        return other
+
+    def writer(self, files, **options):
+        return BlockWriter(self.genesis, Repository(files), self, lambda: [self.mark], **options)
+
+
+_CHILDREN = {}
+
+
+def _child(has_members, parent, after_s):
+    key = parent.hash, after_s
+    if key not in _CHILDREN:
+        _CHILDREN[key] = forge_of(not has_members).child(parent, after_s=after_s)
+    return _CHILDREN[key]
+
+
+def empty_chain(*, has_members=False):
+    """A chain with a producer, which grows by empty blocks."""
+    return ListedChain(forge_of(not has_members).genesis)
+
+
+def store_all(writer, now_s=0):
+    """Run rounds until the writer has nothing left to do. Returns the last `StoredEnd`."""
+    end = writer.store_next(now_s)
+    while (later := writer.store_next(now_s)).head != end.head or later.is_behind:
+        end = later
+    return later
+
+
+def add_full(files, timeline, chain, made_s=0, recipients=()):
+    """Store what stands for a full backup of the chain's head."""
+    root = chain.block(chain.head)
+    manifest = Manifest(BlockId.of(root), root.header.timestamp, made_s, 1, "ab" * 32, recipients)
+    files.write(f"{layout.full_folder(timeline)}/{manifest.file_name}", b"?")
+    return Repository(files).write_manifest(timeline, manifest)
+
+
+def backed_up(chain, *counts):
+    """A repository with a full backup of the chain's head, and a file for each of these numbers of later blocks."""
+    files = MemoryFiles()
+    writer = chain.writer(files)
+    add_full(files, writer.store_next(0).timeline, chain)
+    for count in counts:
+        if chain.head + count < len(chain.blocks):
+            chain.head += count
+        else:
+            chain.grow(count)
+        store_all(writer)
+    return files, writer
+
+
+def new_import(genesis):
+    """The databases of block 0. `shards` also has those that are split off later."""
+    root, stores = first_disks(genesis)
+    shards = dict(enumerate(stores))
+    databases = BlockImport(
+        genesis, root, shards, lambda shard_id: shards.setdefault(shard_id, MemoryStore())
+    )
+    databases.shards = shards
+    return databases
+
+
+def restore(files, chain, *, unsigned=False, before_certified=False, **target):
+    """The restored databases, with the restore's `notes`. The full backup is made from `chain`."""
+    plan = RestorePlan(Repository(files), RestoreTarget(**target))
+    allowed = Allowances(unsigned, before_certified)
+    plan.check_is_complete()
+    check_reaches_certified(plan, allowed)
+    databases = new_import(chain.genesis)
+    for given in chain.blocks[1 : plan.full.block.number + 1]:
+        databases.add(given._replace(signature=None))
+    databases.notes = RollForward(plan, databases, lambda stored: stored, allowed).run(untracked)
+    return databases

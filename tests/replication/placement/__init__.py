@@ -1,0 +1,3 @@
+"""Tests of quarkparsec/replication/placement."""
+
+MARKERS = ("computing",)

@@ -1,0 +1,3 @@
+"""Tests of quarkparsec/replication/state_sync."""
+
+MARKERS = ("computing",)

@@ -1,0 +1,1 @@
+"""Tests of quarkparsec/replication/txpools. Those with faults are in tests/simulation/test_waiting.py."""

@@ -1,1 +1,0 @@
-"""What the root machine needs to follow another cluster."""

@@ -1,3 +1,0 @@
-"""Tests of quarkparsec/sync."""
-
-MARKERS = ("computing",)

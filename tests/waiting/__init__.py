@@ -1,1 +1,0 @@
-"""Tests of quarkparsec/waiting. Those with faults are in tests/simulation/test_waiting.py."""
