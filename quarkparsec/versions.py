@@ -11,7 +11,7 @@ What a change means for these numbers:
 
     a new message, or a new last field with a default    nothing; but expect peers that don't know it
     the next release will rely on such an addition       raise PROTOCOL; that release raises PROTOCOL_MIN to it
-    a new revision of the rules                          raise PROTOCOL and DATA_FORMAT, add to REVISION_PROTOCOLS,
+    a new revision of the rules                          raise PROTOCOL, UPGRADED_PROTOCOL and DATA_FORMAT,
                                                          and store a chain of the new format in tests/releases
     any other change of a message, or of its meaning     raise PROTOCOL, and PROTOCOL_MIN to the same number
     rows or files that the last release would misread    raise DATA_FORMAT, add a migration, and store a chain of
@@ -29,13 +29,10 @@ from quarkparsec.errors import Incompatible
 RELEASE: Final = "0.11.0"
 
 PROTOCOL: Final = 13
-PROTOCOL_MIN: Final = 10
-"""The oldest protocol that a peer may speak."""
+PROTOCOL_MIN: Final = 12
+"""The oldest protocol that a peer may speak: that of the last release, from which a running cluster is upgraded."""
 
-REVISION_PROTOCOLS: Final = (10, 10, 10, 10, 11, 12, 13)
-"""For each revision of the rules, the oldest protocol of a process that may work on a chain with it."""
-
-UPGRADED_PROTOCOL: Final = REVISION_PROTOCOLS[-1]
+UPGRADED_PROTOCOL: Final = 13
 """The oldest protocol of a process that knows the latest revision of the rules."""
 
 DATA_FORMAT: Final = 12

@@ -49,11 +49,6 @@ class PeerLink:
     def connected(self) -> bool:
         return self._connection is not None
 
-    @property
-    def protocol(self) -> int:
-        """The version that the slave speaks; 0 while it is away."""
-        return 0 if self._connection is None else self._connection.versions.protocol
-
     def request(self, message: Message) -> Coroutine[Any, Any, Message]:
         """Ask the slave. Raises Unavailable while it is away."""
         if self._connection is None:
@@ -133,10 +128,9 @@ class SlaveLinks:
         """The slaves that aren't connected now."""
         return tuple(name for name, reach in self._reached.items() if not reach.link.connected)
 
-    def protocols(self) -> dict[str, int]:
-        """The connected slaves, with the version of the protocol that each speaks."""
-        links = (reach.link for reach in self._reached.values())
-        return {link.name: link.protocol for link in links if link.connected}
+    def connected(self) -> tuple[str, ...]:
+        """Return the names of the connected slaves."""
+        return tuple(name for name, reach in self._reached.items() if reach.link.connected)
 
     def beat(self) -> None:
         """Send each slave a packet that means nothing, but can be lost."""

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from pathlib import Path
-from typing import Final
 
 from cluster.bus.connection import Connection, stay_connected
 from cluster.bus.identity import Identity
@@ -18,9 +17,6 @@ from quarkparsec.errors import InvalidInput
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.health import Upkeep
 from quarkparsec.wire.session import Role
-
-UPKEEP_PROTOCOL: Final = 12
-"""The oldest protocol of a master that knows the message. An older one would complain of it."""
 
 
 def read_upkeep(
@@ -41,7 +37,7 @@ def read_upkeep(
 
 def tell_upkeep(master: Connection | None, upkeep: Upkeep) -> None:
     """Send the notice, unless the master is away."""
-    if master is not None and master.versions.protocol >= UPKEEP_PROTOCOL:
+    if master is not None:
         master.notify(upkeep)
 
 

@@ -544,11 +544,6 @@ def create_secret(path: Path) -> None:
     write_file(path, secrets.token_bytes(SECRET_BYTES), private=True)
 
 
-def load_secret(path: Path) -> bytes:
-    """Read the secret that this host uses. Raises InvalidInput."""
-    return load_secrets(path)[0]
-
-
 def load_secrets(path: Path) -> list[bytes]:
     """Read all secrets that this host accepts. Raises InvalidInput, also if other users can read the file."""
     try:

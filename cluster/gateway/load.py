@@ -77,7 +77,7 @@ class LoadCache:
                 return answer_of("the master", await self._request(ReadLoad()), LoadReport)
         except TimeoutError:
             return LoadReport(Limit.UNKNOWN, unknown("the master doesn't answer"))
-        except QuarkparsecError as error:  # that of an earlier release says to finish the upgrade
+        except QuarkparsecError as error:
             return LoadReport(Limit.UNKNOWN, unknown(str(error)))
         finally:
             self._kept_until_s = asyncio.get_running_loop().time() + KEPT_S

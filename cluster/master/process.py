@@ -238,7 +238,7 @@ async def _serve(identity: Identity, begun: asyncio.Event) -> None:
 # Gets the state roots of block 0 from the slaves, if a new chain has a large genesis file.
 #
 # The slaves build their first states side by side (cluster/slave/first_state.py), and the master needs only the
-# roots. It computes a root itself, without any rows, if the shard's slave is away, refuses, or is of release 0.8.0.
+# roots. It computes a root itself, without any rows, if the shard's slave is away or refuses.
 
 
 async def first_roots(identity: Identity, name: str) -> dict[ShardId, Hash32]:

@@ -25,7 +25,7 @@ from quarkparsec.errors import Rejected
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.states import AllUpgraded
 from quarkparsec.types import Epoch
-from quarkparsec.versions import ONLY_UPGRADED, RELEASE, REVISION_PROTOCOLS, UPGRADED_PROTOCOL
+from quarkparsec.versions import ONLY_UPGRADED, RELEASE, UPGRADED_PROTOCOL
 from quarkparsec.wire.operations import ChangeRules, RulesChanged
 
 log = logging.getLogger("master")
@@ -61,12 +61,6 @@ class RuleOrders:
         """A process has connected. Raises Rejected if it is too old for the chain."""
         if self._machine.is_upgraded:  # a new chain is upgraded during the first handshakes
             self._credentials.versions = ONLY_UPGRADED
-        versions, oldest = (
-            self._credentials.versions,
-            REVISION_PROTOCOLS[self._machine.head.revision],
-        )
-        if versions.protocol_min < oldest:
-            self._credentials.versions = versions._replace(protocol_min=oldest)
         if conflict := self._credentials.versions.conflict(connection.versions):
             raise Rejected(conflict)
         self._peers.add(connection)

@@ -53,9 +53,9 @@ class LaneLinks:
         """The other slaves without a connection."""
         return self._links.unreachable()
 
-    def protocols(self) -> dict[str, int]:
-        """The connected slaves, with the version of the protocol that each speaks."""
-        return self._links.protocols()
+    def connected(self) -> tuple[str, ...]:
+        """Return the names of the connected slaves."""
+        return self._links.connected()
 
     def look_for_losses(self) -> tuple[str, ...]:
         """The other slaves behind lossy links. Call it about once a second."""

@@ -13,9 +13,9 @@ from typing import Final
 
 from cluster.runtime.driver import clock_ahead_ms, is_fault, now_ms
 from cluster.slave.crash_file import CrashFile
-from cluster.slave.earlier_pools import EarlierPools, PoolPeers
 from cluster.slave.journal_file import JournalFile
 from cluster.slave.leader_shard import LeaderShard
+from cluster.slave.replicas import Peers
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import (
@@ -28,7 +28,6 @@ from quarkparsec.errors import (
     answer_of,
 )
 from quarkparsec.limits import CATCH_UP_TIMEOUT_MS
-from quarkparsec.operator_limits import Limits
 from quarkparsec.replication.txpools.crash_guard import (
     BAN_MS,
     RETURNING_SUSPECT_MS,
@@ -46,7 +45,7 @@ from quarkparsec.types import Hash32, ShardId
 from quarkparsec.wire.lanes import LaneMessages, Submit
 from quarkparsec.wire.operations import Cleared, ClearPools
 from quarkparsec.wire.queries import Nothing, QueryRequest, Response, Submission
-from quarkparsec.wire.replication import OpenSync, PoolPassedOn, Synced, SyncPools, SyncWanted
+from quarkparsec.wire.replication import OpenSync, Synced, SyncPools, SyncWanted
 
 SYNC_MS: Final = 250
 """How often replicas are told what has left the pools, and a failed session is opened again."""
@@ -68,8 +67,7 @@ class PoolKeeper:
         name: str,
         folder: Path,
         led: Mapping[ShardId, LeaderShard],
-        peers: PoolPeers,
-        limits: Limits,
+        peers: Peers,
     ) -> None:
         """`led` are the open shards that the slave leads."""
         self._name: Final = name
@@ -88,7 +86,6 @@ class PoolKeeper:
         self._crash_file: Final = CrashFile(folder, self.guard, self.machine.holdings.is_pooled)
         self._needs_record: Final = asyncio.Event()
         self.lane_gate: Final = LaneGate(self.guard, self._ask_for_record)
-        self.earlier: Final = EarlierPools(name, genesis.chain_id, self.machine, peers, limits)
         self._failed_ms: Final[dict[ShardId, int]] = {}
         self._unconfirmed: Final = Counter[PoolVersion]()
         """The admissions that wait for their second copy."""
@@ -137,8 +134,7 @@ class PoolKeeper:
     def deliver(self) -> None:
         """Fill the pools, and bring other slaves up to date. Call this when a shard has opened or joined."""
         if not self._is_closed:
-            self.machine.tick(now_ms(), self._peers.protocols())
-            self.earlier.pass_on()
+            self.machine.tick(now_ms(), self._peers.connected())
             self._go_on()
 
     def serve(self, leader: str, request: OpenSync | SyncPools) -> Synced:
@@ -150,18 +146,10 @@ class PoolKeeper:
         self.machine.sync_wanted(slave)
         self._go_on()
 
-    async def inherit(self, message: PoolPassedOn) -> Nothing:
-        """Take transactions from an earlier release, which forgets them at the answer. Raises Unavailable."""
-        self.earlier.hear(message)
-        self.deliver()
-        if not await self._journal.save():
-            raise Unavailable(f"{self._name} can't save waiting transactions")
-        return Nothing()
-
     async def clear(self, order: ClearPools) -> Cleared:
         """Drop transactions from this slave's pools, and the other slaves' copies of them. Raises Unavailable."""
         busy = f"{self._name} is exchanging waiting transactions with another slave"
-        await self._until(lambda: self.machine.is_settled and not self.earlier.is_passing, busy)
+        await self._until(lambda: self.machine.is_settled, busy)
         if any(shard.is_shut for shard in self._led.values()):
             raise Unavailable(f"{busy}, try again in a moment")
         count = self.machine.clear(order.sender)
@@ -178,7 +166,6 @@ class PoolKeeper:
         self._is_closed = True
         for task in self._tasks:
             task.cancel()
-        self.earlier.close()
         self._crash_file.close()
         self._journal.close()
 
@@ -287,9 +274,7 @@ class PoolKeeper:
         slave, message, saves_first = request
         answer = None
         with contextlib.suppress(QuarkparsecError):
-            if self.earlier.runs(slave):
-                answer = await self.earlier.collect(slave, message)
-            elif not saves_first or await self._journal.save():
+            if not saves_first or await self._journal.save():
                 answer = answer_of(slave, await self._peers.request(slave, message), Synced)
         self.machine.answered(now_ms(), request, answer)
         self._go_on()
@@ -311,8 +296,7 @@ class PoolKeeper:
             await asyncio.sleep(SYNC_MS / 1000)
             self.deliver()
             for leader in self.machine.leaders_to_remind():
-                if not self.earlier.runs(leader):
-                    self._peers.tell(leader, SyncWanted())
+                self._peers.tell(leader, SyncWanted())
 
     def _relapses(self, shard_id: ShardId) -> bool:
         before_ms, self._failed_ms[shard_id] = self._failed_ms.get(shard_id), now_ms()

@@ -74,10 +74,8 @@ from quarkparsec.wire.moves import MoveOrder
 from quarkparsec.wire.operations import ClearPools, MakeReady
 from quarkparsec.wire.replication import (
     AwaitCollected,
-    AwaitPool,
     FromLeader,
     OpenSync,
-    PoolPassedOn,
     ReadReplica,
     StreamReport,
     SyncPools,
@@ -302,10 +300,7 @@ class Slave:
     def _check_may_ask(self, peer: Peer, message: Message) -> None:
         """Raise Rejected for a slave whose request isn't about a copy of a shard, a call, or waiting transactions."""
         self._check_belongs(peer)
-        is_allowed = isinstance(
-            message,
-            CopyQuery | queries.QueryRequest | OpenSync | SyncPools | PoolPassedOn | AwaitPool,
-        )
+        is_allowed = isinstance(message, CopyQuery | queries.QueryRequest | OpenSync | SyncPools)
         if peer.role is Role.SLAVE and not is_allowed:
             raise Rejected(f"{peer.name} may not ask for {type(message).__name__}")
 
@@ -337,8 +332,6 @@ class Slave:
             MakeReady: self._make_ready,
             ClearPools: self.registry.pools.clear,
             AwaitCollected: lambda _: self.registry.pools.collected(),
-            PoolPassedOn: self.registry.pools.inherit,
-            AwaitPool: self.registry.pools.earlier.passed_on,
         }
 
     def _keep_pointers(self, message: queries.KeepPointers) -> queries.Nothing:
@@ -469,13 +462,9 @@ def _wall_clock_ms() -> int:
 
 async def run_slave(identity: Identity, name: str, stop: asyncio.Event) -> None:
     """Run a slave until `stop`. Raises Removed if it is removed from the cluster."""
-    slave = Slave(identity, name)
-    try:
+    with contextlib.closing(Slave(identity, name)) as slave:
         online = _stay_online(identity, name, slave)
         await until_one_ends([stop.wait(), _leave(name, slave), online, slave.keep_reporting()])
-    finally:
-        with contextlib.closing(slave):
-            await slave.registry.pools.earlier.stop()
 
 
 async def _stay_online(identity: Identity, name: str, slave: Slave) -> None:

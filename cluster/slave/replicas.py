@@ -9,7 +9,7 @@ import asyncio
 import contextlib
 import logging
 import secrets
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Iterable, Iterator
 from functools import partial
 from pathlib import Path
 from typing import Final, Protocol
@@ -64,8 +64,8 @@ class Peers(Protocol):
     def tell(self, name: str, message: Message) -> None:
         """Send another slave a notice. It is dropped while the slave is away."""
 
-    def protocols(self) -> dict[str, int]:
-        """The connected slaves, with the version of the protocol that each speaks."""
+    def connected(self) -> Collection[str]:
+        """Return the names of the connected slaves."""
 
 
 class Leaders(Protocol):

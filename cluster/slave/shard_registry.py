@@ -80,7 +80,6 @@ class ShardRegistry:
             self.folders.path,
             self.led,
             peers,
-            self._limits,
         )
         self._opened = asyncio.Event()
 

@@ -14,7 +14,6 @@ from typing import Final, NamedTuple, TypeVar
 
 from cluster.disk.leveldb import LevelDBReader
 from cluster.limits import COPIED_BLOCKS_BYTES_MAX, COPIED_ROWS_BYTES, SNAPSHOTS_MAX
-from cluster.slave.earlier_pools import pool_part
 from cluster.slave.leader_shard import LeaderShard
 from quarkparsec.errors import InvalidInput, Unavailable
 from quarkparsec.shard.blocks.store import BlockStore
@@ -22,9 +21,7 @@ from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire.copies import (
     BlocksAfter,
     CopyQuery,
-    PoolPart,
     ReadBlocksAfter,
-    ReadPool,
     ReadRows,
     Row,
     Rows,
@@ -54,7 +51,7 @@ class Snapshots:
         self._thread: Final = ThreadPoolExecutor(1, "snapshot")
         self._snapshots: Final[dict[tuple[ShardId, MoveId], _Snapshot]] = {}
 
-    async def handle(self, shard: LeaderShard, query: CopyQuery) -> Rows | BlocksAfter | PoolPart:
+    async def handle(self, shard: LeaderShard, query: CopyQuery) -> Rows | BlocksAfter:
         """Answer one query about a shard. Raises Unavailable."""
         match query:
             case ReadRows():
@@ -63,8 +60,6 @@ class Snapshots:
                 blocks, shard_count = shard.blocks(), shard.shard_count
                 epoch = Epoch(query.epoch)
                 return await self._in_thread(lambda: _blocks_after(blocks, epoch, shard_count))
-            case ReadPool():
-                return _pool_part(shard, query)
 
     def drop(self, shard_id: ShardId, move: MoveId) -> None:
         """Release the snapshot of a copy."""
@@ -134,9 +129,3 @@ def _blocks_after(blocks: BlockStore, epoch: Epoch, shard_count: int) -> BlocksA
         encoded.append(block.encode())
         size_bytes += len(encoded[-1])
     return BlocksAfter(encoded, True, root_epoch, shard_count)
-
-
-def _pool_part(shard: LeaderShard, query: ReadPool) -> PoolPart:
-    if not shard.is_shut:
-        raise Unavailable(f"the pool of shard {shard.shard_id} isn't closed")
-    return pool_part(shard.pool, query)

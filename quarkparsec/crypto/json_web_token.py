@@ -2,6 +2,9 @@
 
 It is signed with HS256 and a shared 32-byte secret. Its `iat` field has the time of creation, which must be within a
 minute of now, so a token that leaks into a log is soon worthless. Other algorithms, including `none`, are refused.
+
+PyJWT isn't used here: it refuses some secrets that these functions have promised to take, and its import would delay
+every command.
 """
 
 from __future__ import annotations

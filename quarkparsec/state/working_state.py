@@ -65,13 +65,6 @@ class WorkingState:
         is_spread = self.journal.contracts.contract(recipient).spread is Spread.STORAGE
         return is_spread or is_portable(self.journal.code(recipient))
 
-    def has_portable_code(self, recipient: Recipient) -> bool:
-        """Whether this shard knows a contract to be portable, or will when the open leg has ended."""
-        if (contract := self.shard.contract(recipient)) is not None:
-            return self.shard.is_portable(contract)
-        lent = self.borrowed.lent_contract(recipient)
-        return lent is not None and self._is_referable(recipient, lent)
-
     # --- execution legs
 
     def keep_for_leg(self) -> None:

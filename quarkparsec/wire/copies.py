@@ -12,7 +12,6 @@ import msgspec
 
 from quarkparsec.errors import InvalidInput, malformed_as
 from quarkparsec.types import Hash32, ShardId
-from quarkparsec.wire.borrowing import Need
 from quarkparsec.wire.moves import MoveId
 from quarkparsec.wire.queries import AtShard, BusMessage
 
@@ -59,35 +58,6 @@ class BlocksAfter(BusMessage, frozen=True):
     """The number of shards at `root_epoch`."""
 
 
-class ReadPool(AtShard, frozen=True):
-    """From a release before 0.10.0: read some of the shard's closed pool, from a position on: PoolPart."""
-
-    move: MoveId
-    position: int
-
-
-class PooledTransaction(msgspec.Struct, frozen=True, array_like=True):
-    """A waiting transaction."""
-
-    raw: bytes
-    sender: bytes
-    frame_key: int
-    runs_code: bool
-    needs: tuple[Need, ...]
-    abandoned_gas: int = 0
-    """Unused. The fields after it are known by their positions."""
-    waited_ms: int = 0
-    replaced: tuple[bytes, ...] = ()
-    """Earlier transactions with its nonce that were replaced without a higher price."""
-
-
-class PoolPart(BusMessage, frozen=True):
-    """Transactions in order of arrival."""
-
-    transactions: list[PooledTransaction]
-    are_all: bool
-
-
 class ReadRootHashes(BusMessage, frozen=True):
     """To the master: read the hashes of the root blocks from `first` to `last`: RootHashes."""
 
@@ -113,16 +83,9 @@ class FirstRoots(BusMessage, frozen=True):
     roots: list[Hash32]
 
 
-CopyQuery = ReadRows | ReadBlocksAfter | ReadPool
+CopyQuery = ReadRows | ReadBlocksAfter
 CopyMessage = (
-    CopyQuery
-    | Rows
-    | BlocksAfter
-    | PoolPart
-    | ReadRootHashes
-    | RootHashes
-    | BuildFirstStates
-    | FirstRoots
+    CopyQuery | Rows | BlocksAfter | ReadRootHashes | RootHashes | BuildFirstStates | FirstRoots
 )
 
 _unpacker: Final = msgspec.msgpack.Decoder(list[Row])

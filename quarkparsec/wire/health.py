@@ -108,7 +108,7 @@ class SlaveReport(Struct, frozen=True, tag=True):
     """The host and the port on which it listens."""
     cores: CoreUse | None = None
     zone: str | None = None
-    """The zone of its host, or "". A slave of release 0.9.0 tells none."""
+    """The zone of its host, or ""."""
 
 
 class StandbyReport(Struct, frozen=True, tag=True):
@@ -228,7 +228,6 @@ class ClusterHealth(BusMessage, frozen=True, tag="Attendance"):
     """For a standby: the leading master's time, in milliseconds since 1970; 0 if it isn't sure of it."""
     survival: Survival | None = None
     autopilot: AutopilotView | None = None
-    """A master of release 0.9.0 tells neither."""
 
     @property
     def backed_up_s(self) -> int:

@@ -63,7 +63,7 @@ class BusyContract(Struct, frozen=True, array_like=True):
 
 
 class ReadLoad(BusMessage, frozen=True):
-    """Report the load of the last minute: LoadReport. A master of release 0.9.0 doesn't know this."""
+    """Report the load of the last minute: LoadReport."""
 
 
 class LoadReport(BusMessage, frozen=True):

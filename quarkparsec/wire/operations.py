@@ -83,7 +83,7 @@ class MoveShard(BusMessage, frozen=True):
 
 
 class SetAutopilot(BusMessage, frozen=True):
-    """Change those settings of the autopilot that aren't None: Moves. A master of release 0.9.0 doesn't know this."""
+    """Change those settings of the autopilot that aren't None: Moves."""
 
     is_on: bool | None = None
     max_shards: int | None = None

@@ -22,15 +22,8 @@ from msgspec import Struct
 from quarkparsec.errors import InvalidInput, malformed_as
 from quarkparsec.primitives.store import WriteBatch
 from quarkparsec.types import Epoch, Hash32, Recipient, ShardId, ShardKey
-from quarkparsec.wire.copies import PooledTransaction
 from quarkparsec.wire.epoch import CountField, HashField
 from quarkparsec.wire.queries import AtShard, BusMessage
-
-SYNC_PROTOCOL: Final = 12
-"""The oldest protocol of a slave that knows these messages."""
-
-NO_SESSION: Final = 0
-"""Stands for the session of a slave with an older protocol. It keeps no copies."""
 
 
 class StreamId(Struct, frozen=True, order=True, array_like=True):
@@ -112,24 +105,6 @@ class SplitWrite(Struct, frozen=True, tag="Division"):
     born: Epoch
 
 
-class PoolPassedOn(Struct, frozen=True, tag=True):
-    """From a former leader to the new one: some of the transactions that were waiting in its pool: Nothing.
-
-    The answer says that they are saved. This and AwaitPool are only for releases before 0.10.0.
-    """
-
-    shard_id: ShardId
-    transactions: list[PooledTransaction]
-
-
-class AwaitPool(Struct, frozen=True, tag=True):
-    """From a new leader to the former one: answer once you have passed on the shard's pool: Nothing."""
-
-    shard_id: ShardId
-    topology: int
-    """The version that names the new leader. The former one may not know it yet."""
-
-
 class ReadReplica(AtShard, frozen=True):
     """From the master to a slave: read what its replica of a shard has: ReplicaState."""
 
@@ -146,9 +121,7 @@ class ReplicaState(BusMessage, frozen=True):
 
 
 FromLeader = Attached | Behind | Write | SplitWrite
-ReplicationMessage = (
-    StreamReport | FromLeader | PoolPassedOn | AwaitPool | ReadReplica | ReplicaState
-)
+ReplicationMessage = StreamReport | FromLeader | ReadReplica | ReplicaState
 
 _encoder: Final = msgspec.msgpack.Encoder()
 _decoder: Final = msgspec.msgpack.Decoder(WriteBatch)

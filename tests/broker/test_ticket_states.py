@@ -6,8 +6,31 @@ import inspect
 from typing import get_args
 
 from quarkparsec.broker import ticket_states
-from quarkparsec.broker.ticket_states import TRANSITIONS, TicketState, draw
+from quarkparsec.broker.ticket_states import TRANSITIONS, Reason, TicketState, Transition
 from quarkparsec.wire.lanes import TicketCommand
+
+
+def draw() -> str:
+    """The table as text."""
+    names = [command.__name__ for command in TRANSITIONS[TicketState.ABSENT]]
+    lines = [["", *names]]
+    for state, row in TRANSITIONS.items():
+        lines.append([state.name.lower(), *(_entry(state, cell) for cell in row.values())])
+        if any(cell.unless for cell in row.values()):
+            lines.append(["", *(_condition(cell) for cell in row.values())])
+    widths = [max(map(len, column)) for column in zip(*lines, strict=True)]
+    padded = (map(str.ljust, line, widths) for line in lines)
+    return "\n".join("  ".join(line).rstrip() for line in padded)
+
+
+def _entry(state: TicketState, cell: Transition) -> str:
+    name = cell.answer.name.lower() if isinstance(cell.answer, Reason) else cell.answer.__name__
+    arrow = f"→ {cell.to.name.lower()}" if cell.to is not state else ""
+    return f"{name} {arrow}".strip()
+
+
+def _condition(cell: Transition) -> str:
+    return f"or {cell.unless.name.lower()}" if cell.unless else ""
 
 
 def test_every_state_handles_every_command() -> None:

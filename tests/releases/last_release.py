@@ -9,9 +9,9 @@ from tests.needs import HISTORY
 from tests.system.processes.running_cluster import ROOT
 
 LAST, EARLIER, OLD = "0.10.0", "0.9.0", "0.3.0"
-"""The two releases that are upgraded while they run, and the oldest that follows this one or is followed."""
+"""The release that is upgraded while it runs, and two earlier ones that follow this one or are followed."""
 REVISIONS = {LAST: 5, EARLIER: 4, OLD: 0}
-PROTOCOLS = {LAST: 12, EARLIER: 11}
+PROTOCOLS = {LAST: 12}
 COMMITS = {
     LAST: "6902e15b69d105113c860d2fafb22aae630eb5e2",
     EARLIER: "076984256fa2dbe227059fbaae093642e7734875",

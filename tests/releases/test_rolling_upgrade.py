@@ -1,4 +1,4 @@
-"""A cluster of an earlier release is upgraded under load, one process at a time.
+"""A cluster of the last release is upgraded under load, one process at a time.
 
 The old processes run that release's own code, from git. QUARKPARSEC_UPGRADE_ORDERS adds random orders.
 """
@@ -24,7 +24,7 @@ from tests.conformance.blocks.load import Load
 from tests.conformance.blocks.shown import Shown
 from tests.needs import skip_without_etcd
 from tests.patience import PATIENCE_S, wait_for
-from tests.releases.last_release import EARLIER, LAST, LAUNCH, PROTOCOLS, REVISIONS
+from tests.releases.last_release import LAST, LAUNCH, PROTOCOLS, REVISIONS
 from tests.releases.old_answers import holds
 from tests.settings import amount
 from tests.system.faults.killing import check_books
@@ -238,14 +238,7 @@ def check_that_the_old_release_leaves_the_data_alone(cluster, old, old_code):
 
 @pytest.mark.parametrize("seed", range(amount("UPGRADE_ORDERS", 1)))
 def test_the_last_release_is_upgraded_under_load(tmp_path, last_code, seed):
-    check_upgrade(tmp_path, LAST, last_code, seed)
-
-
-def test_an_upgrade_under_load_skips_a_release(tmp_path, earlier_code):
-    check_upgrade(tmp_path, EARLIER, earlier_code, seed=0)
-
-
-def check_upgrade(tmp_path, old, old_code, seed):
+    old, old_code = LAST, last_code
     with cluster_of(old, old_code, tmp_path) as cluster:
         upgrade = Upgrade(cluster, old, seed)
         last = upgrade.replace_all_but_one(seed)

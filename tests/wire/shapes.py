@@ -21,7 +21,7 @@ from quarkparsec.versions import PROTOCOL, PROTOCOL_MIN, RELEASE
 from quarkparsec.wire.envelope import Message
 
 RELEASES: Final = Path(__file__).with_name("releases")
-RETIRED: Final = {"Outputs", "QuickCalls", "ReadChanges", "ReadPurses"}
+RETIRED: Final = {"AwaitPool", "PoolPart", "PoolPassedOn", "ReadPool"}
 """Messages that an accepted release still knows, but only for peers that this one refuses."""
 
 

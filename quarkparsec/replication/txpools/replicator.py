@@ -290,9 +290,8 @@ class WaitingMachine:
         )
 
     def _confirming(self, replicas: Sequence[str]) -> list[SyncSession]:
-        """The sessions whose confirmation counts. Earlier releases keep no copies, and count only if nobody does."""
-        there = [self._sessions[each] for each in self._apart(replicas) if each in self._sessions]
-        return [each for each in there if each.keeps_copies] or there
+        """Return the sessions with those of `replicas` whose confirmation counts."""
+        return [self._sessions[each] for each in self._apart(replicas) if each in self._sessions]
 
     def _apart(self, replicas: Sequence[str]) -> list[str]:
         """The replicas in other zones, if the shard survives this one. Otherwise those on other hosts.

@@ -13,7 +13,6 @@ from quarkparsec.replication.txpools.crash_guard import CrashGuard
 from quarkparsec.replication.txpools.holdings import Holdings
 from quarkparsec.types import Hash32, ShardId
 from quarkparsec.wire.replication import (
-    NO_SESSION,
     Ban,
     OpenSync,
     Placed,
@@ -88,11 +87,6 @@ class SyncSession:
         self._sent = -1
 
     @property
-    def keeps_copies(self) -> bool:
-        """False if the slave has turned out to run an earlier release."""
-        return self._number != NO_SESSION
-
-    @property
     def surplus(self) -> list[ShardId]:
         """The shards of which the slave has transactions, but no replica."""
         return [each for each, some in self._has.items() if some and each not in self._unsent]
@@ -117,8 +111,6 @@ class SyncSession:
             self._has[shard_id][transaction_hash] = None
             self._compare(shard_id, transaction_hash, arrived_ms + ahead_ms)
         self.is_collected |= not (self.must_ask or self.wanted)
-        if not self.keeps_copies:
-            self._unsent.clear()
 
     def request(
         self, now_ms: int, version: int, safe: Collection[ShardId], *, is_awaited: bool
@@ -138,7 +130,7 @@ class SyncSession:
             if self.is_collected and not self.wanted:
                 forget = self._take_unneeded(safe)
         bans = take_bans(now_ms, self._guard, self.untold_bans)
-        if keep or forget or self.wanted or self.must_ask or (bans and self.keeps_copies):
+        if keep or forget or self.wanted or self.must_ask or bans:
             wanted = self.wanted[:WANTED_MAX]
             self.asked = SyncPools(self._number, now_ms, keep, forget, wanted, bans)
             self._asked_ms = now_ms

@@ -72,7 +72,7 @@ def report_load(
     whole, busy = minute.whole(now_ms), minute.busiest(now_ms)
     whole.trim(ROWS_MAX, SLOTS_MAX * ROWS_MAX)
     if silent := [*map(topology.holder, away), *minute.cores.silent(topology)]:
-        reason = f"{silent[0]} is starting, is away, has stalled or runs an earlier release"
+        reason = f"{silent[0]} is starting, is away or has stalled"
         return LoadReport(Limit.UNKNOWN, unknown(reason), whole.rows())
     if not whole.calls and not whole.payments:
         return LoadReport(Limit.NOTHING, f"{_WONT}: no transaction ran in the last minute.")

@@ -300,7 +300,7 @@ class Cores:
         return self._uses[slave].own
 
     def silent(self, topology: Topology) -> list[str]:
-        """The slaves that lead shards, but haven't reported. One of release 0.9.0 never does."""
+        """The slaves that lead shards, but haven't reported."""
         return sorted(set(topology.holders) - self._uses.keys())
 
     def total(self, topology: Topology) -> float:

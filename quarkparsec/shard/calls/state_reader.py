@@ -17,7 +17,7 @@ from contextlib import contextmanager, suppress
 from typing import Any, Final, Protocol
 
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT, keccak
-from quarkparsec.errors import Elsewhere, InvalidInput, QuarkparsecError, Unavailable
+from quarkparsec.errors import Elsewhere, QuarkparsecError, Unavailable
 from quarkparsec.limits import ASKED_AT_ONCE_MAX, LENT_AT_ONCE_MAX, SCOUTED_CODE_BYTES_MAX
 from quarkparsec.primitives.store import Reader
 from quarkparsec.shard.calls.row_cache import Row, RowCache
@@ -268,9 +268,7 @@ class StateReader:
         return True
 
     def _check(self, shard_id: ShardId, after: Epoch) -> None:
-        changed = None
-        with suppress(InvalidInput):  # the shard is of an earlier release
-            changed = self.ask(ReadChangedKeys(shard_id, after, self.epoch))
+        changed = self.ask(ReadChangedKeys(shard_id, after, self.epoch))
         in_use = self.cache.drop(shard_id, changed, self.epoch)
         if self.fetches_ahead:
             self._fetch(in_use, with_code=False)

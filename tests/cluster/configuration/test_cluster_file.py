@@ -15,7 +15,7 @@ from cluster.configuration.cluster_file import (
     SlaveConfig,
     create_secret,
     load_config,
-    load_secret,
+    load_secrets,
     save_config,
 )
 from quarkparsec.errors import InvalidInput
@@ -89,10 +89,10 @@ def test_a_slave_is_found_by_its_name() -> None:
 def test_a_secret_that_other_users_can_read_is_refused(tmp_path: Path) -> None:
     path = tmp_path / "secret"
     create_secret(path)
-    assert len(load_secret(path)) == 32
+    assert len(load_secrets(path)[0]) == 32
     path.chmod(0o644)
     with pytest.raises(InvalidInput, match="readable by others"):
-        load_secret(path)
+        load_secrets(path)
 
 
 def test_a_url_has_brackets_around_an_ipv6_address() -> None:

@@ -10,9 +10,9 @@ from quarkparsec.errors import Rejected
 from quarkparsec.versions import OUR_VERSIONS
 
 
-@pytest.mark.parametrize(("revision", "oldest"), [(0, 10), (3, 10), (4, 11)])
-def test_a_process_that_is_too_old_for_the_revision_of_the_head_is_refused(revision, oldest):
-    machine = Mock(is_upgraded=False, head=Mock(revision=revision), topology=Mock(slaves=()))
+@pytest.mark.parametrize(("is_upgraded", "oldest"), [(False, 12), (True, 13)])
+def test_a_process_that_is_too_old_for_the_chains_rules_is_refused(is_upgraded, oldest):
+    machine = Mock(is_upgraded=is_upgraded, topology=Mock(slaves=()))
     config = SimpleNamespace(masters=(), vacant=(), gateway_names=())
     orders = RuleOrders(
         Mock(present_config=lambda: config), Mock(versions=OUR_VERSIONS), machine, Mock()

@@ -12,7 +12,6 @@ from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import Unavailable
 from quarkparsec.root.topology import Move, first_topology
 from quarkparsec.types import ShardId
-from quarkparsec.versions import PROTOCOL
 from quarkparsec.wire.queries import Admit, Submission
 from quarkparsec.wire.replication import SyncWanted
 from quarkparsec.wire.session import Peer, Role
@@ -50,11 +49,7 @@ class Scene:
                 self.slaves[other].notice(me, message)
 
         slave.lanes.request, slave.lanes.tell = request, tell
-        slave.lanes.protocols = lambda: {
-            each: getattr(other, "protocol", PROTOCOL)
-            for each, other in self.slaves.items()
-            if each != name
-        }
+        slave.lanes.connected = lambda: [other for other in self.slaves if other != name]
         slave.lanes.follow = lambda _: None
         slave.follow(self.topology)
         await asyncio.sleep(0)

@@ -6,7 +6,6 @@ import asyncio
 import errno
 import threading
 from contextlib import ExitStack
-from types import SimpleNamespace
 from unittest.mock import AsyncMock
 
 import pytest
@@ -24,8 +23,8 @@ from quarkparsec.shard.queries.accounts import ReadAccount, ReadPendingNonce
 from quarkparsec.shard.queries.pool import ReadPoolSize, ReadWaiting
 from quarkparsec.shard.queries.table import encode_query, read_response
 from quarkparsec.wire.operations import Cleared, ClearPools
-from quarkparsec.wire.queries import Admit, FindTransaction, Nothing, QueryRequest, Submission
-from quarkparsec.wire.replication import SYNC_PROTOCOL, AwaitCollected, AwaitPool, PoolPassedOn
+from quarkparsec.wire.queries import Admit, FindTransaction, QueryRequest, Submission
+from quarkparsec.wire.replication import AwaitCollected
 from tests.cluster.moving_cluster import until
 from tests.cluster.one_loop import ALICE
 from tests.cluster.slave.first_slave import GATEWAY
@@ -196,25 +195,6 @@ async def test_a_slave_may_be_removed_only_once_its_transactions_are_collected(s
     await scene.start("slave-1")
     await scene.slaves["slave-0"].handle(GATEWAY, AwaitCollected())
     await until(lambda: scene.pool("slave-1") == {LATER})
-
-
-@played()
-async def test_a_leader_of_an_earlier_release_is_sent_the_pool_and_may_send_it_back(scene):
-    await scene.send(LATER)
-    former, got = scene.slaves["slave-0"], []
-
-    async def handle(asker, message):
-        """The first time, it takes the former leader for the present one."""
-        got.append([each.raw for each in message.transactions])
-        return await former.handle(asker, message) if len(got) == 1 else Nothing()
-
-    async def only_pools(asker, message):
-        return await handle(asker, message) if isinstance(message, PoolPassedOn) else Nothing()
-
-    scene.follow(scene.moved())
-    scene.slaves["slave-1"] = SimpleNamespace(protocol=SYNC_PROTOCOL - 1, handle=only_pools)
-    await former.handle(GATEWAY, AwaitPool(SHARD, scene.topology.version))
-    assert got == [[LATER], [LATER]]
 
 
 @played()

@@ -16,7 +16,7 @@ from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.shard.states import Idle
 from quarkparsec.types import Epoch, ShardId, Stage
 from quarkparsec.versions import FORMAT_MARK, FORMAT_ROW
-from quarkparsec.wire.copies import ReadPool
+from quarkparsec.wire.copies import ReadRows
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.epoch import Round
 from quarkparsec.wire.lanes import LaneMessages, Prepare
@@ -152,7 +152,7 @@ def test_a_half_that_another_slave_holds_is_elsewhere(tmp_path: Path) -> None:
 
 
 LANE = LaneMessages(ShardId(1), ShardId(0), Round(Epoch(1), 1, 0), 2, (Prepare(0, 0),))
-COPY = ReadPool(ShardId(0), MoveId(1, 1), 0)
+COPY = ReadRows(ShardId(0), MoveId(1, 1), b"")
 
 
 def test_messages_of_a_slave_that_is_not_in_the_topology_are_rejected(
