@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.releases.make_interface import LISTS, RELEASES, interface_of
+from tests.releases.make_interface import INTERFACE, RELEASES, interface_of, read_list
 from tests.system.processes.running_cluster import ROOT
 
 pytestmark = pytest.mark.processes
@@ -18,23 +18,19 @@ def today():
     return interface_of(ROOT)
 
 
-def listed(release):
-    return set((LISTS / f"{RELEASES[release]}.txt").read_text().splitlines())
-
-
 def required(lines):
     return {line for line in lines if line.startswith("required ")}
 
 
 @pytest.mark.parametrize("release", RELEASES)
 def test_nothing_of_a_release_is_renamed_or_removed(today, release):
-    then = listed(release)
+    then = read_list(release, INTERFACE)
     assert sorted(then - required(then) - today) == []
 
 
 @pytest.mark.parametrize("release", RELEASES)
 def test_no_command_of_a_release_requires_more_than_it_did(today, release):
-    then = listed(release)
+    then = read_list(release, INTERFACE)
     added = required(today) - then
     commands = {line: line.replace("required", "command", 1).partition(":")[0] for line in added}
     assert sorted(line for line, command in commands.items() if command in then) == []

@@ -14,11 +14,11 @@ from quarkparsec.chain.genesis.values import Fields
 from quarkparsec.chain.rules import ChainRules
 from quarkparsec.codec import rlp
 from tests.chain.blocks import header
-from tests.releases.make_interface import LISTS, RELEASES
+from tests.releases.make_interface import PYTHON_NAMES, PYTHON_USES, read_list, releases_with
 from tests.releases.python_listing import describe, uses_of
 from tests.releases.python_uses import breaks
 
-LISTED = list(RELEASES)[2:]
+LISTED = releases_with(PYTHON_NAMES)
 """The releases from 0.3.0 on. 0.4.0 was the first to promise names, and programs for 0.3.0 use the same ones."""
 
 GROWN = {
@@ -52,7 +52,7 @@ def stored_ports():
 
 def listed(release):
     """The names of a release, each with its fields if it is a named tuple."""
-    lines = (LISTS / f"{RELEASES[release]}-python.txt").read_text().splitlines()
+    lines = sorted(read_list(release, PYTHON_NAMES))
     return {name: fields for name, *fields in map(str.split, lines)}
 
 
@@ -102,8 +102,7 @@ def broken_uses(names):
     today = {path: signature for name in names for path, signature in uses_of(name).items()}
     lines = [
         line
-        for release in LISTED
-        for line in (LISTS / f"{RELEASES[release]}-uses.txt").read_text().splitlines()
+        for line in read_list(LISTED[-1], PYTHON_USES)
         if (path := line.partition("(")[0]) in names or path.rpartition(".")[0] in names
     ]
     assert lines
