@@ -31,9 +31,9 @@ from tests.reshard.scenery import (
     creation_of,
     delegate_of,
 )
-from tests.reshard.shards import COINBASE
 from tests.reshard.signing import Wish
 from tests.runners.assembler import assemble
+from tests.shard.rounds import COINBASE
 from tests.simulation.contracts import DEPLOYER
 
 RECIPIENTS: Final = (

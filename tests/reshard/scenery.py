@@ -12,9 +12,9 @@ from quarkparsec.chain.creation import create2_address
 from quarkparsec.state.account import DELEGATION_PREFIX
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.types import Address, Recipient, ShardKey, home_key
-from tests.reshard.shards import COINBASE
 from tests.reshard.signing import Signer
 from tests.runners.assembler import assemble
+from tests.shard.rounds import COINBASE
 from tests.simulation.contracts import DEPLOYER, DEPLOYER_CODE, labelled
 
 ETHER: Final = 10**18

@@ -1,85 +1,52 @@
-"""The shards of a cluster in one thread. They can be split and swept.
+"""Any number of shards that can be split and swept. `tests/shard/rounds.py` runs and checks their rounds.
 
-A round runs all lanes of all shards and commits their blocks as a real shard does. Each block is encoded, decoded and
-replayed, and the money of all shards is added up after each step.
+They store their blocks as a real shard does, and remember nothing else from one round to the next.
 """
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Mapping
-from itertools import islice
 from random import Random
 from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
-from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.chain.log import Log
 from quarkparsec.chain.rules import ChainRules
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.crypto.keccak import EMPTY_HASH, keccak
-from quarkparsec.primitives.store import MemoryStore, prefix_stop
+from quarkparsec.primitives.store import MemoryStore, WriteBatch, prefix_stop
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.outcome import Done
-from quarkparsec.shard.blocks.building import BuiltBlock, build_block, with_findings
-from quarkparsec.shard.blocks.replay import replay
+from quarkparsec.shard.blocks.building import BuiltBlock
 from quarkparsec.shard.blocks.splitting import child_batch, parent_batch
 from quarkparsec.shard.candidate import Candidate, Stage
-from quarkparsec.shard.lanes.block_time import BlockTime
-from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.in_shard import run_in_shard
-from quarkparsec.shard.lanes.lane_router import LaneRouter
-from quarkparsec.shard.lanes.legs import sweep
-from quarkparsec.shard.lanes.opening import Opening
-from quarkparsec.shard.lanes.tickets.lane import TicketLane
-from quarkparsec.shard.lanes.transfers import TransferLane
-from quarkparsec.shard.lanes.worklist import Worklist
 from quarkparsec.shard.shard_chain import commit_batch
-from quarkparsec.shard.txpool.pooled import Pooled
-from quarkparsec.shard.txpool.rules import AdmissionRules
 from quarkparsec.state.account import Account
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.place import Place
-from quarkparsec.state.shard_state import ShardState, create_state
+from quarkparsec.state.shard_state import ShardState
 from quarkparsec.state.stored import decode_account
 from quarkparsec.state.tables import ACCOUNT, storage_prefix
 from quarkparsec.types import (
     Address,
     Epoch,
-    Gas,
     Hash32,
     Recipient,
     ShardId,
     ShardKey,
     Slot,
-    Wei,
     home_key,
     shard_of,
 )
-from quarkparsec.wire.epoch import Tickets
 from tests.reshard.signing import CHAIN_ID, Wish
-from tests.shard.shuffling import Lane, Shuffling
+from tests.shard.rounds import RoundHarness, genesis_context, genesis_store
+from tests.shard.shuffling import Shuffling
 
-COINBASE: Final = Recipient(b"\xc0" * 19 + b"\x01")
-CHAIN: Final = BlockContext(
-    chain_id=CHAIN_ID,
-    number=0,
-    timestamp=1_700_000_000,
-    gas_limit=Gas(30_000_000),
-    base_fee=Wei(7),
-    coinbase=COINBASE,
-    prevrandao=keccak(b"seed"),
-    block_hash=lambda number: keccak(str(number).encode()),
-    fork="prague",
-    any_key=True,
-    everywhere=frozenset(),
-)
+CHAIN: Final = genesis_context(CHAIN_ID)
 """The chain's parameters, and the start of its clock."""
-GENESIS_HASH: Final = Hash32(bytes(32))
-NO_DEADLINE_MS: Final = 10**9
 
 
 class Ending(NamedTuple):
@@ -101,8 +68,26 @@ class OwnEntry(NamedTuple):
     storage: dict[Slot, int]
 
 
-class Shards:
+class _Draft(BlockDraft):
+    """Remembers the output of transactions, which receipts don't hold."""
+
+    def __init__(self, *arguments: object) -> None:
+        super().__init__(*arguments)  # type: ignore[arg-type]
+        self.endings: Final[list[Ending]] = []
+
+    def include(self, transaction: Transaction, to_key: ShardKey, done: Done) -> None:
+        super().include(transaction, to_key, done)
+        self.endings.append(
+            Ending(done.status, done.gas_used, done.output, done.logs, done.contract)
+        )
+
+
+class Shards(RoundHarness):
     """A cluster without a master."""
+
+    draft_class = _Draft
+    history = 4
+    keeps_caches = False
 
     def __init__(
         self,
@@ -111,20 +96,12 @@ class Shards:
         chain: BlockContext = CHAIN,
         rules: ChainRules | None = None,
     ) -> None:
-        """`rules`: those that the blocks name. With them, all earlier states are kept."""
-        self._named_rules: Final = rules
-        self._chain: Final = chain
-        limit = chain.gas_limit
-        self._rules: Final = AdmissionRules(
-            chain.chain_id, chain.fork, limit, limit, chain.coinbase
-        )._replace(spread_contracts=chain.spread_contracts)
+        """Create `count` shards with the accounts `entries`. `chain` and `rules` go to `RoundHarness`."""
+        super().__init__(chain, rules)
         self.waiting: list[Candidate] = []
         """What the last round has learned about its transactions that have to wait for another one."""
-        self.epoch = 0
         self.takes_turns = False
         """Whether every transaction runs in a turn from the start."""
-        self.stores: dict[ShardId, MemoryStore] = {}
-        self.states: dict[ShardId, ShardState] = {}
         for shard_id in map(ShardId, range(count)):
             here = {
                 address.recipient: entry
@@ -138,20 +115,14 @@ class Shards:
                 if entry.code
                 and shard_of(home_key(recipient), count) == shard_id != shard_of(key, count)
             }
-            store = MemoryStore()
-            create_state(store, GENESIS_HASH, Place(shard_id, count), here)
-            self._open(shard_id, store)
-
-    @property
-    def count(self) -> int:
-        return len(self.states)
+            self.open(shard_id, genesis_store(Place(shard_id, count), here))
 
     def copy(self) -> Shards:
         """An independent copy."""
-        again = Shards(0, {}, self._chain, self._named_rules)
+        again = Shards(0, {}, self.chain, self.rules)
         again.epoch = self.epoch
         for shard_id, store in self.stores.items():
-            again._open(shard_id, store.snapshot())
+            again.open(shard_id, store.snapshot())
         return again
 
     def split(self) -> None:
@@ -163,7 +134,7 @@ class Shards:
             child.write(child_batch(place, Epoch(self.epoch)), sync=True)
             store.write(parent_batch(place), sync=True)
             self.states[shard_id].divide(2 * place.shard_count)
-            self._open(place.halves()[1].shard_id, child)
+            self.open(place.halves()[1].shard_id, child)
         assert self.supply() == before, "a split makes or loses money"
 
     @property
@@ -192,9 +163,6 @@ class Shards:
         rows = self.stores[shard_id].scan(ACCOUNT, prefix_stop(ACCOUNT))
         return {Recipient(key[len(ACCOUNT) :]): decode_account(row) for key, row in rows}
 
-    def supply(self) -> int:
-        return sum(state.own_supply() for state in self.states.values())
-
     def nonce(self, who: Recipient, key: ShardKey) -> int:
         account = self.states[shard_of(key, self.count)].account(who)
         return account.nonce if account else 0
@@ -220,7 +188,7 @@ class Shards:
         to = transaction.to
         if transaction.to_key is not None:
             return Candidate(transaction, transaction.to_key, True)
-        if to is None or to in PRECOMPILES[self._chain.fork]:
+        if to is None or to in PRECOMPILES[self.chain.fork]:
             chosen = home_key(transaction.sender) if frame_key is None else frame_key
             return Candidate(transaction, chosen, to is not None)
         key = self._key_of_contract(to)
@@ -243,88 +211,26 @@ class Shards:
         return next(iter(self.waiting), None)
 
     def round(self, *candidates: Candidate | None) -> Ending | None:
-        """Make one block on every shard. Returns the result of a transaction in it."""
-        self.epoch += 1
-        here = frozenset(self.states)
-        context = self.context()
-        neighbours = {
-            each: LaneRouter(each, self.count, here, context.asks_homes) for each in here
-        }
-        drafts = {
-            shard_id: _Draft(context.working_state(state, state.place), context)
-            for shard_id, state in sorted(self.states.items())
-        }
-        for shard_id, draft in drafts.items():
-            sweep(draft, self.states[shard_id])
-        pools = defaultdict(list)
-        for candidate in filter(None, candidates):
-            origin = shard_of(candidate.transaction.origin_key, self.count)
-            pools[origin].append(Pooled.of(candidate, self._rules, 0, 0, Epoch(1)))
-        works = {shard_id: Worklist(draft) for shard_id, draft in drafts.items()}
-        wanting = (each for each in candidates if each and each.wants_turn)
-        for candidate in islice(wanting, 1):
-            works[shard_of(candidate.transaction.origin_key, self.count)].has_turn = True
-        for origin, pool in pools.items():
-            run_in_shard(works[origin], pool, neighbours[origin], BlockTime(), LaneCaches())
-        self._cross(works, neighbours)
-        self._commit(works)
-        return next((end for draft in drafts.values() for end in draft.endings), None)
+        """Make one block on every shard, and return the result of one of the `candidates` that it has executed.
 
-    def _cross(
-        self, works: Mapping[ShardId, Worklist], neighbours: Mapping[ShardId, LaneRouter]
-    ) -> None:
-        network = Shuffling(Random(0))
-        lanes: dict[ShardId, Lane] = {
-            each: TicketLane(
-                work,
-                neighbours[each],
-                Tickets(1 + each, self.count, 1_000),
-                NO_DEADLINE_MS,
-                BlockTime(),
-                LaneCaches(),
-                self.states[each].slots_after,
-            )
-            for each, work in works.items()
-        }
-        network.run(lanes)
-        lanes = {each: TransferLane(work, neighbours[each]) for each, work in works.items()}
-        network.run(lanes)
-
-    def _commit(self, works: Mapping[ShardId, Worklist]) -> None:
-        before = self.supply()
-        tips = sum(work.draft.tips for work in works.values())
-        home = shard_of(home_key(self._chain.coinbase), self.count)
-        built: dict[ShardId, BuiltBlock] = {}
-        for shard_id, work in works.items():
-            fees = Wei(tips if shard_id == home else 0)
-            block = build_block(self.states[shard_id], work.draft, fees, self._opening())
-            built[shard_id] = with_findings(block, work)
-            self._check_replay(shard_id, built[shard_id])
-        for shard_id, each in built.items():
-            store, hashes = self.stores[shard_id], (Hash32(keccak(b"root")),)
-            store.write(commit_batch(store, Epoch(self.epoch), hashes, each), sync=False)
-            self.states[shard_id].commit(each.state)
-        self.waiting = [one for each in built.values() for one in each.learned]
-        burned = sum(each.summary.burned for each in built.values())
-        assert self.supply() == before - burned, "money came from nowhere or went there"
-
-    def _check_replay(self, shard_id: ShardId, built: BuiltBlock) -> None:
-        block = ShardBlock.decode(built.block.encode())
-        state = self._reopened(shard_id, self.stores[shard_id])
-        again = replay(state, block, self._opening())
-        assert (again.block, again.receipts) == (built.block, built.receipts)
-        assert (again.summary, again.state.batch) == (built.summary, built.state.batch)
+        The first candidate that wants a turn gets it.
+        """
+        sent = list(filter(None, candidates))
+        turn = next(
+            (self.origin_of(candidate) for candidate in sent if candidate.wants_turn), None
+        )
+        self.waiting = self.run_round(sent, Shuffling(Random(0)), turn=turn).learned
+        return next((end for work in self.worklists.values() for end in work.draft.endings), None)
 
     # --- inside
 
-    def _open(self, shard_id: ShardId, store: MemoryStore) -> None:
-        self.stores[shard_id] = store
-        self.states[shard_id] = self._reopened(shard_id, store)
+    def replay_state(self, shard_id: ShardId) -> ShardState:
+        """Read the state of `shard_id` anew, so that a replay also checks what splits and sweeps have stored."""
+        return self.read_state(shard_id, self.stores[shard_id])
 
-    def _reopened(self, shard_id: ShardId, store: MemoryStore) -> ShardState:
-        return ShardState(
-            store, shard_id, GENESIS_HASH, history=4, archive=bool(self._named_rules)
-        )
+    def rows_to_commit(self, store: MemoryStore, built: BuiltBlock) -> WriteBatch:
+        """Return all that a real shard writes to `store` for `built`, including the deletion of garbage."""
+        return commit_batch(store, Epoch(self.epoch), (Hash32(keccak(b"root")),), built)
 
     def _key_of_contract(self, at: Recipient) -> ShardKey | None:
         for state in self.states.values():
@@ -332,25 +238,3 @@ class Shards:
             if account and account.code_hash != EMPTY_HASH and state.is_own(account):
                 return account.shard_key
         return None
-
-    def _opening(self) -> Opening:
-        return Opening(GENESIS_HASH, GENESIS_HASH, self.context(), rules=self._named_rules)
-
-    def context(self) -> BlockContext:
-        """What transactions see of the next round."""
-        timestamp = self._chain.timestamp + self.epoch
-        return self._chain._replace(number=self.epoch, timestamp=timestamp)
-
-
-class _Draft(BlockDraft):
-    """Remembers the output of transactions, which receipts don't hold."""
-
-    def __init__(self, *arguments: object) -> None:
-        super().__init__(*arguments)  # type: ignore[arg-type]
-        self.endings: Final[list[Ending]] = []
-
-    def include(self, transaction: Transaction, to_key: ShardKey, done: Done) -> None:
-        super().include(transaction, to_key, done)
-        self.endings.append(
-            Ending(done.status, done.gas_used, done.output, done.logs, done.contract)
-        )

@@ -30,9 +30,10 @@ from quarkparsec.state.tables import (
 )
 from quarkparsec.types import Address, Epoch, Recipient, ShardId, ShardKey, Slot
 from tests.reshard.scenery import CONTRACTS, RICH, at, entries
-from tests.reshard.shards import GENESIS_HASH, Shards
+from tests.reshard.shards import Shards
 from tests.reshard.signing import Wish
 from tests.runners.assembler import assemble
+from tests.shard.rounds import GENESIS_HASH
 from tests.state.opening import working_on
 
 STORES = assemble("0 CALLDATALOAD DUP1 SSTORE 0 SLOAD 1 ADD 0 SSTORE STOP")

@@ -6,7 +6,8 @@ from typing import Final
 
 from quarkparsec.chain.transaction import Transaction
 from tests.runners.python_token import balance_of, order, token
-from tests.shard.neighbours import Neighbours, Settled, contract_at, home_of, sign
+from tests.shard.neighbours import Neighbours, contract_at, home_of, sign
+from tests.shard.rounds import RoundResult
 from tests.simulation.wallet import Wallet
 
 AT: Final = contract_at(1)
@@ -19,13 +20,13 @@ class Market:
     def __init__(self, code: bytes = token, *, any_key: bool = True) -> None:
         self.shards = Neighbours({AT: code}, any_key=any_key)
 
-    def send(self, sender: Wallet, what: int, who: Wallet, amount: int) -> Settled:
+    def send(self, sender: Wallet, what: int, who: Wallet, amount: int) -> RoundResult:
         """Execute an order, in one round or several."""
         data = order(what, who.recipient, amount)
         transaction = sign(sender, self.shards.nonce(sender.recipient), AT, data=data)
         return self.run(transaction)
 
-    def run(self, transaction: Transaction) -> Settled:
+    def run(self, transaction: Transaction) -> RoundResult:
         """Run rounds until a transaction is executed."""
         candidate = self.shards.candidate(transaction)
         for _ in range(4):

@@ -16,12 +16,12 @@ from quarkparsec.wire.traces import REPLAY_PARTS, TraceOptions
 from tests.plants import Symptom, expect
 from tests.reshard import programs
 from tests.reshard.scenery import AUTHORITIES, CONTRACTS, DELEGATED, KEYS, RICH, VAULT, entries
-from tests.reshard.shards import COINBASE
 from tests.reshard.signing import Wish
 from tests.runners.assembler import assemble
 from tests.settings import amount
 from tests.shard.calls.traced_chain import DIFFERENCE, PRESTATE, TracedChain
 from tests.shard.programs import calling, word_of
+from tests.shard.rounds import COINBASE
 from tests.simulation.contracts import labelled
 
 ROUNDS = amount("TRACED_CHAINS", 40, quick=4)

@@ -23,9 +23,10 @@ from quarkparsec.types import home_key, shard_of
 from quarkparsec.wire.amounts import to_amount
 from quarkparsec.wire.traces import PastBlock, TraceOptions, TraceTransactions
 from tests.conformance.block_case import Holding, holding_of
-from tests.reshard.shards import CHAIN, COINBASE, Shards
+from tests.reshard.shards import CHAIN, Shards
 from tests.runners.dict_state import DictState
 from tests.serializability.violation import require
+from tests.shard.rounds import COINBASE
 
 RULES = ChainRules(
     1, CHAIN.fork, CHAIN.gas_limit, CHAIN.gas_limit, COINBASE, spread_contracts=True

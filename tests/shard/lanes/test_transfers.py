@@ -25,16 +25,9 @@ from quarkparsec.wire.amounts import to_amount
 from tests.chain.signed import SENDER as NATIVE_SENDER
 from tests.chain.signed import sign_native
 from tests.runners.scene import ETHER, SENDER, Scene, recipient
-from tests.shard.neighbours import (
-    BASE_FEE,
-    PEOPLE,
-    PRICE,
-    Neighbours,
-    contract_at,
-    nonce_for_home,
-    sign,
-)
+from tests.shard.neighbours import PEOPLE, PRICE, Neighbours, contract_at, nonce_for_home, sign
 from tests.shard.programs import COUNTER, storing
+from tests.shard.rounds import BASE_FEE
 
 ALICE, BOB, _ = PEOPLE[0]
 DORA, DAN, _ = PEOPLE[1]

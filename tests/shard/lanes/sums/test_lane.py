@@ -32,7 +32,8 @@ from tests.shard.lanes.sums.dapps import (
     transfer,
 )
 from tests.shard.lanes.sums.town import Town, legs_at
-from tests.shard.neighbours import COINBASE, ETHER, SHARDS, home_of
+from tests.shard.neighbours import ETHER, SHARDS, home_of
+from tests.shard.rounds import COINBASE
 from tests.shard.shuffling import Shuffling
 from tests.simulation.contracts import CHILD, words
 from tests.simulation.tokens import order

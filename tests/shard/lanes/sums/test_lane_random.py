@@ -12,7 +12,8 @@ from tests.settings import amount
 from tests.shard.lanes.sums import dapps
 from tests.shard.lanes.sums.dapps import DELEGATING, GOLD, SPREAD_ROBOT, USERS, Do
 from tests.shard.lanes.sums.town import Town, legs_at
-from tests.shard.neighbours import COINBASE, SHARDS
+from tests.shard.neighbours import SHARDS
+from tests.shard.rounds import COINBASE
 from tests.simulation.contracts import words
 from tests.simulation.tokens import order
 

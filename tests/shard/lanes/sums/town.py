@@ -7,7 +7,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from quarkparsec.chain.transaction import decode_transaction
-from quarkparsec.primitives.store import MemoryStore, prefix_stop
+from quarkparsec.primitives.store import prefix_stop
 from quarkparsec.runners.dispatch import execute
 from quarkparsec.runners.outcome import Done
 from quarkparsec.shard.blocks.building import build_block
@@ -15,7 +15,6 @@ from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.state.account import Spread, is_portable
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.place import Place
-from quarkparsec.state.shard_state import ShardState, create_state
 from quarkparsec.state.spreading import by_part
 from quarkparsec.state.stored import decode_account
 from quarkparsec.state.tables import ACCOUNT
@@ -24,7 +23,8 @@ from quarkparsec.wire.load import LegPlan
 from quarkparsec.wire.sums import Promise
 from tests.serializability.violation import require
 from tests.shard.lanes.sums.dapps import ACCOUNTS
-from tests.shard.neighbours import PARENT, SHARD_COUNT, SHARDS, Neighbours, Settled, sign
+from tests.shard.neighbours import SHARD_COUNT, SHARDS, Neighbours, sign
+from tests.shard.rounds import RoundResult, genesis_store
 
 _ALL_GAS = 10**9
 
@@ -54,7 +54,7 @@ class Played(NamedTuple):
     """A round, as its blocks and messages show it."""
 
     calls: list
-    settled: Settled
+    settled: RoundResult
 
     @property
     def promises(self):
@@ -89,20 +89,17 @@ class Town(Neighbours):
 
     def __init__(self, **rules):
         super().__init__()
-        self._rules = rules
+        self.chain = self.chain._replace(**rules)
         self.rewind()
 
     def rewind(self):
         """Go back to the first state. The shards keep what they remember, as after aborted rounds."""
         self.contracts = {at: each.shard_key for at, each in ACCOUNTS.items() if each.code}
-        self.stores = {it: _first_store(it, SHARD_COUNT).snapshot() for it in SHARDS}
-        self.states = {it: _open(self.stores[it], it) for it in SHARDS}
+        for shard_id in SHARDS:
+            self.open(shard_id, _first_store(shard_id, SHARD_COUNT).snapshot())
         self._plain_store = _first_store(0, 1).snapshot()
-        self._plain = _open(self._plain_store, 0)
+        self._plain = self.read_state(0, self._plain_store)
         self.epoch = 0
-
-    def context(self):
-        return super().context()._replace(**self._rules)
 
     def candidate(self, transaction, key=None):
         """Portable code has its sender's key at once. A ticket would take a round to find that."""
@@ -172,7 +169,7 @@ def _residents(stores):
 
 @cache
 def _first_store(shard_id, count):
-    entries, own, store = dict(ACCOUNTS), {}, MemoryStore()
+    entries, own = dict(ACCOUNTS), {}
     for at, entry in ACCOUNTS.items():
         if entry.spread is Spread.STORAGE:
             entries[at] = entry._replace(storage={})
@@ -183,9 +180,4 @@ def _first_store(shard_id, count):
             own[at] = entry
         elif home_key(at) % count == shard_id:
             own[at] = entry._replace(balance=0, storage={})
-    create_state(store, PARENT, Place(shard_id, count), own)
-    return store
-
-
-def _open(store, shard_id):
-    return ShardState(store, shard_id, PARENT, history=8, archive=False)
+    return genesis_store(Place(shard_id, count), own)

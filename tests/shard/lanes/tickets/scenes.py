@@ -11,12 +11,13 @@ from quarkparsec.chain.transaction import Transaction
 from quarkparsec.state.spreading import SPREAD_ADDRESS
 from quarkparsec.types import Recipient, home_key
 from tests.runners.assembler import assemble
-from tests.shard.neighbours import ETHER, PEOPLE, SHARD_COUNT, Neighbours, Settled, sign
+from tests.shard.neighbours import ETHER, PEOPLE, SHARD_COUNT, Neighbours, sign
 from tests.shard.programs import COUNTER, calling
+from tests.shard.rounds import RoundResult
 from tests.simulation.wallet import Wallet, wallets
 
 
-def said(settled: Settled, kind: type) -> list[Any]:
+def said(settled: RoundResult, kind: type) -> list[Any]:
     """All messages of this kind that arrived."""
     return [
         item

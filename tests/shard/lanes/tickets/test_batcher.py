@@ -21,13 +21,13 @@ from tests.shard.neighbours import (
     SHARD_COUNT,
     SHARDS,
     Neighbours,
-    Settled,
     contract_at,
     home_of,
     number_of,
     sign,
 )
 from tests.shard.programs import COUNTER, calling, word_of
+from tests.shard.rounds import RoundResult
 from tests.simulation.wallet import Wallet
 
 EXCHANGE, TOKEN = contract_at(0), contract_at(2)
@@ -54,7 +54,7 @@ def trades(shards: Neighbours, data: bytes = b"swap22") -> list[Transaction]:
     return [sign(each, shards.nonce(each.recipient), EXCHANGE, data=data) for each in TRADERS]
 
 
-def loans(settled: Settled) -> int:
+def loans(settled: RoundResult) -> int:
     """How many tickets have locked the token's common slot."""
     slot = TOKEN + (1).to_bytes(32, "big")
     orders = [item for message in settled.network.delivered for item in message.items]

@@ -27,13 +27,14 @@ from tests.shard.lanes.tickets.wishes import (
     fresh,
     signed,
 )
-from tests.shard.neighbours import DEPLOYER, ETHER, Neighbours, Settled
+from tests.shard.neighbours import DEPLOYER, ETHER, Neighbours
 from tests.shard.programs import CREATE2_DEPLOYER
+from tests.shard.rounds import RoundResult
 
 Included = tuple[BodyEntry, Receipt]
 
 
-def serial_order(settled: Settled) -> Iterator[Included]:
+def serial_order(settled: RoundResult) -> Iterator[Included]:
     """Lane 1 of all shards, then lane 2 by position and ticket, then lane 3."""
     first, ticketed, last = list[Included](), list[tuple[int, int, Included]](), list[Included]()
     for built in settled.blocks.values():
@@ -85,7 +86,7 @@ def test_several_shards_do_the_same_as_one(
         check_against(one, shards, settled)
 
 
-def check_against(one: WorkingState, shards: Neighbours, settled: Settled) -> None:
+def check_against(one: WorkingState, shards: Neighbours, settled: RoundResult) -> None:
     """Run a round's transactions in one shard, and compare the receipts and the accounts."""
     seen = {*CONTRACTS, *[wallet.recipient for wallet in WALLETS], DEPLOYER}
     for entry, receipt in serial_order(settled):

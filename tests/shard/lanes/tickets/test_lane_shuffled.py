@@ -24,13 +24,8 @@ from tests.shard.lanes.tickets.wishes import (
     fresh,
     signed,
 )
-from tests.shard.neighbours import (
-    ETHER,
-    PRICE,
-    Settled,
-    contract_at,
-    sign,
-)
+from tests.shard.neighbours import ETHER, PRICE, contract_at, sign
+from tests.shard.rounds import RoundResult
 
 pytestmark = pytest.mark.slow
 
@@ -38,7 +33,7 @@ QUARTER: Final = settings(max_examples=settings().max_examples // 4)
 """For rounds with many transactions."""
 
 
-def check_legs(settled: Settled) -> None:
+def check_legs(settled: RoundResult) -> None:
     """The shards' blocks agree: each ticket has one call, and other shards adopt only what the call has borrowed."""
     calls = {leg.ticket: leg for leg in settled.calls}
     assert len(calls) == len(settled.calls)

@@ -23,7 +23,8 @@ from tests.shard.lanes.tickets.scenes import (
     spread,
     statuses,
 )
-from tests.shard.neighbours import PEOPLE, SHARDS, Neighbours, Settled, home_of
+from tests.shard.neighbours import PEOPLE, SHARDS, Neighbours, home_of
+from tests.shard.rounds import RoundResult
 from tests.simulation.contracts import TALLY_CODE, words
 from tests.simulation.spread_tokens import MINT, NEW_TOKEN, PAUSE, PAUSED, TRANSFER
 from tests.simulation.tokens import order
@@ -33,7 +34,7 @@ from tests.simulation.tokens import order
 
 def keep_counting(
     shards: Neighbours, counter: Recipient, epochs: int, **network: int
-) -> list[Settled]:
+) -> list[RoundResult]:
     """Five senders of each shard always have a call waiting."""
     senders = [wallet for group in CROWD.values() for wallet in group[-5:]]
     waiting: dict[Recipient, Candidate] = {}
@@ -49,7 +50,7 @@ def keep_counting(
     return rounds
 
 
-def senders_in(rounds: Iterable[Settled]) -> list[Recipient]:
+def senders_in(rounds: Iterable[RoundResult]) -> list[Recipient]:
     blocks = [built.block for each in rounds for built in each.blocks.values()]
     return [entry.sender for block in blocks for entry in block.entries]
 
@@ -129,7 +130,7 @@ def test_exactly_the_calls_after_a_pause_in_the_serial_order_fail() -> None:
     assert amid
 
 
-def serial_place(settled: Settled, transaction: Transaction) -> tuple[int, ...]:
+def serial_place(settled: RoundResult, transaction: Transaction) -> tuple[int, ...]:
     """The lane, and the place within it."""
     shard_id = settled.done(transaction).shard_id
     block = settled.block(shard_id)

@@ -9,9 +9,12 @@ from quarkparsec.shard.lanes.tickets.paging import (
     Pager,
 )
 from quarkparsec.state.entry import GenesisEntry
+from quarkparsec.state.place import Place
+from quarkparsec.state.shard_state import ShardState
 from quarkparsec.types import ShardId, home_key
 from quarkparsec.wire.borrowing import Need
-from tests.shard.neighbours import _state, contract_at
+from tests.shard.neighbours import SHARD_COUNT, contract_at
+from tests.shard.rounds import GENESIS_HASH, genesis_store
 
 BEFORE, BOOK, AFTER = (contract_at(0, number) for number in (1, 2, 3))
 SLOTS = [number.to_bytes(32, "big") for number in range(30)]
@@ -19,7 +22,10 @@ SLOTS = [number.to_bytes(32, "big") for number in range(30)]
 
 def pager() -> Pager:
     entry = GenesisEntry(home_key(BOOK), 1, 0, b"\0", dict.fromkeys(SLOTS, 1))
-    return Pager(_state(ShardId(0), dict.fromkeys((BEFORE, BOOK, AFTER), entry)).slots_after)
+    store = genesis_store(
+        Place(ShardId(0), SHARD_COUNT), dict.fromkeys((BEFORE, BOOK, AFTER), entry)
+    )
+    return Pager(ShardState(store, ShardId(0), GENESIS_HASH, history=8, archive=False).slots_after)
 
 
 def slots_of(account, *slots):
