@@ -27,12 +27,13 @@ from quarkparsec.root.store import term_batch
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.types import Demand
 from tests.settings import amount
-from tests.simulation.clusters.cluster import Cluster, Stage, first_disks
+from tests.simulation.clusters.cluster import Cluster, Stage
 from tests.simulation.clusters.forger import Epoch, Script, honest, honest_block, signed
 from tests.simulation.clusters.forgeries import FORGERIES
 from tests.simulation.clusters.node import address_of, key_of
 from tests.simulation.clusters.world import NetworkWorld
 from tests.simulation.faults import Faults
+from tests.simulation.harness import first_disks
 from tests.simulation.tokens import token_traffic
 from tests.simulation.traffic import draw_splits
 

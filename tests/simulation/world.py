@@ -11,19 +11,17 @@ from collections.abc import Callable, Sequence, Set
 from dataclasses import dataclass
 from functools import cached_property, partial
 from hashlib import blake2b
-from heapq import heappop, heappush
 from random import Random
 from typing import Any, Final
 
 from quarkparsec.broker.broker import TicketEnding
-from quarkparsec.chain.genesis import Genesis, Shuffle
+from quarkparsec.chain.genesis import Shuffle
 from quarkparsec.primitives.effects import STOPPED, Stopwatch
 from quarkparsec.root import states as root_states
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.states import LinkDown, LinkUp
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard import events as shard_events
-from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.machine import ShardMachine
 from quarkparsec.shard.states import InDoubt, Settling, Splitting, Storing
 from quarkparsec.types import ShardId
@@ -34,6 +32,7 @@ from tests.simulation.clients import Clients
 from tests.simulation.disk import Disk
 from tests.simulation.faults import Faults, draw_faults
 from tests.simulation.halves import Halves, small_pieces
+from tests.simulation.harness import VirtualClock, boot_shard
 from tests.simulation.hogs import fast_clock, with_beggars, with_hogs
 from tests.simulation.lookups import Lookups
 from tests.simulation.network import Network
@@ -89,7 +88,7 @@ class Outcome:
     virtual_ms: int
 
 
-class World:
+class World(VirtualClock):
     """One run."""
 
     has_lookups = True
@@ -127,16 +126,14 @@ class World:
         `crashes`: (process, step) pairs at which a process crashes for certain. `insists`: whether the operator asks
         again if a restarted master has forgotten a split.
         """
+        super().__init__()
         self.random: Final = Random(seed)
         self.faults = faults or draw_faults(self.random)
-        self.now_ms = 1_000
         self._calm_since_ms = self.now_ms
         """Only meaningful if the faults are calm."""
         self.events = 0
         self.crashes = 0
         self._planned_crashes: Final = crashes
-        self._queue: list[tuple[int, int, Callable[[], None]]] = []
-        self._sequence = 0
         self._trace: Final = blake2b(digest_size=8)
         greed = Random(f"greed {seed}")
         self._changer: Final = RuleChanger(self, seed, may_change_rules or traffic is None)
@@ -207,7 +204,7 @@ class World:
         self._waits = Waits()
 
     def _put(self, shard_id: ShardId, disk: Disk) -> Process:
-        boot = partial(_boot_shard, self._machines, self.genesis, shard_id)
+        boot = partial(boot_shard, self.genesis, shard_id, machine=self._machines.shard)
         process = Process(self, f"shard {shard_id}", disk, boot)
         self.shards[shard_id], self._disks[shard_id] = process, disk
         return process
@@ -259,11 +256,6 @@ class World:
         for process in (self.master, *self.shards.values()):
             self.at(self.random.randint(0, 50) + self.now_ms, process.start)
 
-    def at(self, at_ms: int, act: Callable[[], None]) -> None:
-        """Schedule an action. Actions for the same time run in the order in which they were scheduled."""
-        self._sequence += 1
-        heappush(self._queue, (at_ms, self._sequence, act))
-
     def watch(self, at_ms: int, act: Callable[[], None]) -> None:
         """Schedule an action that only reads. It doesn't count as an event, so it doesn't shorten the phase with
         faults."""
@@ -274,11 +266,9 @@ class World:
 
         self.at(at_ms, uncounted)
 
-    def _next(self) -> None:
-        self.now_ms, sequence, act = heappop(self._queue)
+    def _before_action(self, sequence: int) -> None:
         self.note(f"{self.now_ms} {sequence}".encode())
         self.events += 1
-        act()
 
     def note(self, what: bytes) -> None:
         """Add something to the trace."""
@@ -424,12 +414,6 @@ class World:
             require(self.checker.nonce(sender) == nonce, "an account's nonces have a gap")
         self.clients.check()
         self.checker.finish()
-
-
-def _boot_shard(
-    machines: Machines, genesis: Genesis, shard_id: ShardId, disk: Disk
-) -> ShardMachine:
-    return machines.shard(genesis, shard_id, disk, open_shard(disk, genesis, shard_id))
 
 
 def simulate(

@@ -18,8 +18,8 @@ from quarkparsec.network.block_range import BlockRange
 from quarkparsec.primitives.progress import untracked
 from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.root.genesis import genesis_root_block
-from tests.simulation.clusters.cluster import first_disks
 from tests.simulation.clusters.node import address_of, key_of
+from tests.simulation.harness import first_disks
 from tests.simulation.theft.blocks import RETIRED, forge_of
 
 

@@ -7,9 +7,9 @@ from quarkparsec.primitives.effects import Effects
 from quarkparsec.root.importing.importer import Importer
 from quarkparsec.root.signers.role import NetworkSettings, Role
 from quarkparsec.root.store import RootStore
-from tests.simulation.clusters.cluster import first_disks
 from tests.simulation.clusters.forger import honest, honest_block
 from tests.simulation.clusters.node import address_of, key_of
+from tests.simulation.harness import first_disks
 
 
 def role_with(names, sources=(), range_count=0, early=None):

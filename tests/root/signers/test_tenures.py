@@ -15,10 +15,10 @@ from quarkparsec.network.tenure_exchange import highest_of
 from quarkparsec.root.signers.authority import Authority
 from quarkparsec.root.signers.tenures import Tenures, admitting
 from quarkparsec.root.store import TENURE_ROW, portable_rows
-from tests.simulation.clusters.cluster import first_disks
 from tests.simulation.clusters.consortium import members_named
 from tests.simulation.clusters.forger import honest, honest_block, signed
 from tests.simulation.clusters.node import address_of, key_of
+from tests.simulation.harness import first_disks
 
 
 def block(number, producer="A", owner="owner", parent=None, time=0):

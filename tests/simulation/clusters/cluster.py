@@ -1,14 +1,10 @@
 """A further cluster of a simulation, with a master, shards and a network of its own. Its processes crash, too."""
 
-from heapq import heappop, heappush
-from itertools import count
+from functools import partial
 from random import Random
 
 from quarkparsec.primitives.effects import STOPPED
-from quarkparsec.primitives.store import MemoryStore
-from quarkparsec.root.genesis import first_batch
 from quarkparsec.root.states import LinkDown, LinkUp
-from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.events import SplitDatabase, SplitPool
 from quarkparsec.shard.machine import ShardMachine
 from quarkparsec.shard.states import Settling, Splitting
@@ -17,9 +13,9 @@ from tests.simulation.clusters.node import Node
 from tests.simulation.disk import Disk
 from tests.simulation.faults import Faults
 from tests.simulation.halves import Halves
+from tests.simulation.harness import VirtualClock, boot_shard, first_disks
 from tests.simulation.network import Network
 from tests.simulation.process import Process
-from tests.simulation.scenery import SLAVES
 from tests.simulation.world import World
 
 
@@ -48,11 +44,7 @@ class Cluster:
         self._stage.watch(at_ms, act)
 
     def add_shard(self, shard_id, disk):
-        genesis = self._stage.genesis
-
-        def boot(disk):
-            return ShardMachine(genesis, shard_id, disk, open_shard(disk, genesis, shard_id))
-
+        boot = partial(boot_shard, self._stage.genesis, shard_id)
         self.shards[shard_id] = Process(self, f"{self.node.name} shard {shard_id}", disk, boot)
         self._restart_soon(self.shards[shard_id])
 
@@ -121,31 +113,20 @@ class Cluster:
                 self.master.step(kind(shard_id))
 
 
-def first_disks(genesis):
-    shards = [MemoryStore() for _ in range(genesis.shard_count)]
-    for shard_id, store in enumerate(shards):
-        open_shard(store, genesis, shard_id)
-    return MemoryStore(first_batch(genesis, SLAVES)), shards
-
-
-class Stage:
+class Stage(VirtualClock):
     """A clock for clusters whose sources are scripted."""
 
     has_liar = True
 
     def __init__(self, genesis, seed=0, faults=None):
+        super().__init__()
         self.genesis, self.random, self.faults = genesis, Random(seed), faults or Faults()
-        self.now_ms, self.nodes, self.network = 1_000, {}, Network(self)
+        self.nodes, self.network = {}, Network(self)
         self.shown_blocks = []
-        self._queue, self._sequence = [], count()
 
     def watch(self, at_ms, act):
-        heappush(self._queue, (at_ms, next(self._sequence), act))
-
-    at = watch
-
-    def note(self, _):
-        """Nothing is traced."""
+        """Schedule `act` for the time `at_ms`. Unlike in `World`, no events are counted, so this is `at`."""
+        self.at(at_ms, act)
 
     def shown(self, _, block):
         self.shown_blocks.append(block)
@@ -155,8 +136,7 @@ class Stage:
         deadline_ms = self.now_ms + limit_ms
         while not holds():
             require(self.now_ms <= deadline_ms, f"no liveness: {self._complaints()}")
-            self.now_ms, _, act = heappop(self._queue)
-            act()
+            self._next()
 
     def run_for(self, duration_ms):
         end_ms = self.now_ms + duration_ms

@@ -1,7 +1,8 @@
 """The real machines of a master and its shards, with one queue of work. Nothing is lost or late.
 
 An error stops a machine, as in `cluster.runtime.driver`, and it is opened again when `quarkparsec.shard.failure` says
-so.
+so. That is why this has a driver of its own: in `tests.simulation.process`, an error ends the test, and every step
+takes time. Here, the steps run in the order in which they were caused, so a test can count them and let any one fail.
 """
 
 from collections import deque
@@ -24,13 +25,11 @@ from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.signers.role import NetworkSettings
 from quarkparsec.root.states import ClockRead, LinkUp, Refuted
 from quarkparsec.root.store import RootStore
-from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.blocks.splitting import half_batch
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.events import DatabaseSplit, RoundFailed, RunsUndone, SplitDatabase
 from quarkparsec.shard.failure import judge
 from quarkparsec.shard.head_log import HeadLog
-from quarkparsec.shard.machine import ShardMachine
 from quarkparsec.shard.states import Idle
 from quarkparsec.state.stored import decode_account
 from quarkparsec.state.tables import ACCOUNT, STORAGE
@@ -38,8 +37,8 @@ from quarkparsec.types import home_key
 from quarkparsec.wire.epoch import Down, HeadAdvanced
 from quarkparsec.wire.lanes import LaneMessages
 from tests.serializability.violation import require
-from tests.simulation.clusters.cluster import first_disks
 from tests.simulation.clusters.node import key_of
+from tests.simulation.harness import boot_shard, first_disks
 
 MASTER = "master"
 PATIENCE_MS = 200_000
@@ -219,7 +218,7 @@ class Cluster:
         if name == MASTER:
             machine = RootMachine(genesis, disk, None, self._settings)
         else:
-            machine = ShardMachine(genesis, name, disk, open_shard(disk, genesis, name))
+            machine = boot_shard(genesis, name, disk)
         self.machines[name] = machine
         self._later(name, partial(machine.start, self.now_ms))
         self._give(MASTER, ClockRead(0) if name == MASTER else LinkUp(name))

@@ -19,6 +19,7 @@ from quarkparsec.types import ShardId
 from tests.serializability.violation import require
 from tests.simulation.disk import Disk
 from tests.simulation.faults import Faults
+from tests.simulation.harness import boot_shard
 from tests.simulation.process import Process
 from tests.simulation.slow.hosts import (
     Processor,
@@ -30,7 +31,7 @@ from tests.simulation.slow.hosts import (
 from tests.simulation.slow.progress import Progress, check_none_is_dropped, check_receipts
 from tests.simulation.slow.traffic import walking_traffic
 from tests.simulation.traffic import NO_SPLITS, Traffic
-from tests.simulation.world import Machines, World, _boot_shard
+from tests.simulation.world import Machines, World
 
 ROW: Final = 2
 """Transactions of each sender at the beginning, and those that a sender who goes on has under way."""
@@ -78,7 +79,7 @@ class SlowWorld(World):
         self.network = SlowNetwork(self)
 
     def _put(self, shard_id: ShardId, disk: Disk) -> Process:
-        boot = partial(_boot_shard, self._machines, self.genesis, shard_id)
+        boot = partial(boot_shard, self.genesis, shard_id, machine=self._machines.shard)
         process = SlowProcess(self, f"shard {shard_id}", disk, boot)
         self.shards[shard_id], self._disks[shard_id] = process, disk
         return process
