@@ -33,7 +33,7 @@ GAS_LIMIT = 12_000_000
 PREVRANDAO = keccak(b"seed")
 
 
-class Holding(NamedTuple):
+class AccountContents(NamedTuple):
     """An account with all its contents. Zero slots are left out."""
 
     nonce: int = 0
@@ -46,7 +46,7 @@ class BlockCase(NamedTuple):
     """The input of a block."""
 
     fork: Fork
-    holdings: Mapping[bytes, Holding]
+    holdings: Mapping[bytes, AccountContents]
     transactions: tuple[bytes, ...]
 
 
@@ -64,7 +64,7 @@ class Ended(NamedTuple):
     rejected: tuple[int, ...]
     """The indexes of the transactions that can't be in the block."""
     executed: tuple[Executed, ...]
-    holdings: Mapping[bytes, Holding]
+    holdings: Mapping[bytes, AccountContents]
     state_root: bytes
     receipts_root: bytes
     transactions_root: bytes
@@ -139,7 +139,7 @@ def _ended(
             )
             for receipt in receipts
         ),
-        {recipient: holding_of(state, recipient) for recipient in state.accounts},
+        {recipient: contents_of_account(state, recipient) for recipient in state.accounts},
         state.ethereum_root(),
         ordered_root([receipt.encode() for receipt in receipts]),
         ordered_root([transaction.raw for transaction, _ in included]),
@@ -147,11 +147,11 @@ def _ended(
     )
 
 
-def holding_of(state: DictState, recipient: Recipient) -> Holding:
+def contents_of_account(state: DictState, recipient: Recipient) -> AccountContents:
     account = state.accounts[recipient]
     words = state.slots[recipient].items()
     storage = {int.from_bytes(slot, "big"): word for slot, word in words if word}
-    return Holding(
+    return AccountContents(
         account.nonce,
         account.balance,
         state.codes[account.code_hash] if account.has_code else b"",

@@ -15,13 +15,13 @@ from quarkparsec.chain.transaction import ACCESS_LIST, DYNAMIC_FEE, LEGACY, SET_
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.secp256k1 import public_key_of, signer_of
 from quarkparsec.state.account import DELEGATION_PREFIX
-from tests.conformance.block_case import GAS_LIMIT, BlockCase, Holding
+from tests.conformance.block_case import GAS_LIMIT, AccountContents, BlockCase
 from tests.conformance.random_programs import Generator
 from tests.runners.scene import BASE_FEE, CHAIN_ID, ETHER
 
 A, B = b"\xaa" * 20, b"\xbb" * 20
 SYSTEM_CONTRACTS: Final = {
-    bytes.fromhex(at): Holding(nonce=1, code=b"\x00")
+    bytes.fromhex(at): AccountContents(nonce=1, code=b"\x00")
     for at in (
         "00000961ef480eb55e80d19ad83579a64c007002",
         "0000bbddc7ce488642fb579f8b00f3a590007251",
@@ -82,21 +82,21 @@ class RandomBlock:
             self._fork, self._holdings(), tuple(self._transaction() for _ in range(count))
         )
 
-    def _holdings(self) -> dict[bytes, Holding]:
+    def _holdings(self) -> dict[bytes, AccountContents]:
         code = self._dice.choice((b"", b"", DELEGATION_PREFIX + A, b"\x00"))
         return {
             **{at: self._contract() for at in (A, B)},
-            self._rich.recipient: Holding(balance=ETHER),
-            self._poor.recipient: Holding(balance=self._dice.choice((1, 10**6, 10**8))),
-            self._keeper.recipient: Holding(balance=ETHER, code=code),
+            self._rich.recipient: AccountContents(balance=ETHER),
+            self._poor.recipient: AccountContents(balance=self._dice.choice((1, 10**6, 10**8))),
+            self._keeper.recipient: AccountContents(balance=ETHER, code=code),
             **SYSTEM_CONTRACTS,
         }
 
-    def _contract(self) -> Holding:
+    def _contract(self) -> AccountContents:
         storage = {
             slot: self._dice.randint(1, 3) for slot in range(3) if self._dice.random() < 0.5
         }
-        return Holding(1, self._dice.choice((0, 0, 9)), self._programs.program(), storage)
+        return AccountContents(1, self._dice.choice((0, 0, 9)), self._programs.program(), storage)
 
     def _transaction(self) -> bytes:
         dice = self._dice

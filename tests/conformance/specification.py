@@ -21,7 +21,7 @@ import pytest
 import rlp
 
 from tests.conformance import block_case
-from tests.conformance.block_case import BlockCase, Ended, Executed, Holding
+from tests.conformance.block_case import AccountContents, BlockCase, Ended, Executed
 from tests.patience import PATIENCE_S, wait_for
 from tests.runners.scene import BASE_FEE, CHAIN_ID, COINBASE
 
@@ -135,7 +135,7 @@ def _listed(transactions: Sequence[bytes]) -> bytes:
     return bytes(rlp.encode(listed))
 
 
-def _described(holding: Holding) -> dict[str, Any]:
+def _described(holding: AccountContents) -> dict[str, Any]:
     return {
         "nonce": hex(holding.nonce),
         "balance": hex(holding.balance),
@@ -144,10 +144,10 @@ def _described(holding: Holding) -> dict[str, Any]:
     }
 
 
-def _holding(account: dict[str, Any]) -> Holding:
+def _holding(account: dict[str, Any]) -> AccountContents:
     storage = {int(slot, 16): int(word, 16) for slot, word in account.get("storage", {}).items()}
     nonce, balance = int(account.get("nonce", "0x0"), 16), int(account.get("balance", "0x0"), 16)
-    return Holding(nonce, balance, _octets(account.get("code", "0x")), storage)
+    return AccountContents(nonce, balance, _octets(account.get("code", "0x")), storage)
 
 
 def _executed(receipt: dict[str, Any]) -> Executed:

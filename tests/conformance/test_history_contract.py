@@ -11,7 +11,7 @@ from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.history_contract import HISTORY_ADDRESS, HISTORY_CODE
 from quarkparsec.types import Address, Recipient, home_key
 from tests.conformance import block_case
-from tests.conformance.block_case import BlockCase, Holding, block_hash
+from tests.conformance.block_case import AccountContents, BlockCase, block_hash
 from tests.conformance.random_blocks import SYSTEM_CONTRACTS, Wallet
 from tests.conformance.specification import Specification, needed
 from tests.reshard.shards import CHAIN, Shards
@@ -66,13 +66,13 @@ def cluster(contract: Recipient, code: bytes, since: int, balance: int, any_key:
     return shards
 
 
-def stored_contract(since: int, number: int, balance: int) -> Holding:
+def stored_contract(since: int, number: int, balance: int) -> AccountContents:
     """The contract before block `number`, with the slots that the programs can reach."""
     written = range(max(since - 1, number - 1 - RING), number - 1)
     reached = {(number - back) % RING for back in BACKS}
     ring = {each % RING: each for each in written if each % RING in reached}
     storage = {slot: int.from_bytes(block_hash(each), "big") for slot, each in ring.items()}
-    return Holding(1, balance, HISTORY_CODE, storage)
+    return AccountContents(1, balance, HISTORY_CODE, storage)
 
 
 @pytest.mark.parametrize(
@@ -96,13 +96,13 @@ def test_programs_see_the_specified_contract(
         contract, code = Recipient(b"\xca" * 19 + bytes([number % 4 + index])), assemble(program)
         shards = cluster(contract, code, since, balance, any_key)
         shards.epoch = number - 1
-        wish = Wish(SENDER, contract)
-        ours = shards.send(shards.sign(wish), wish)
+        intent = Wish(SENDER, contract)
+        ours = shards.send(shards.sign(intent), intent)
         assert ours is not None
         monkeypatch.setattr(block_case, "NUMBER", shards.epoch)
         holdings = SYSTEM_CONTRACTS | {
-            SENDER: Holding(balance=ETHER),
-            contract: Holding(1, 100, code),
+            SENDER: AccountContents(balance=ETHER),
+            contract: AccountContents(1, 100, code),
             HISTORY_ADDRESS: stored_contract(since, shards.epoch, balance),
         }
         raw = WALLET.sign(DYNAMIC_FEE, [CHAIN_ID, 0, 1, 100, GAS, contract, 0, b"", []])

@@ -16,7 +16,7 @@ import pytest
 from quarkparsec.chain.fork import FORKS, Fork
 from quarkparsec.chain.transaction import DYNAMIC_FEE
 from tests.chain.blocks import header
-from tests.conformance.block_case import BlockCase, Ended, Holding, run
+from tests.conformance.block_case import AccountContents, BlockCase, Ended, run
 from tests.conformance.precompile_inputs import INPUTS, draw_input
 from tests.conformance.random_blocks import SYSTEM_CONTRACTS, RandomBlock, Wallet
 from tests.conformance.specification import PYTHON, Specification, needed
@@ -76,7 +76,7 @@ def calls_of_all_precompiles(seed: int, fork: Fork) -> BlockCase:
 def calls_of(inputs: list[tuple[int, bytes]], fork: Fork) -> BlockCase:
     wallet = Wallet("caller")
     callers = {number: b"\xca" * 18 + number.to_bytes(2, "big") for number, _ in inputs}
-    holdings = {at: Holding(1, code=caller_of(number)) for number, at in callers.items()}
+    holdings = {at: AccountContents(1, code=caller_of(number)) for number, at in callers.items()}
     transactions = [
         wallet.sign(
             DYNAMIC_FEE,
@@ -84,7 +84,7 @@ def calls_of(inputs: list[tuple[int, bytes]], fork: Fork) -> BlockCase:
         )
         for nonce, (number, data) in enumerate(inputs)
     ]
-    accounts = holdings | SYSTEM_CONTRACTS | {wallet.recipient: Holding(balance=ETHER)}
+    accounts = holdings | SYSTEM_CONTRACTS | {wallet.recipient: AccountContents(balance=ETHER)}
     return BlockCase(fork, accounts, tuple(transactions))
 
 

@@ -121,7 +121,7 @@ def programs(draw: st.DrawFn, contract: Recipient | None = None) -> bytes:
 
 
 @st.composite
-def wishes(draw: st.DrawFn, has_abroad: bool) -> Wish:
+def intents(draw: st.DrawFn, has_abroad: bool) -> Wish:
     """One transaction. `has_abroad`: whether some accounts have keys other than their homes'."""
     kinds = ["call", "call", "call", "vault", "pay", "create", "deploy", "own key", "authorize"]
     kind = draw(st.sampled_from([*kinds, "abroad", "native"] if has_abroad else kinds))

@@ -43,7 +43,7 @@ from quarkparsec.types import (
 )
 from tests.reshard.signing import CHAIN_ID, Wish
 from tests.shard.rounds import RoundHarness, genesis_context, genesis_store
-from tests.shard.shuffling import Shuffling
+from tests.shard.shuffling import ShufflingNetwork
 
 CHAIN: Final = genesis_context(CHAIN_ID)
 """The chain's parameters, and the start of its clock."""
@@ -178,10 +178,10 @@ class Shards(RoundHarness):
 
     # --- one transaction
 
-    def sign(self, wish: Wish) -> Transaction:
+    def sign(self, intent: Wish) -> Transaction:
         """Sign with the sender's next nonce."""
-        origin = home_key(wish.sender) if wish.key is None else wish.key
-        return wish.sign(self.nonce(wish.sender, origin))
+        origin = home_key(intent.sender) if intent.key is None else intent.key
+        return intent.sign(self.nonce(intent.sender, origin))
 
     def candidate(self, transaction: Transaction, frame_key: ShardKey | None = None) -> Candidate:
         """The candidate that a gateway would send. `frame_key`: what it reads from an access list."""
@@ -194,9 +194,9 @@ class Shards(RoundHarness):
         key = self._key_of_contract(to)
         return Candidate(transaction, home_key(to) if key is None else key, key is not None)
 
-    def send(self, transaction: Transaction, wish: Wish) -> Ending | None:
+    def send(self, transaction: Transaction, intent: Wish) -> Ending | None:
         """Run rounds until a transaction is executed. Returns None if it is invalid or dropped."""
-        candidate: Candidate | None = self.candidate(transaction, wish.frame_key)
+        candidate: Candidate | None = self.candidate(transaction, intent.frame_key)
         if self.takes_turns:
             candidate = replace(candidate, stage=Stage.NEEDS_TURN)
         while candidate is not None:
@@ -219,7 +219,7 @@ class Shards(RoundHarness):
         turn = next(
             (self.origin_of(candidate) for candidate in sent if candidate.wants_turn), None
         )
-        self.waiting = self.run_round(sent, Shuffling(Random(0)), turn=turn).learned
+        self.waiting = self.run_round(sent, ShufflingNetwork(Random(0)), turn=turn).learned
         return next((end for work in self.worklists.values() for end in work.draft.endings), None)
 
     # --- inside

@@ -44,8 +44,8 @@ def world(look: str, gas: int, target: Recipient) -> Shards:
 
 def call(shards: Shards) -> Ending:
     """Call the caller, from an account that the split doesn't move."""
-    wish = Wish(RICH[0], HERE)
-    ending = shards.copy().send(shards.sign(wish), wish)
+    intent = Wish(RICH[0], HERE)
+    ending = shards.copy().send(shards.sign(intent), intent)
     assert ending is not None
     return ending
 

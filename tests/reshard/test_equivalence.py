@@ -43,22 +43,22 @@ class Split(NamedTuple):
 def run_whole(shards: Shards, wanted: list[Wish]) -> Run:
     """Execute all transactions that can be executed."""
     executed = []
-    for wish in wanted:
-        transaction = shards.sign(wish)
-        ending = shards.send(transaction, wish)
+    for intent in wanted:
+        transaction = shards.sign(intent)
+        ending = shards.send(transaction, intent)
         if ending is not None:
-            executed.append((wish, transaction, ending))
+            executed.append((intent, transaction, ending))
     return Run(shards, executed)
 
 
 def check_split(shards: Shards, whole: Run, split: Split) -> None:
     """Check that a split between transactions changes neither their results nor the state that they leave."""
     with patch.object(visibility, "SWEEP_ENTRIES_MAX", split.entries):
-        for index, (wish, transaction, ending) in enumerate(whole.executed):
+        for index, (intent, transaction, ending) in enumerate(whole.executed):
             if index == split.before:
                 for _ in range(split.times):
                     shards.split()
-            assert shards.send(transaction, wish) == ending, (index, wish)
+            assert shards.send(transaction, intent) == ending, (index, intent)
     assert shards.own() == whole.shards.own()
 
 
@@ -76,7 +76,7 @@ def test_random_programs_have_the_same_results_whenever_shards_split(
     vault: bytes,
     split: Split,
 ) -> None:
-    wanted = data.draw(st.lists(programs.wishes(has_abroad=count > 1), min_size=1, max_size=12))
+    wanted = data.draw(st.lists(programs.intents(has_abroad=count > 1), min_size=1, max_size=12))
     shards = Shards(count, entries(codes, vault, has_abroad=count > 1))
     whole = run_whole(shards.copy(), wanted)
     check_split(shards, whole, split)

@@ -36,7 +36,7 @@ def world() -> Shards:
     return Shards(2, entries(dict.fromkeys(CONTRACTS, COUNTS), COUNTS, has_abroad=True))
 
 
-def wishes() -> Iterator[Wish]:
+def intents() -> Iterator[Wish]:
     """One transaction of each kind."""
     for key in KEYS:
         home, there = RICH[key], ABROAD[key]
@@ -56,10 +56,10 @@ def wishes() -> Iterator[Wish]:
 def executed(shards: Shards) -> list[Transaction]:
     """Execute them all once."""
     transactions = []
-    for wish in wishes():
-        transaction = shards.sign(wish)
-        ending = shards.send(transaction, wish)
-        assert ending is not None, wish
+    for intent in intents():
+        transaction = shards.sign(intent)
+        ending = shards.send(transaction, intent)
+        assert ending is not None, intent
         transactions.append(transaction)
     return transactions
 
@@ -104,8 +104,8 @@ def test_an_old_authorization_has_no_effect_on_any_shard(most: int) -> None:
             old = signer.authorize(Recipient(bytes(20)), 0)
             for key in (*KEYS, home_key(signer.recipient)):
                 for to in (signer.recipient, CONTRACTS[2 * (key % 4)]):
-                    wish = Wish(RICH[key % 4], to, authorizations=(old,))
-                    assert shards.send(shards.sign(wish), wish) is not None
+                    intent = Wish(RICH[key % 4], to, authorizations=(old,))
+                    assert shards.send(shards.sign(intent), intent) is not None
     assert before == {each: authority(shards, each) for each in before}
     for state in shards.states.values():
         for each in before:

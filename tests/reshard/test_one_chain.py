@@ -64,20 +64,20 @@ def compare(
     chain = CHAIN._replace(spread_contracts=True, children_at_home=at_home)
     one, many = (Shards(each, genesis, chain) for each in (1, count))
     many.takes_turns = takes_turns
-    for index, wish in enumerate(wanted):
+    for index, intent in enumerate(wanted):
         if index == split:
             many.split()
-        transaction = one.sign(wish)
-        ours, plain = many.send(transaction, wish), one.send(transaction, wish)
-        require(ours == plain, f"{wish}: one shard says {plain}, and many say {ours}")
-        assert not spread or unspread.send(transaction, wish) == plain, (index, wish)
-        assert many.own() == one.own(), (index, wish)
+        transaction = one.sign(intent)
+        ours, plain = many.send(transaction, intent), one.send(transaction, intent)
+        require(ours == plain, f"{intent}: one shard says {plain}, and many say {ours}")
+        assert not spread or unspread.send(transaction, intent) == plain, (index, intent)
+        assert many.own() == one.own(), (index, intent)
 
 
 @settings(max_examples=ROUNDS, deadline=None, suppress_health_check=list(HealthCheck))
 @given(
     st.tuples(
-        st.lists(programs.wishes(has_abroad=False), min_size=1, max_size=8),
+        st.lists(programs.intents(has_abroad=False), min_size=1, max_size=8),
         st.sampled_from([2, 4, 8]),
         st.none() | st.integers(0, 7),
         programs.codes(),

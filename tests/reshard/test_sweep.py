@@ -48,8 +48,8 @@ def world(count: int = 1) -> Shards:
     shards = Shards(count, entries(codes, STORES, has_abroad=count > 1))
     for number, contract in enumerate(CONTRACTS):
         for word in range(1, 3 + number):
-            wish = Wish(RICH[number % 4], contract, data=word.to_bytes(32, "big"))
-            ending = shards.send(shards.sign(wish), wish)
+            intent = Wish(RICH[number % 4], contract, data=word.to_bytes(32, "big"))
+            ending = shards.send(shards.sign(intent), intent)
             assert ending is not None
             assert ending.status == 1
     return shards
@@ -186,8 +186,8 @@ def test_new_storage_is_not_mixed_with_garbage_at_the_same_address() -> None:
         for who, account in shards.entries(ShardId(0)).items()
         if account.has_code and account.nonce == 5 and account.shard_key == 1
     )
-    wish = Wish(RICH[1], who, data=(3).to_bytes(32, "big"))
-    ending = shards.send(shards.sign(wish), wish)
+    intent = Wish(RICH[1], who, data=(3).to_bytes(32, "big"))
+    ending = shards.send(shards.sign(intent), intent)
     assert ending is not None
     shards.split()
     store, state = shards.stores[ShardId(0)], shards.states[ShardId(0)]

@@ -6,13 +6,13 @@ from quarkparsec.root.genesis import open_root_chain
 from quarkparsec.root.store import term_batch
 from quarkparsec.versions import FORMAT_ROW
 from quarkparsec.wire import epoch as wire
-from tests.root.two_shards import GENESIS, HOME, OTHER, SLAVES, Driven
+from tests.root.two_shards import GENESIS, HOME, OTHER, SLAVES, DrivenMaster
 
 MORE_GAS = RuleChange(0, gas_limit=2 * GENESIS.gas_limit)
 
 
 def joined(store=None):
-    driven = Driven(store)
+    driven = DrivenMaster(store)
     driven.join_all()
     return driven
 

@@ -18,7 +18,7 @@ from quarkparsec.root.store import RootStore
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire import epoch as wire
 from quarkparsec.wire.amounts import from_amount
-from tests.root.two_shards import GENESIS, HOME, OTHER, Driven
+from tests.root.two_shards import GENESIS, HOME, OTHER, DrivenMaster
 
 STATES = {
     states.Starting,
@@ -29,8 +29,8 @@ STATES = {
 }
 
 
-def joined() -> Driven:
-    driven = Driven()
+def joined() -> DrivenMaster:
+    driven = DrivenMaster()
     driven.join_all()
     return driven
 
@@ -39,7 +39,7 @@ def working(shard_id: ShardId) -> wire.Working:
     return wire.Working(shard_id, 1)
 
 
-def sealing() -> tuple[Driven, wire.Open, wire.Open]:
+def sealing() -> tuple[DrivenMaster, wire.Open, wire.Open]:
     """An epoch whose lanes have ended, with tips of 3 and 4."""
     driven = joined()
     driven.work(OTHER, after_ms=0)
@@ -52,7 +52,7 @@ def sealing() -> tuple[Driven, wire.Open, wire.Open]:
 
 
 def test_no_shard_runs_a_transaction_before_the_start_block_is_made() -> None:
-    driven = Driven(start_block=3)
+    driven = DrivenMaster(start_block=3)
     for shard_id in (HOME, OTHER):
         driven.join(shard_id)
     for _ in range(4):
@@ -70,8 +70,8 @@ def test_the_table_of_moves_is_total() -> None:
 
 
 def test_no_message_is_sent_before_the_term_is_durable() -> None:
-    driven = Driven()
-    again = Driven.__new__(Driven)
+    driven = DrivenMaster()
+    again = DrivenMaster.__new__(DrivenMaster)
     again.__dict__.update(driven.__dict__, said=[], holding=True, held=[])
     again.carry_out(again.machine.start(0))
     assert again.said == []
@@ -93,9 +93,9 @@ def test_timestamps_follow_steps_of_the_wall_clock_without_delaying_epochs() -> 
 
 
 def test_each_start_has_a_new_term() -> None:
-    first = Driven()
+    first = DrivenMaster()
     assert first.machine.term == 1
-    assert Driven(first.store).machine.term == 2
+    assert DrivenMaster(first.store).machine.term == 2
 
 
 def test_an_epoch_is_committed_when_its_root_block_is_durable() -> None:
@@ -131,7 +131,7 @@ def test_a_shard_without_work_is_carried_over() -> None:
 
 
 def test_tips_are_kept_while_the_coinbases_home_is_absent() -> None:
-    driven = Driven()
+    driven = DrivenMaster()
     driven.join(OTHER)
     driven.catch_up(OTHER)
     (opened,) = driven.work(OTHER, after_ms=0)
@@ -157,7 +157,7 @@ def test_no_epoch_opens_while_a_shard_must_catch_up() -> None:
 
 
 def test_a_shard_that_missed_a_commit_while_joining_gets_it_at_once() -> None:
-    driven = Driven()
+    driven = DrivenMaster()
     driven.join(OTHER)
     driven.catch_up(OTHER)
     (opened,) = driven.work(OTHER, after_ms=0)
@@ -323,7 +323,7 @@ def test_a_sweep_that_goes_back_excludes_the_shard() -> None:
 
 
 def test_a_shard_that_has_not_joined_is_only_invited() -> None:
-    driven = Driven()
+    driven = DrivenMaster()
     (invite,) = driven.work(HOME)
     assert isinstance(invite, wire.Invite)
     (invite,) = driven.give(LinkUp(HOME))
@@ -331,7 +331,7 @@ def test_a_shard_that_has_not_joined_is_only_invited() -> None:
 
 
 def test_a_shard_of_another_chain_is_ignored() -> None:
-    driven = Driven()
+    driven = DrivenMaster()
     join = wire.Join(HOME, wire.JoinAttempt(1, 1), bytes(32), Epoch(0), bytes(32), None)
     assert driven.give(join) == []
 
@@ -339,7 +339,7 @@ def test_a_shard_of_another_chain_is_ignored() -> None:
 def test_a_master_whose_chain_has_lost_its_end_stops() -> None:
     join = wire.Join(HOME, wire.JoinAttempt(1, 1), GENESIS.hash, Epoch(7), bytes(32), None)
     with pytest.raises(Corrupt, match="applied block 7, but the root chain ends at block 0"):
-        Driven().give(join)
+        DrivenMaster().give(join)
 
 
 def test_an_older_join_attempt_is_ignored() -> None:
@@ -351,7 +351,7 @@ def test_a_restarted_master_continues_its_root_chain() -> None:
     driven, home, other = sealing()
     driven.give(driven.sealed(home, tips=3))
     driven.give(driven.sealed(other, tips=4))
-    again = Driven(driven.store)
+    again = DrivenMaster(driven.store)
     assert again.machine.head.hash == driven.machine.head.hash
     (welcome,) = again.join(HOME)
     assert isinstance(welcome, wire.Welcome)
@@ -359,9 +359,9 @@ def test_a_restarted_master_continues_its_root_chain() -> None:
 
 
 def test_no_epoch_is_skipped_and_no_round_reused_after_restarts() -> None:
-    store, rounds = Driven().store, []
+    store, rounds = DrivenMaster().store, []
     for restart in range(4):
-        driven = Driven(store)
+        driven = DrivenMaster(store)
         driven.join_all()
         first, *_ = driven.work(HOME, after_ms=0)
         driven.join(HOME, number=2)  # aborts the attempt

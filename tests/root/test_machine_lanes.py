@@ -14,14 +14,14 @@ from quarkparsec.types import ShardId
 from quarkparsec.wire import epoch as wire
 from quarkparsec.wire.amounts import from_amount
 from tests.root.changing_rules import of_an_older_release
-from tests.root.two_shards import HOME, OTHER, Driven, lane_of
+from tests.root.two_shards import HOME, OTHER, DrivenMaster, lane_of
 
 TWO = (HOME, OTHER)
 
 
-def at_work(*shards: ShardId) -> tuple[Driven, list[wire.FromMaster]]:
+def at_work(*shards: ShardId) -> tuple[DrivenMaster, list[wire.FromMaster]]:
     """An epoch with these shards. The coinbase's home always takes part."""
-    driven = Driven()
+    driven = DrivenMaster()
     driven.join_all()
     said = [message for shard_id in shards for message in driven.work(shard_id, after_ms=0)]
     return driven, [each for each in said if isinstance(each, wire.Open)]
@@ -47,7 +47,7 @@ def test_every_joined_shard_is_present_even_if_it_does_not_participate() -> None
 
 
 def test_a_shard_that_has_not_joined_is_not_present() -> None:
-    driven = Driven()
+    driven = DrivenMaster()
     driven.join(HOME)
     driven.catch_up(HOME)
     (opened,) = driven.work(HOME, after_ms=0)
@@ -140,7 +140,7 @@ def test_the_epoch_is_sealed_after_lane_1_unless_a_later_lane_is_requested() -> 
 
 
 def test_an_absent_shard_is_not_enlisted() -> None:
-    driven = Driven()
+    driven = DrivenMaster()
     driven.join(HOME)
     driven.catch_up(HOME)
     (home,) = driven.work(HOME, after_ms=0)
@@ -203,7 +203,7 @@ def test_all_shards_get_ticket_numbers_of_the_same_age() -> None:
 
 
 def test_an_epoch_waits_until_its_tickets_are_durably_reserved() -> None:
-    driven = Driven(holding=True)
+    driven = DrivenMaster(holding=True)
     reservation, term = driven.held
     driven.held = [term]
     driven.persist()
@@ -221,7 +221,7 @@ def test_a_restarted_master_continues_above_all_reserved_numbers() -> None:
     before = granted([home])
     bound = RootStore(driven.store).tickets_bound()
     assert max(before) < bound
-    again = Driven(driven.store)
+    again = DrivenMaster(driven.store)
     again.join_all()
     after = granted(again.work(HOME, after_ms=0))
     assert min(after) >= bound
@@ -229,7 +229,7 @@ def test_a_restarted_master_continues_above_all_reserved_numbers() -> None:
 
 
 def test_tickets_are_reserved_in_large_steps_and_never_run_short() -> None:
-    driven = Driven()
+    driven = DrivenMaster()
     driven.join_all()
     bounds, last = set(), -1
     for number in range(2, 2 + TICKETS_RESERVED // (2 * TICKETS_PER_ROUND) + 10):

@@ -5,12 +5,12 @@ import pytest
 from quarkparsec.errors import Rejected
 from quarkparsec.wire import epoch as wire
 from quarkparsec.wire.replication import ReplicaState
-from tests.root.two_shards import HOME, OTHER, Driven
+from tests.root.two_shards import HOME, OTHER, DrivenMaster
 
 
 def sealing():
     """A master whose round waits for the blocks of both shards, and those blocks."""
-    driven = Driven(replicas=2)
+    driven = DrivenMaster(replicas=2)
     driven.join_all()
     (first,) = driven.work(HOME)
     driven.work(OTHER)

@@ -21,7 +21,7 @@ from quarkparsec.types import Epoch
 from quarkparsec.wire.development import Settings
 from quarkparsec.wire.envelope import Message
 from tests.cluster.steady_loop import run_steadily
-from tests.root.two_shards import GENESIS, HOME, Driven
+from tests.root.two_shards import GENESIS, HOME, DrivenMaster
 
 HEAD = 8_300
 
@@ -32,7 +32,7 @@ def child_of(parent: RootBlock) -> RootBlock:
 
 @pytest.fixture(scope="module")
 def store() -> MemoryStore:
-    driven = Driven()
+    driven = DrivenMaster()
     rows, head = dict(driven.store.scan(b"", b"\xff")), driven.machine.head
     while head.number < HEAD:
         head = child_of(head)

@@ -16,44 +16,46 @@ from quarkparsec.root.store import RootStore
 from quarkparsec.root.topology import Move, SlavePlace
 from quarkparsec.types import ShardId
 from quarkparsec.wire import epoch as wire
-from tests.root.two_shards import GENESIS, HOME, OTHER, Driven
+from tests.root.two_shards import GENESIS, HOME, OTHER, DrivenMaster
 
 THIRD = SlavePlace("third", "127.0.0.1", 7003)
 
 
-def joined(*, holding: bool = False) -> Driven:
-    driven = Driven()
+def joined(*, holding: bool = False) -> DrivenMaster:
+    driven = DrivenMaster()
     driven.join_all()
     driven.holding = holding
     return driven
 
 
-def ask(driven: Driven, act: Callable[..., list[Any]], *arguments: Any) -> list[wire.FromMaster]:
+def ask(
+    driven: DrivenMaster, act: Callable[..., list[Any]], *arguments: Any
+) -> list[wire.FromMaster]:
     """Make an operator's request. Returns the master's messages."""
     before = len(driven.said)
     driven.carry_out(act(driven.now_ms, *arguments))
     return driven.said[before:]
 
 
-def reshard(driven: Driven, shard_count: int = 4) -> list[wire.FromMaster]:
+def reshard(driven: DrivenMaster, shard_count: int = 4) -> list[wire.FromMaster]:
     return ask(driven, driven.machine.reshard, shard_count)
 
 
-def hold(driven: Driven, shard_id: ShardId = OTHER) -> list[wire.FromMaster]:
+def hold(driven: DrivenMaster, shard_id: ShardId = OTHER) -> list[wire.FromMaster]:
     return ask(driven, driven.machine.hold, shard_id)
 
 
-def move(driven: Driven, slave: str = "left") -> list[wire.FromMaster]:
+def move(driven: DrivenMaster, slave: str = "left") -> list[wire.FromMaster]:
     return ask(driven, driven.machine.move, Move(OTHER, slave))
 
 
-def do_epoch(driven: Driven, opened: wire.FromMaster) -> None:
+def do_epoch(driven: DrivenMaster, opened: wire.FromMaster) -> None:
     """Complete the epoch of one shard, including the commit."""
     driven.lane_ended(opened)
     driven.give(driven.sealed(opened))
 
 
-def split() -> Driven:
+def split() -> DrivenMaster:
     driven = joined()
     (opened,) = reshard(driven)
     do_epoch(driven, opened)
@@ -85,12 +87,12 @@ def test_the_root_block_and_the_topology_are_written_atomically() -> None:
     driven.holding = True
     driven.give(driven.sealed(opened))
     assert driven.rearranged == []
-    assert Driven(driven.store).machine.topology.shard_count == 2
+    assert DrivenMaster(driven.store).machine.topology.shard_count == 2
     (write,) = driven.held
     assert write.sync
     driven.persist()
     assert [each.holders for each in driven.rearranged] == [("left", "right", "left", "right")]
-    again = Driven(driven.store).machine
+    again = DrivenMaster(driven.store).machine
     assert again.head.shard_count == again.topology.shard_count == len(again.shards) == 4
 
 
@@ -165,7 +167,7 @@ def test_a_split_happens_in_the_next_attempt_if_one_is_aborted() -> None:
 def test_a_restart_forgets_a_split_that_was_only_requested() -> None:
     driven = joined()
     reshard(driven)
-    again = Driven(driven.store)
+    again = DrivenMaster(driven.store)
     again.join_all()
     (opened,) = again.work(HOME)
     do_epoch(again, opened)
@@ -360,4 +362,4 @@ def test_only_a_held_shard_can_move_and_only_to_another_known_slave() -> None:
 def test_a_restart_forgets_a_hold() -> None:
     driven = joined()
     hold(driven)
-    assert isinstance(Driven(driven.store).join(OTHER)[0], wire.Welcome)
+    assert isinstance(DrivenMaster(driven.store).join(OTHER)[0], wire.Welcome)

@@ -43,7 +43,7 @@ def lane_of(order: wire.Open | wire.OpenLane) -> int:
     return 1 if later is None else later.lane
 
 
-class Driven:
+class DrivenMaster:
     """The machine, its store, its messages and its announcements."""
 
     def __init__(

@@ -51,7 +51,7 @@ from quarkparsec.state.shard_state import ShardState, create_state
 from quarkparsec.types import Epoch, Gas, Hash32, Recipient, ShardId, Wei, home_key, shard_of
 from quarkparsec.wire.epoch import Tickets
 from quarkparsec.wire.load import LegPlan
-from tests.shard.shuffling import ROUND, Lane, Shuffling
+from tests.shard.shuffling import ROUND, Lane, ShufflingNetwork
 
 GENESIS_HASH: Final = Hash32(bytes(32))
 BASE_FEE: Final = Wei(7)
@@ -97,7 +97,7 @@ class RoundResult(NamedTuple):
     blocks: dict[ShardId, BuiltBlock]
     invalid: list[Invalid]
     learned: list[Candidate]
-    network: Shuffling
+    network: ShufflingNetwork
 
     def done(self, transaction: Transaction) -> Inclusion:
         """Find `transaction`, which must be in the blocks exactly once."""
@@ -198,7 +198,7 @@ class RoundHarness:
     def run_round(
         self,
         candidates: Iterable[Candidate],
-        network: Shuffling,
+        network: ShufflingNetwork,
         *,
         turn: int | None = None,
         present: Iterable[int] | None = None,

@@ -28,7 +28,7 @@ _encode: Final = msgspec.msgpack.Encoder().encode
 _decode: Final = msgspec.msgpack.Decoder(LaneMessages).decode
 
 
-class Shuffling:
+class ShufflingNetwork:
     """The messages in transit. `lost` and `repeated` are probabilities. Each delivery takes `delay_ms`."""
 
     def __init__(

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from tests.simulation.world import World
 
 
-class Halves:
+class SplitDriver:
     """All splits of one run."""
 
     def __init__(self, world: World) -> None:

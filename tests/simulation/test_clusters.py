@@ -27,7 +27,7 @@ from quarkparsec.root.store import term_batch
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.types import Demand
 from tests.settings import amount
-from tests.simulation.clusters.cluster import Cluster, Stage
+from tests.simulation.clusters.cluster import Cluster, NetworkSimulation
 from tests.simulation.clusters.forger import Epoch, Script, honest, honest_block, signed
 from tests.simulation.clusters.forgeries import FORGERIES
 from tests.simulation.clusters.node import address_of, key_of
@@ -88,24 +88,24 @@ def forged(name, *, is_old=False):
 
 @pytest.mark.parametrize("name", FORGERIES)
 def test_a_forgery_is_caught_by_name_and_proved_to_another_node(name):
-    blocks, stage = forged(name), Stage(honest().genesis, len(name), ROUGH)
-    Script(stage, "liar", blocks)
-    node = Cluster(stage, "B", ["liar"]).node
-    stage.run(lambda: node.evidence)
-    stage.run_for(3_000)
+    blocks, simulation = forged(name), NetworkSimulation(honest().genesis, len(name), ROUGH)
+    Script(simulation, "liar", blocks)
+    node = Cluster(simulation, "B", ["liar"]).node
+    simulation.run(lambda: node.evidence)
+    simulation.run_for(3_000)
     assert re.search(FORGERIES[name][1], node.evidence.reason), node.evidence.reason
     assert node.chain.head_number() == len(blocks) - 1 == node.evidence.block - 1
-    assert blocks[-1].root not in stage.shown_blocks
+    assert blocks[-1].root not in simulation.shown_blocks
     assert judged(node.evidence) == node.evidence
 
 
 def follow_old(name):
     """A follower of a chain of revision 0, once it has the forged block or has refused it."""
-    blocks, stage = forged(name, is_old=True), Stage(honest().genesis)
+    blocks, simulation = forged(name, is_old=True), NetworkSimulation(honest().genesis)
     assert blocks[-1].root.rules.revision == 0
-    Script(stage, "old", blocks)
-    node = Cluster(stage, "B", ["old"]).node
-    stage.run(lambda: node.evidence or node.chain.head_number() == len(blocks))
+    Script(simulation, "old", blocks)
+    node = Cluster(simulation, "B", ["old"]).node
+    simulation.run(lambda: node.evidence or node.chain.head_number() == len(blocks))
     return node
 
 
@@ -139,29 +139,29 @@ def test_a_fault_of_the_node_makes_no_block_invalid(monkeypatch, error):
 
 
 def test_a_later_revision_stops_a_follower_and_proves_nothing():
-    blocks, stage, epoch = honest_blocks(3), Stage(honest().genesis), Epoch(3)
+    blocks, simulation, epoch = honest_blocks(3), NetworkSimulation(honest().genesis), Epoch(3)
     rules = epoch.honest.rules.revised(3, LATEST_REVISION + 1)
     blocks.append(signed(epoch.with_fields(rules=rules), honest_block(3).bodies))
-    Script(stage, "newer", blocks)
-    node = Cluster(stage, "B", ["newer"]).node
-    stage.run(lambda: node.complaints and node.chain.head_number() == 2)
-    stage.run_for(5_000)
-    assert "this node must be upgraded" in node.follower.status(stage.now_ms).trouble
+    Script(simulation, "newer", blocks)
+    node = Cluster(simulation, "B", ["newer"]).node
+    simulation.run(lambda: node.complaints and node.chain.head_number() == 2)
+    simulation.run_for(5_000)
+    assert "this node must be upgraded" in node.follower.status(simulation.now_ms).trouble
     assert (node.evidence, node.chain.head_number()) == (None, 2)
     with pytest.raises(Unavailable, match="this node must be upgraded"):
         judged(invalid_block(honest().genesis, blocks[2:], "it is said to be wrong"))
 
 
 def test_a_follower_waits_with_the_latest_revision_until_all_its_processes_know_it():
-    stage, (root, shards) = Stage(honest().genesis), first_disks(honest().genesis)
+    simulation, (root, shards) = NetworkSimulation(honest().genesis), first_disks(honest().genesis)
     root.write(term_batch(1), sync=True)
-    Script(stage, "A", honest_blocks(3))
-    cluster = Cluster(stage, "B", ["A"], disks=(root, shards))
-    stage.run_for(5_000)
-    assert "with all its processes" in cluster.node.follower.status(stage.now_ms).trouble
+    Script(simulation, "A", honest_blocks(3))
+    cluster = Cluster(simulation, "B", ["A"], disks=(root, shards))
+    simulation.run_for(5_000)
+    assert "with all its processes" in cluster.node.follower.status(simulation.now_ms).trouble
     assert cluster.node.chain.head_number() == 0
     cluster.master.step(AllUpgraded())
-    stage.run(lambda: cluster.node.chain.head_number() == 2)
+    simulation.run(lambda: cluster.node.chain.head_number() == 2)
 
 
 def test_an_honest_block_is_no_evidence():
@@ -180,13 +180,13 @@ def test_a_forgery_that_a_stranger_has_signed_is_no_evidence():
     "sources", [["first", "second"], ["first"]], ids=["two sources", "one source"]
 )
 def test_two_signed_blocks_of_one_number_are_caught(sources):
-    stage, blocks = Stage(honest().genesis), honest_blocks(3)
+    simulation, blocks = NetworkSimulation(honest().genesis), honest_blocks(3)
     other = [blocks[0], signed(Epoch(2).with_fields(timestamp=10**6), blocks[1].bodies)]
-    first, second = Script(stage, "first", blocks), Script(stage, "second", [])
-    node = Cluster(stage, "B", sources).node
-    stage.run(lambda: node.chain.head_number() == 2)
+    first, second = Script(simulation, "first", blocks), Script(simulation, "second", [])
+    node = Cluster(simulation, "B", sources).node
+    simulation.run(lambda: node.chain.head_number() == 2)
     (second if "second" in sources else first).blocks = other
-    stage.run(lambda: node.evidence)
+    simulation.run(lambda: node.evidence)
     assert str(node.evidence) == f"the producer 0x{address_of('A').hex()} has signed two blocks 2"
     assert node.chain.head() == blocks[1].root
     assert judged(node.evidence) == node.evidence
@@ -237,75 +237,82 @@ RUBBISH = {
 
 @pytest.mark.parametrize("name", RUBBISH)
 def test_rubbish_only_costs_its_source_the_turn(name):
-    (tamper, reason), stage, blocks = RUBBISH[name], Stage(honest().genesis), honest_blocks(5)
-    Script(stage, "vandal", blocks, tamper)
-    Script(stage, "honest", blocks)
-    node = Cluster(stage, "B", ["vandal", "honest"]).node
-    stage.run(lambda: node.chain.head_number() == 4)
+    (tamper, reason), simulation, blocks = (
+        RUBBISH[name],
+        NetworkSimulation(honest().genesis),
+        honest_blocks(5),
+    )
+    Script(simulation, "vandal", blocks, tamper)
+    Script(simulation, "honest", blocks)
+    node = Cluster(simulation, "B", ["vandal", "honest"]).node
+    simulation.run(lambda: node.chain.head_number() == 4)
     assert reason in node.complaints[0]
     assert node.evidence is None
 
 
 def test_a_source_that_stays_behind_is_replaced():
-    stage, blocks = Stage(honest().genesis), honest_blocks(5)
-    Script(stage, "stale", blocks[:1])
-    Script(stage, "honest", blocks)
-    node = Cluster(stage, "B", ["stale", "honest"]).node
-    stage.run(lambda: node.chain.head_number() == 4, limit_ms=6_000)
+    simulation, blocks = NetworkSimulation(honest().genesis), honest_blocks(5)
+    Script(simulation, "stale", blocks[:1])
+    Script(simulation, "honest", blocks)
+    node = Cluster(simulation, "B", ["stale", "honest"]).node
+    simulation.run(lambda: node.chain.head_number() == 4, limit_ms=6_000)
 
 
 def test_a_follower_that_waits_for_a_block_from_the_future_can_be_appointed():
-    stage, blocks = Stage(honest().genesis), honest_blocks(3)
+    simulation, blocks = NetworkSimulation(honest().genesis), honest_blocks(3)
     future = signed(Epoch(3).with_fields(timestamp=2**40), honest_block(3).bodies)
-    source, heir = Script(stage, "lost", blocks), Cluster(stage, "B", ["lost"])
-    stage.run(lambda: heir.has_applied(blocks[-1].root))
+    source, heir = Script(simulation, "lost", blocks), Cluster(simulation, "B", ["lost"])
+    simulation.run(lambda: heir.has_applied(blocks[-1].root))
     machine, head = heir.master.machine, blocks[-1].root
     source.blocks.append(future)
-    stage.run(lambda: machine.importer.early)
-    assert machine.clock.status(stage.now_ms).chain_ms == 1_000 * future.root.header.timestamp
+    simulation.run(lambda: machine.importer.early)
+    assert machine.clock.status(simulation.now_ms).chain_ms == 1_000 * future.root.header.timestamp
     with pytest.raises(Rejected, match="has block 3, which this one lacks"):
         machine.role.check_loses_nothing(head, ())
     with pytest.raises(Rejected, match="the producer still answers"):
         machine.role.check_loses_nothing(head, heir.node.status.sources)
     signature = sign_hash(hash_message(machine.role.appointment(head).encode()), key_of("owner"))
-    heir.master.do(lambda it: it.request(stage.now_ms, it.role.appoint, head, signature))
+    heir.master.do(lambda it: it.request(simulation.now_ms, it.role.appoint, head, signature))
     assert heir.node.status.trouble == ""
-    stage.run(lambda: heir.node.chain.head_number() == 3)
+    simulation.run(lambda: heir.node.chain.head_number() == 3)
     assert heir.node.chain.head().header.timestamp < future.root.header.timestamp
 
 
 def test_an_appointed_producer_tells_the_deposed_one_as_soon_as_it_has_its_first_block():
-    stage = Stage(honest().genesis)
-    old, heir = Cluster(stage, "A", []), Cluster(stage, "B", ["A"])
-    stage.run_for(1_000)
+    simulation = NetworkSimulation(honest().genesis)
+    old, heir = Cluster(simulation, "A", []), Cluster(simulation, "B", ["A"])
+    simulation.run_for(1_000)
     machine = heir.master.machine
     text = machine.role.appointment(machine.head)
     signature = sign_hash(hash_message(text.encode()), key_of("owner"))
-    stage.faults = Faults(disk_ms_max=300)  # it asks its source once before the block is written
-    heir.master.do(lambda it: it.request(stage.now_ms, it.role.appoint, it.head, signature))
-    stage.run(lambda: machine.role.appointed is None)
-    stage.run(lambda: old.master.machine.role.follows, limit_ms=1_000)
+    # It asks its source once before the block is written.
+    simulation.faults = Faults(disk_ms_max=300)
+    heir.master.do(lambda it: it.request(simulation.now_ms, it.role.appoint, it.head, signature))
+    simulation.run(lambda: machine.role.appointed is None)
+    simulation.run(lambda: old.master.machine.role.follows, limit_ms=1_000)
 
 
 def test_the_owner_appoints_a_follower_and_the_others_follow_that_one():
-    stage, blocks = Stage(honest().genesis), honest_blocks(4)
-    Script(stage, "lost", blocks)
-    heir, other = Cluster(stage, "B", ["lost"]), Cluster(stage, "C", ["lost", "B"])
-    stage.run(lambda: heir.has_applied(blocks[-1].root) and other.has_applied(blocks[-1].root))
+    simulation, blocks = NetworkSimulation(honest().genesis), honest_blocks(4)
+    Script(simulation, "lost", blocks)
+    heir, other = Cluster(simulation, "B", ["lost"]), Cluster(simulation, "C", ["lost", "B"])
+    simulation.run(
+        lambda: heir.has_applied(blocks[-1].root) and other.has_applied(blocks[-1].root)
+    )
     machine, head = heir.master.machine, blocks[-1].root
 
     def appoint(name, number=head.number):
-        text = appointment_text(stage.genesis, number, head.hash, address_of("B"))
+        text = appointment_text(simulation.genesis, number, head.hash, address_of("B"))
         signature = sign_hash(hash_message(text.encode()), key_of(name))
         heir.master.do(
-            lambda _: machine.request(stage.now_ms, machine.role.appoint, head, signature)
+            lambda _: machine.request(simulation.now_ms, machine.role.appoint, head, signature)
         )
 
     for wrong in (("A",), ("B",), ("owner", 2)):
         with pytest.raises(Rejected, match="not the signature of the owner"):
             appoint(*wrong)
     appoint("owner")
-    stage.run(lambda: other.node.chain.head_number() > head.number)
+    simulation.run(lambda: other.node.chain.head_number() > head.number)
     assert other.node.chain.require(head.number + 1).rules.producer == address_of("B")
     assert not machine.role.follows
     assert other.node.complaints == []

@@ -15,7 +15,7 @@ from quarkparsec.maintenance.audit.accusations import Accusations
 from quarkparsec.network.evidence import Evidence
 from quarkparsec.primitives.progress import untracked
 from quarkparsec.primitives.store import MemoryStore
-from tests.simulation.clusters.cluster import Cluster, Stage
+from tests.simulation.clusters.cluster import Cluster, NetworkSimulation
 from tests.simulation.clusters.consortium import (
     Consortium,
     members_named,
@@ -178,11 +178,11 @@ def follow(fields):
     )
     root = replace(root, header=replace(root.header, state_root=state_root))
     blocks = [*map(chain.require, range(1, root.number)), root]
-    stage = Stage(genesis)
-    stage.now_ms = honest().now_ms
-    Script(stage, "A", map(honest().produced, blocks))
-    node = Cluster(stage, "B", ["A"]).node
-    stage.run(lambda: node.evidence or node.chain.head_number() == root.number)
+    simulation = NetworkSimulation(genesis)
+    simulation.now_ms = honest().now_ms
+    Script(simulation, "A", map(honest().produced, blocks))
+    node = Cluster(simulation, "B", ["A"]).node
+    simulation.run(lambda: node.evidence or node.chain.head_number() == root.number)
     return node
 
 

@@ -31,7 +31,7 @@ from tests.simulation.checker import Checker
 from tests.simulation.clients import Clients
 from tests.simulation.disk import Disk
 from tests.simulation.faults import Faults, draw_faults
-from tests.simulation.halves import Halves, small_pieces
+from tests.simulation.halves import SplitDriver, small_pieces
 from tests.simulation.harness import VirtualClock, boot_shard
 from tests.simulation.hogs import fast_clock, with_beggars, with_hogs
 from tests.simulation.lookups import Lookups
@@ -162,7 +162,7 @@ class World(VirtualClock):
         apart = Random(f"operator {seed}")
         self.piece: Final = max(apart.choice(self.pieces), traffic.piece_min)
         self._operator: Final = Operator(self, traffic.splits, apart, insists=insists)
-        self._halves: Final = Halves(self)
+        self._split_driver: Final = SplitDriver(self)
         self._clock: Final = WallClock(self, Random(f"clock {seed}"))
         self._lookups: Final = Lookups(self, Random(f"lookups {seed}"))
         self._safety_events = SAFETY_EVENTS * (1 + traffic.splits)
@@ -329,9 +329,9 @@ class World(VirtualClock):
         elif isinstance(effect, root_states.Excluded):
             require(not self._is_calm, f"a shard that is there is left out: {effect.reason}")
         elif isinstance(effect, shard_events.SplitDatabase):
-            self._halves.divide(process, effect)
+            self._split_driver.divide(process, effect)
         elif isinstance(effect, shard_events.SplitPool):
-            self._halves.split_pool(process, effect)
+            self._split_driver.split_pool(process, effect)
 
     def stepped(self, process: Process) -> None:
         """Check a shard when it has applied a root block or has restarted."""

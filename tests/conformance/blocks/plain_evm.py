@@ -6,7 +6,7 @@ from typing import NamedTuple
 from quarkparsec.chain.creation import create_address
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.types import home_key, shard_of
-from tests.conformance.block_case import BlockCase, Holding
+from tests.conformance.block_case import AccountContents, BlockCase
 from tests.conformance.blocks.load import HISTORY
 from tests.conformance.blocks.shown import Shown, fields, octets, raw_transaction
 from tests.conformance.random_blocks import SYSTEM_CONTRACTS
@@ -21,7 +21,7 @@ class Step(NamedTuple):
     shown: Shown
     fork: str
     shard_count: int
-    before: dict[bytes, Holding]
+    before: dict[bytes, AccountContents]
     hashes: list[str]
     """The hashes of all earlier blocks."""
 
@@ -71,7 +71,7 @@ class PlainEvm:
         shown, coinbase = step.shown, octets(step.shown.block["miner"])
         slots = {coinbase: set()}
         for address in step.before.keys() | after.keys():
-            was, now = (each.get(address, Holding()) for each in (step.before, after))
+            was, now = (each.get(address, AccountContents()) for each in (step.before, after))
             if was != now or (shown.transactions and address != HISTORY):
                 changed = was.storage.items() ^ now.storage.items()
                 slots[address] = {slot for slot, _ in changed}
@@ -83,7 +83,7 @@ class PlainEvm:
         if self._tips_wait(step):
             after = after | self._read({coinbase: ()}, shown.number - 1)
         for address, holding in self._read(slots, shown.number).items():
-            right = after.get(address, Holding())
+            right = after.get(address, AccountContents())
             words = {slot: right.storage.get(slot, 0) for slot in holding.storage}
             shown.expect(f"the state of {address.hex()}", holding, right._replace(storage=words))
 
@@ -96,11 +96,11 @@ class PlainEvm:
         for index, (trace, replay) in enumerate(zip(traces, replays, strict=True)):
             for at, account in trace["result"].items():
                 if octets(at) not in (HISTORY, octets(shown.block["miner"])):
-                    seen, was = _holding(account), state.get(octets(at), Holding())
+                    seen, was = _holding(account), state.get(octets(at), AccountContents())
                     right = was._replace(storage={n: was.storage.get(n, 0) for n in seen.storage})
                     shown.expect(f"{at} before {index}", seen, right)
             for at, difference in replay["stateDiff"].items():
-                state[octets(at)] = _changed(state.get(octets(at), Holding()), difference)
+                state[octets(at)] = _changed(state.get(octets(at), AccountContents()), difference)
         miner = shown.block["miner"]
         if any(miner in each["stateDiff"] for each in replays) and not self._tips_wait(step):
             balance = int(ask(self._rpc, "eth_getBalance", miner, number), 16)
@@ -123,7 +123,7 @@ class PlainEvm:
             queries += [("eth_getStorageAt", [at, hex(slot), hex(number)]) for slot in wanted]
         answers = iter(ask_all(self._rpc, queries))
         return {
-            address: Holding(
+            address: AccountContents(
                 int(next(answers), 16),
                 int(next(answers), 16),
                 octets(next(answers)),
@@ -137,7 +137,7 @@ def _holding(account):
     """What prestateTracer shows."""
     words = {int(slot, 16): int(word, 16) for slot, word in account.get("storage", {}).items()}
     balance, code = int(account["balance"], 16), octets(account.get("code"))
-    return Holding(account.get("nonce", 0), balance, code, words)
+    return AccountContents(account.get("nonce", 0), balance, code, words)
 
 
 def _changed(was, difference):
@@ -147,9 +147,9 @@ def _changed(was, difference):
         return old if delta == "=" else read(delta["*"]["to"] if "*" in delta else delta["+"])
 
     if "-" in difference["nonce"]:
-        return Holding()
+        return AccountContents()
     words = {int(slot, 16): now(delta, 0) for slot, delta in difference["storage"].items()}
-    return Holding(
+    return AccountContents(
         now(difference["nonce"], was.nonce),
         now(difference["balance"], was.balance),
         now(difference["code"], was.code, octets),

@@ -10,7 +10,7 @@ from eth_abi.abi import encode
 from quarkparsec.types import Recipient, home_key
 from tests.conformance.blocks import exchange
 from tests.conformance.blocks.exchange import Exchange
-from tests.shard.neighbours import PEOPLE, Neighbours, sign
+from tests.shard.four_shards import PEOPLE, FourShards, sign
 
 ARTIFACT = json.loads((Path(exchange.__file__).parent / "exchange.json").read_text())
 SWAP = "swap(address,address,address,uint256,uint128)"
@@ -23,7 +23,7 @@ def test_a_swap_is_encoded_by_the_abi() -> None:
 
 
 def test_contracts_on_four_shards_make_a_swap() -> None:
-    shards, exchanges = Neighbours(), []
+    shards, exchanges = FourShards(), []
     for group in PEOPLE:
         create = sign(
             group[0], 0, None, data=exchange.CREATION_CODE, gas_limit=exchange.DEPLOY_GAS

@@ -9,7 +9,7 @@ from quarkparsec.root.signers.role import NetworkSettings
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks import rows
 from quarkparsec.state import tables
-from tests.simulation.clusters.cluster import Cluster, Stage
+from tests.simulation.clusters.cluster import Cluster, NetworkSimulation
 from tests.simulation.clusters.forger import Script, honest, honest_block
 from tests.simulation.clusters.node import address_of, key_of
 
@@ -23,11 +23,11 @@ SHARD_TABLES = (
 
 @cache
 def _follower(head, *, archive):
-    stage = Stage(replace(honest().genesis, archive=archive, history_ms=1))
-    Script(stage, "source", map(honest_block, range(1, head + 1)))
-    cluster = Cluster(stage, "B", ["source"])
-    stage.run_for(100)
-    stage.run(lambda: not head or cluster.has_applied(honest_block(head).root))
+    simulation = NetworkSimulation(replace(honest().genesis, archive=archive, history_ms=1))
+    Script(simulation, "source", map(honest_block, range(1, head + 1)))
+    cluster = Cluster(simulation, "B", ["source"])
+    simulation.run_for(100)
+    simulation.run(lambda: not head or cluster.has_applied(honest_block(head).root))
     return cluster
 
 

@@ -20,8 +20,8 @@ from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.stored import decode_account, read_code, read_place
 from quarkparsec.state.tables import ACCOUNT, CHANGED, DIFF, STORAGE
 from tests.chain.genesis_text import fields
-from tests.maintenance.audit.books import alter, put, rows
-from tests.maintenance.audit.restored_books import BOOKS, restore
+from tests.maintenance.audit.chain_databases import alter, put, rows
+from tests.maintenance.audit.restored_databases import SAMPLES, restore
 from tests.root.idle_chain import prune
 
 pytestmark = pytest.mark.slow
@@ -30,27 +30,27 @@ SHARES = [0.2, 0.5, 0.8, 0.95, 1]
 
 
 def pruned(name, share):
-    made = BOOKS[name]()
-    first = max(2, int(made.head * share))
-    made.master.write(root_rows.kept_batch(first), sync=False)
-    prune(made.master, RootPruner(made.master))
-    for store in made.shards.values():
+    databases = SAMPLES[name]()
+    first = max(2, int(databases.head * share))
+    databases.master.write(root_rows.kept_batch(first), sync=False)
+    prune(databases.master, RootPruner(databases.master))
+    for store in databases.shards.values():
         store.write(block_rows.kept_batch(store, first), sync=False)
         prune(store, ShardPruner(store))
-    return made, first
+    return databases, first
 
 
-@pytest.mark.parametrize("name", BOOKS)
+@pytest.mark.parametrize("name", SAMPLES)
 @pytest.mark.parametrize("share", SHARES)
 def test_what_is_kept_passes_the_audit_and_nothing_else_is_left(name, share):
-    made, first = pruned(name, share)
+    databases, first = pruned(name, share)
     assert (
-        made.findings()
-        == made.findings(0, made.head)
-        == made.findings(0, made.head, replay=True)
+        databases.findings()
+        == databases.findings(0, databases.head)
+        == databases.findings(0, databases.head, replay=True)
         == []
     )
-    for store in made.shards.values():
+    for store in databases.shards.values():
         keys = [
             key[1:9]
             for table in (block_rows.ENTRY, block_rows.BLOOM, CHANGED)
@@ -66,65 +66,65 @@ def test_what_is_kept_passes_the_audit_and_nothing_else_is_left(name, share):
         with pytest.raises(PrunedHistory):
             BlockStore(store).block(first - 1)
     with pytest.raises(PrunedHistory, match=f"before {first} are pruned"):
-        made.audit(first - 1, first - 1)
+        databases.audit(first - 1, first - 1)
 
 
-@pytest.mark.parametrize("name", BOOKS)
+@pytest.mark.parametrize("name", SAMPLES)
 def test_the_directory_and_the_births_of_shards_are_still_known(name):
-    def known(made):
-        chain, store = RootStore(made.master), MemoryStore()
-        directory = Directory(store, made.genesis)
+    def known(databases):
+        chain, store = RootStore(databases.master), MemoryStore()
+        directory = Directory(store, databases.genesis)
         for block in directory.missing(chain):
             store.write(directory.take(block), sync=False)
-        return rows(store, b"d"), [chain.birth_of(each) for each in made.shards]
+        return rows(store, b"d"), [chain.birth_of(each) for each in databases.shards]
 
-    assert known(pruned(name, 1)[0]) == known(BOOKS[name]())
+    assert known(pruned(name, 1)[0]) == known(SAMPLES[name]())
 
 
 def test_kept_blocks_are_run_again_and_their_faults_are_found():
-    made, first = pruned("as ever", 0.2)
-    assert made.audit(0, made.head, replay=True).checked["blocks run again"] > 0
-    put(made.shard, rows(made.shard, block_rows.ENTRY)[0][0], None)
-    assert made.findings(first, made.head)
+    databases, first = pruned("as ever", 0.2)
+    assert databases.audit(0, databases.head, replay=True).checked["blocks run again"] > 0
+    put(databases.shard, rows(databases.shard, block_rows.ENTRY)[0][0], None)
+    assert databases.findings(first, databases.head)
 
 
 def test_a_shard_that_claims_to_have_pruned_more_is_found():
-    made, _ = pruned("as ever", 0.2)
-    made.shard.write(block_rows.kept_batch(made.shard, made.head), sync=False)
-    assert "but the root chain keeps more" in made.findings()[0].reason
+    databases, _ = pruned("as ever", 0.2)
+    databases.shard.write(block_rows.kept_batch(databases.shard, databases.head), sync=False)
+    assert "but the root chain keeps more" in databases.findings()[0].reason
 
 
-@pytest.mark.parametrize("name", BOOKS)
+@pytest.mark.parametrize("name", SAMPLES)
 @pytest.mark.parametrize("share", SHARES)
 def test_a_shard_is_repaired_from_its_oldest_state(name, share):
-    made, _ = pruned(name, share)
-    for shard_id, store in list(made.shards.items()):
+    databases, _ = pruned(name, share)
+    for shard_id, store in list(databases.shards.items()):
         store.write(dict.fromkeys(dict(rows(store, b"t"))), sync=False)
-        made.shards[shard_id] = restore(made, shard_id)
-    assert made.findings(0, made.head, replay=True) == []
+        databases.shards[shard_id] = restore(databases, shard_id)
+    assert databases.findings(0, databases.head, replay=True) == []
 
 
 def test_a_damaged_state_is_not_believed():
-    made, _ = pruned("as ever", 1)
-    changed = {key[1:-8] for key, _ in rows(made.shard, DIFF)}
-    key = next(key for key, _ in rows(made.shard, ACCOUNT) if key not in changed)
-    alter(made.shard, key, lambda row: decode_account(row)._replace(nonce=99).encode())
+    databases, _ = pruned("as ever", 1)
+    changed = {key[1:-8] for key, _ in rows(databases.shard, DIFF)}
+    key = next(key for key, _ in rows(databases.shard, ACCOUNT) if key not in changed)
+    alter(databases.shard, key, lambda row: decode_account(row)._replace(nonce=99).encode())
     with pytest.raises(Corrupt, match="use a backup"):
-        restore(made, made.busy)
+        restore(databases, databases.busy)
 
 
-@pytest.mark.parametrize("name", BOOKS)
+@pytest.mark.parametrize("name", SAMPLES)
 def test_an_export_has_every_account(name):
-    made = BOOKS[name]()
-    chain = RootStore(made.master)
-    names = {each.hex(): {"name": "known"} for each in made.genesis.well_known}
-    export = Export(made.genesis, chain, made.shards, None, for_geth=False)
+    databases = SAMPLES[name]()
+    chain = RootStore(databases.master)
+    names = {each.hex(): {"name": "known"} for each in databases.genesis.well_known}
+    export = Export(databases.genesis, chain, databases.shards, None, for_geth=False)
     text = b"".join(
         export_text(export.fields(fields(well_known=names)), export.accounts(untracked))
     )
     genesis = parse_genesis(text)
     assert (genesis.supply, chain.head().fees_pending) == (chain.head().supply, 0)
-    for shard_id, store in made.shards.items():
+    for shard_id, store in databases.shards.items():
         owns, expected = read_place(store).owns, {}
         for key, row in rows(store, ACCOUNT):
             nonce, balance, _, code_hash, shard_key, spread = account = decode_account(row)
@@ -143,7 +143,7 @@ def test_an_export_has_every_account(name):
         assert {
             name: each for name, each in genesis.accounts(shard_id).items() if owns(each.shard_key)
         } == expected
-    for_geth = Export(made.genesis, chain, made.shards, None, for_geth=True)
+    for_geth = Export(databases.genesis, chain, databases.shards, None, for_geth=True)
     alloc = json.loads(b"".join(export_text(for_geth.fields({}), for_geth.accounts(untracked))))[
         "alloc"
     ]

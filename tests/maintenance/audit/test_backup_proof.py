@@ -19,7 +19,7 @@ from quarkparsec.root.store import RootStore
 from quarkparsec.state import history
 from quarkparsec.state.stored import read_oldest
 from quarkparsec.state.tables import ACCOUNT, CODE, diff_keys
-from tests.maintenance.audit.books import books, books_of
+from tests.maintenance.audit.chain_databases import databases_of, sample_databases
 from tests.simulation import world
 from tests.simulation.clusters.node import address_of
 from tests.simulation.faults import Faults
@@ -102,14 +102,14 @@ def test_blocks_are_run_again_from_before_a_split_and_from_the_middle_of_its_swe
     )
     run = world.World(SEED, world.Machines(), Faults(), work())
     run.run()
-    made = books_of(run)
-    blocks = list(map(RootStore(made.master).require, range(made.head + 1)))
+    databases = databases_of(run)
+    blocks = list(map(RootStore(databases.master).require, range(databases.head + 1)))
     split = next(it.number for it in blocks if it.shard_count > blocks[0].shard_count)
-    assert max(map(read_oldest, made.shards.values())) < split
+    assert max(map(read_oldest, databases.shards.values())) < split
     assert any(each.sweep for each in blocks[split + 1].summaries)
-    for trusted in (0, split - 1, split, split + 1, made.head):
-        auditor = made.copy().auditor()
-        with small_pieces(made.piece):
+    for trusted in (0, split - 1, split, split + 1, databases.head):
+        auditor = databases.copy().auditor()
+        with small_pieces(databases.piece):
             assert auditor.replay_after(trusted)
         assert auditor.findings.noted == []
         assert auditor.checked["blocks run again"] == sum(
@@ -141,12 +141,12 @@ FALSE_ROWS = {
 
 @pytest.mark.parametrize("name", FALSE_ROWS)
 def test_a_false_row_of_a_shard_is_found_although_the_blocks_replay(name):
-    made, (reason, forged) = books(), FALSE_ROWS[name]
-    _, account = next(made.shard.scan(ACCOUNT, b"b"))
-    made.shard.write(forged(account, made.head), sync=False)
-    auditor = made.auditor()
+    databases, (reason, forged) = sample_databases(), FALSE_ROWS[name]
+    _, account = next(databases.shard.scan(ACCOUNT, b"b"))
+    databases.shard.write(forged(account, databases.head), sync=False)
+    auditor = databases.auditor()
     auditor.check_last_state()
-    assert auditor.replay_after(made.head - 1)
+    assert auditor.replay_after(databases.head - 1)
     assert reason in str(auditor.findings.noted)
 
 

@@ -15,7 +15,7 @@ from quarkparsec.root.genesis import first_batch
 from quarkparsec.root.store import block_batch
 from quarkparsec.shard.blocks.rows import body_batch
 from quarkparsec.shard.blocks.store import BlockStore
-from tests.maintenance.audit.books import Books
+from tests.maintenance.audit.chain_databases import ChainDatabases
 from tests.simulation.clusters.forger import Epoch, honest
 from tests.simulation.clusters.forgeries import FORGERIES
 from tests.simulation.scenery import SLAVES
@@ -24,7 +24,7 @@ pytestmark = pytest.mark.slow
 
 
 @cache
-def books_before(number):
+def databases_before(number):
     """The databases of the honest chain, as they were before a block."""
     world, shards = honest(), {}
     chain, disks = world.node.chain, {each: one.disk for each, one in world.shards.items()}
@@ -44,21 +44,25 @@ def books_before(number):
             blocks = BlockStore(disks[shard_id])
             rows = body_batch(blocks.block(root.number), blocks.receipts(root.number))
             shards[shard_id].write(rows, sync=False)
-    return Books(world.genesis, master, shards, world.piece)
+    return ChainDatabases(world.genesis, master, shards, world.piece)
 
 
 def findings_of(epoch, root):
     """What `audit --all` finds in the databases of a producer that has stored this epoch."""
-    made = books_before(root.number).copy()
-    made.master.write(block_batch(root), sync=False)
+    databases = databases_before(root.number).copy()
+    databases.master.write(block_batch(root), sync=False)
     for shard_id in root.participants:
         block = epoch.blocks[shard_id]
         built = epoch._execute(shard_id, block)
         receipts = (built.receipts * 2)[: len(block.entries)]  # it may not be executable
-        made.shards[shard_id].write(built.state.batch | body_batch(block, receipts), sync=False)
-    for shard_id in range(len(made.shards), root.shard_count):
-        made.shards[shard_id] = made.shards[shard_id - epoch.parent.shard_count].snapshot()
-    return made.findings(0, root.number, replay=True)
+        databases.shards[shard_id].write(
+            built.state.batch | body_batch(block, receipts), sync=False
+        )
+    for shard_id in range(len(databases.shards), root.shard_count):
+        databases.shards[shard_id] = databases.shards[
+            shard_id - epoch.parent.shard_count
+        ].snapshot()
+    return databases.findings(0, root.number, replay=True)
 
 
 def epochs():

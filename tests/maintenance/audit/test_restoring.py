@@ -8,59 +8,62 @@ from quarkparsec.errors import Corrupt
 from quarkparsec.shard.blocks.rows import ENTRY, HEADER
 from quarkparsec.state.tables import ACCOUNT
 from quarkparsec.types import ShardId
-from tests.maintenance.audit import split_books
-from tests.maintenance.audit.books import alter, books, put, rows
-from tests.maintenance.audit.restored_books import BOOKS, restore
+from tests.maintenance.audit.chain_databases import alter, put, rows, sample_databases
+from tests.maintenance.audit.restored_databases import SAMPLES, restore
+from tests.maintenance.audit.split_databases import (
+    databases_after_the_split,
+    databases_before_the_split,
+)
 
 pytestmark = pytest.mark.slow
 
 
-@pytest.mark.parametrize("name", BOOKS)
+@pytest.mark.parametrize("name", SAMPLES)
 def test_a_shard_restored_from_genesis_passes_the_audit(name: str) -> None:
-    made = BOOKS[name]()
-    for shard_id in list(made.shards):
+    databases = SAMPLES[name]()
+    for shard_id in list(databases.shards):
         for _ in range(2):  # continue from the earlier result
-            made.shards[shard_id] = restore(made, shard_id)
-    assert made.findings() == []
-    assert made.findings(0, made.head, replay=True) == []
+            databases.shards[shard_id] = restore(databases, shard_id)
+    assert databases.findings() == []
+    assert databases.findings(0, databases.head, replay=True) == []
 
 
 def test_a_shard_restored_from_a_copy_before_a_split_passes_the_audit() -> None:
-    made, early = split_books.books(), split_books.books_before_the_split()
-    for shard_id in list(made.shards):
+    databases, early = databases_after_the_split(), databases_before_the_split()
+    for shard_id in list(databases.shards):
         copy = early.copy().shards[ShardId(shard_id % len(early.shards))]
-        made.shards[shard_id] = restore(made, shard_id, copy)
-    assert made.findings() == []
+        databases.shards[shard_id] = restore(databases, shard_id, copy)
+    assert databases.findings() == []
 
 
 def test_a_lost_state_is_restored_from_the_blocks() -> None:
-    made, shard_id = books(), books().busy
-    wanted = rows(made.shard, ACCOUNT)
+    databases, shard_id = sample_databases(), sample_databases().busy
+    wanted = rows(databases.shard, ACCOUNT)
     for key, _ in wanted:
-        put(made.shard, key, None)
-    assert rows(restore(made, shard_id), ACCOUNT) == wanted
+        put(databases.shard, key, None)
+    assert rows(restore(databases, shard_id), ACCOUNT) == wanted
 
 
 def test_a_shard_is_not_restored_without_its_blocks() -> None:
-    made = books()
-    key, _ = rows(made.shard, HEADER)[-2]  # the last one is also stored as sealed
-    put(made.shard, key, None)
+    databases = sample_databases()
+    key, _ = rows(databases.shard, HEADER)[-2]  # the last one is also stored as sealed
+    put(databases.shard, key, None)
     with pytest.raises(Corrupt, match="can't be read any more"):
-        restore(made, made.busy)
+        restore(databases, databases.busy)
 
 
 @pytest.mark.parametrize("table", [ACCOUNT, ENTRY])
 def test_a_copy_that_contradicts_the_root_chain_is_refused(table: bytes) -> None:
-    made = books()
-    copy = made.shard.snapshot()
+    databases = sample_databases()
+    copy = databases.shard.snapshot()
     key, _ = rows(copy, table)[-1]
     alter(copy, key, lambda value: value[:-1] + bytes([value[-1] ^ 1]))
     with pytest.raises(Corrupt):
-        restore(made, made.busy, copy)
+        restore(databases, databases.busy, copy)
 
 
 def test_a_copy_of_another_shard_is_refused() -> None:
-    made = books()
-    other = ShardId(1 - made.busy)
+    databases = sample_databases()
+    other = ShardId(1 - databases.busy)
     with pytest.raises(Corrupt, match=f"the copy is of shard {other}"):
-        restore(made, made.busy, made.shards[other].snapshot())
+        restore(databases, databases.busy, databases.shards[other].snapshot())

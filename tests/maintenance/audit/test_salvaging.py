@@ -9,7 +9,7 @@ from quarkparsec.maintenance.audit.rewinding import Rewind
 from quarkparsec.maintenance.audit.salvaging import is_overtaken, salvage
 from quarkparsec.root.store import RootStore
 from quarkparsec.state.stored import read_head
-from tests.maintenance.audit.books import books
+from tests.maintenance.audit.chain_databases import sample_databases
 from tests.maintenance.audit.followed_chain import FOLLOWER, LAST, contents, databases
 
 pytestmark = pytest.mark.slow
@@ -44,7 +44,7 @@ def test_the_best_replica_of_each_shard_counts():
 
 
 def test_a_committed_block_that_is_only_sealed_is_saved():
-    cut = books(after_power_cut=True)
+    cut = sample_databases(after_power_cut=True)
     assert read_head(cut.shard).epoch < (head := cut.head)
     assert salvage(cut.genesis, cut.master, alone(cut.shards)).head.number == head
     assert read_head(cut.shard).epoch == head
@@ -71,4 +71,6 @@ def test_only_the_replicas_of_another_history_overtake_a_block(number):
     root = databases(number)[1]
     for applied in range(LAST + 1):
         assert not is_overtaken(root, alone(databases(applied)[2]))
-    assert is_overtaken(root, {shard_id: [books().shard] for shard_id in databases()[2]})
+    assert is_overtaken(
+        root, {shard_id: [sample_databases().shard] for shard_id in databases()[2]}
+    )

@@ -15,7 +15,7 @@ from quarkparsec.state.shard_state import create_state
 from quarkparsec.state.tables import GARBAGE_STORAGE, PLACE_KEY, SWEEP_KEY, code_key
 from quarkparsec.state.visibility import FIRST
 from quarkparsec.types import Epoch, Hash32, Recipient, ShardId, ShardKey
-from tests.maintenance.audit.books import put
+from tests.maintenance.audit.chain_databases import put
 from tests.state.words import PLACE, slot
 
 CODE = b"\x60\x00"

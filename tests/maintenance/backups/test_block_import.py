@@ -6,9 +6,9 @@ from quarkparsec.chain.signed import SignedBlock
 from quarkparsec.errors import InvalidInput
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks.store import BlockStore
-from tests.maintenance.audit import split_books
-from tests.maintenance.audit.books import Books
+from tests.maintenance.audit.chain_databases import ChainDatabases
 from tests.maintenance.audit.followed_chain import LAST
+from tests.maintenance.audit.split_databases import databases_after_the_split
 from tests.maintenance.backups.worlds import new_import
 from tests.simulation.clusters.forger import Epoch, honest, honest_block
 from tests.simulation.clusters.forgeries import FORGERIES
@@ -18,28 +18,28 @@ pytestmark = pytest.mark.slow
 
 
 def test_a_chain_with_a_split_gets_the_same_receipts_and_passes_the_audit():
-    made = split_books.books()
-    source, databases = RootStore(made.master), new_import(made.genesis)
-    roots = [source.require(number) for number in range(1, made.head + 1)]
-    with small_pieces(made.piece):
+    databases = databases_after_the_split()
+    source, imported = RootStore(databases.master), new_import(databases.genesis)
+    roots = [source.require(number) for number in range(1, databases.head + 1)]
+    with small_pieces(databases.piece):
         for root in roots:
             bodies = (
-                BlockStore(made.shards[shard_id]).body(root.number)
+                BlockStore(databases.shards[shard_id]).body(root.number)
                 for shard_id in root.participants
             )
-            databases.add(SignedBlock(root, tuple(bodies)))
-    databases.finish()
-    assert len(databases.shards) == len(made.shards) > made.genesis.shard_count
+            imported.add(SignedBlock(root, tuple(bodies)))
+    imported.finish()
+    assert len(imported.shards) == len(databases.shards) > databases.genesis.shard_count
     for root in roots:
         for shard_id in root.participants:
             ours, theirs = (
-                BlockStore(shards[shard_id]) for shards in (databases.shards, made.shards)
+                BlockStore(shards[shard_id]) for shards in (imported.shards, databases.shards)
             )
             assert ours.receipts(root.number) == theirs.receipts(root.number)
     assert (
-        Books(made.genesis, databases.root, databases.shards, made.piece).findings(
-            0, made.head, replay=True
-        )
+        ChainDatabases(
+            databases.genesis, imported.root, imported.shards, databases.piece
+        ).findings(0, databases.head, replay=True)
         == []
     )
 

@@ -18,12 +18,12 @@ from quarkparsec.root.failover.shard_failover import CALM_MS, LEADER_STUCK_MS
 from quarkparsec.root.states import LinkDown
 from quarkparsec.wire.health import Condition
 from quarkparsec.wire.replication import ReplicaState
-from tests.root.two_shards import HOME, OTHER, Driven
+from tests.root.two_shards import HOME, OTHER, DrivenMaster
 
 NEVER_MS = 10**9
 
 
-class Scene(Driven):
+class Scene(DrivenMaster):
     """Left leads HOME, and right OTHER. A shard that has left doesn't join again."""
 
     def __init__(self):

@@ -20,7 +20,7 @@ from quarkparsec.root.members.landmarks import LandmarkStatement, landmark_signe
 from quarkparsec.root.signers.authority import Appointment
 from tests.simulation.clusters.consortium import signed_by
 from tests.simulation.clusters.node import address_of
-from tests.simulation.theft.blocks import HONEST, LIAR, MEMBERS, RETIRED, Forge, forge_of
+from tests.simulation.theft.blocks import HONEST, LIAR, MEMBERS, RETIRED, BlockMaker, forge_of
 from tests.simulation.theft.master import NOW_MS, Master, store_of
 
 pytestmark = pytest.mark.slow
@@ -46,7 +46,7 @@ def highest(revision, block):
 
 def with_owner(revision):
     """Make the forge of a chain with an owner."""
-    forge = Forge(late=True, revision=revision)
+    forge = BlockMaker(late=True, revision=revision)
     forge.genesis = structs.replace(forge.genesis, owner=address_of(*OWNER))
     forge.first = genesis_root_block(forge.genesis)
     return forge

@@ -17,11 +17,11 @@ from quarkparsec.shard.blocks.replay import replay
 from quarkparsec.state.account import Account
 from quarkparsec.types import Nonce, Recipient, ShardId, Wei, home_key
 from quarkparsec.wire.borrowing import EntryCopy
-from tests.shard.neighbours import (
+from tests.shard.four_shards import (
     DEPLOYER,
     PEOPLE,
     SHARDS,
-    Neighbours,
+    FourShards,
     contract_at,
     salt_for_home,
     sign,
@@ -35,8 +35,8 @@ SALT = salt_for_home(INITCODE, 1)
 FAR, PAYER = contract_at(2), contract_at(2, 2)
 
 
-def fresh() -> Neighbours:
-    return Neighbours({FAR: WITNESS, PAYER: paying(DORA.recipient, 9)}, deployer=CREATE2_DEPLOYER)
+def fresh() -> FourShards:
+    return FourShards({FAR: WITNESS, PAYER: paying(DORA.recipient, 9)}, deployer=CREATE2_DEPLOYER)
 
 
 @cache

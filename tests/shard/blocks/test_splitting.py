@@ -26,9 +26,9 @@ def split() -> tuple[Shards, Hash32]:
     """Shards that were split after three blocks, and the hash of a transaction in the second block."""
     shards = Shards(1, entries(dict.fromkeys(CONTRACTS, LOGS), LOGS, has_abroad=False))
     shards.round(None)
-    wish = Wish(RICH[1], CONTRACTS[3])
-    transaction = shards.sign(wish)
-    assert shards.send(transaction, wish) is not None
+    intent = Wish(RICH[1], CONTRACTS[3])
+    transaction = shards.sign(intent)
+    assert shards.send(transaction, intent) is not None
     shards.round(None)
     shards.split()
     return shards, transaction.hash

@@ -26,8 +26,8 @@ PARENT, CHILD = ShardId(0), ShardId(1)
 def world() -> Shards:
     shards = Shards(1, entries(CODES, LOGS, has_abroad=False))
     for number in range(8):
-        wish = Wish(RICH[number % 4], CONTRACTS[number])
-        assert shards.send(shards.sign(wish), wish) is not None
+        intent = Wish(RICH[number % 4], CONTRACTS[number])
+        assert shards.send(shards.sign(intent), intent) is not None
     return shards
 
 

@@ -18,9 +18,9 @@ from tests.shard.calls.cluster_in_memory import (
     genesis_with,
     message,
 )
-from tests.shard.market import AT, Market
-from tests.shard.neighbours import PEOPLE, SHARD_COUNT, Neighbours, sign
+from tests.shard.four_shards import PEOPLE, SHARD_COUNT, FourShards, sign
 from tests.shard.programs import COUNTER, creating, storing
+from tests.shard.token_shards import AT, TokenShards
 
 SHARDS: Final = range(SHARD_COUNT)
 EVERYBODY: Final = [Recipient(bytes([number]) * 20) for number in range(0x21, 0x31)]
@@ -95,19 +95,19 @@ def test_random_calls_give_the_same_answers_as_with_one_shard(
 def test_accounts_are_found_that_transactions_have_placed() -> None:
     """A contract lives beside its creator. The home of its address only has a reference to it."""
     creator, factory = PEOPLE[1][0], Recipient(b"\xfa" * 16 + bytes(4))
-    neighbours = Neighbours({factory: creating(storing(7))})
+    shards = FourShards({factory: creating(storing(7))})
     for nonce in range(4):
-        neighbours.run(sign(creator, nonce, None, data=storing(5)))
-    neighbours.run(sign(creator, 4, factory))
+        shards.run(sign(creator, nonce, None, data=storing(5)))
+    shards.run(sign(creator, 4, factory))
     genesis = genesis_with({}, SHARD_COUNT)
-    cluster = ClusterInMemory(genesis, neighbours.stores, neighbours.epoch)
+    cluster = ClusterInMemory(genesis, shards.stores, shards.epoch)
     people = [wallet.recipient for group in PEOPLE for wallet in group]
-    made = [contract for contract in neighbours.contracts if contract != factory]
+    made = [contract for contract in shards.contracts if contract != factory]
     assert len(made) == 5
     assert len({home_key(contract) % SHARD_COUNT for contract in made}) > 1
     for recipient in (*people, *made, factory):
-        key = neighbours.contracts.get(recipient, home_key(recipient))
-        truth = neighbours.account(recipient, key % SHARD_COUNT)
+        key = shards.contracts.get(recipient, home_key(recipient))
+        truth = shards.account(recipient, key % SHARD_COUNT)
         assert truth is not None
         for shard in SHARDS:
             state = cluster.state(shard)
@@ -159,12 +159,12 @@ def test_a_user_is_found_under_the_key_that_a_call_names_and_a_contract_wherever
 
 
 def test_a_call_reads_rows_wherever_their_owners_live() -> None:
-    market = Market()
+    token_shards = TokenShards()
     owners = PEOPLE[0][0], PEOPLE[2][0]
     for number, owner in enumerate(owners):
-        market.send(owner, MINT, owner, 5 + number)
+        token_shards.send(owner, MINT, owner, 5 + number)
     genesis = genesis_with({}, SHARD_COUNT)
-    cluster = ClusterInMemory(genesis, market.shards.stores, market.shards.epoch)
+    cluster = ClusterInMemory(genesis, token_shards.shards.stores, token_shards.shards.epoch)
     for shard in SHARDS:
         calls = [
             message(NOBODY, AT, home_key(AT), data=order(LOOK, who.recipient, 0)) for who in owners

@@ -22,7 +22,7 @@ from tests.shard.calls.cluster_in_memory import (
     genesis_with,
     message,
 )
-from tests.shard.neighbours import SHARD_COUNT
+from tests.shard.four_shards import SHARD_COUNT
 from tests.shard.programs import calling
 
 SHARDS: Final = range(SHARD_COUNT)

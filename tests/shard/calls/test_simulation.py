@@ -36,7 +36,7 @@ from tests.shard.calls.cluster_in_memory import (
     genesis_with,
     message,
 )
-from tests.shard.neighbours import SHARD_COUNT
+from tests.shard.four_shards import SHARD_COUNT
 
 RICH, POOR, COINBASE = (Recipient(bytes([number]) * 20) for number in (0x41, 0x42, 0x43))
 BASE_FEE: Final = 1000

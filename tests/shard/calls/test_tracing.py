@@ -49,15 +49,17 @@ def chains(codes, coinbases=(COINBASE,)):
     def build(case):
         blocks, *terms = case
         chain = chain_with(*terms)
-        for wishes, splits in blocks:
-            chain.send(wishes)
+        for intents, splits in blocks:
+            chain.send(intents)
             if splits and chain.shards.count < 8:
                 chain.shards.split()
         return chain
 
-    wishes = st.lists(programs.wishes(has_abroad=False), min_size=4, max_size=12)
+    intents = st.lists(programs.intents(has_abroad=False), min_size=4, max_size=12)
     return st.tuples(
-        st.lists(st.tuples(wishes, st.sampled_from([False, False, True])), min_size=2, max_size=3),
+        st.lists(
+            st.tuples(intents, st.sampled_from([False, False, True])), min_size=2, max_size=3
+        ),
         codes,
         programs.programs(),
         st.sets(st.sampled_from(SPREADABLE)) | st.just(set(SPREADABLE)),

@@ -22,7 +22,7 @@ from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import home_key, shard_of
 from quarkparsec.wire.amounts import to_amount
 from quarkparsec.wire.traces import PastBlock, TraceOptions, TraceTransactions
-from tests.conformance.block_case import Holding, holding_of
+from tests.conformance.block_case import AccountContents, contents_of_account
 from tests.reshard.shards import CHAIN, Shards
 from tests.runners.dict_state import DictState
 from tests.serializability.violation import require
@@ -54,20 +54,22 @@ class TracedChain:
         self.context = CONTEXT._replace(**chosen)
         self.shards = Shards(shard_count, entries, self.context, RULES._replace(**chosen))
         self.genesis = {
-            address.recipient: Holding(entry.nonce, entry.balance, entry.code)
+            address.recipient: AccountContents(entry.nonce, entry.balance, entry.code)
             for address, entry in entries.items()
         }
         self._cache = RowCache()
         self.shard_counts = {}
         """By block number."""
 
-    def send(self, wishes):
+    def send(self, intents):
         """Make a block with these transactions, and further ones for those that have to wait."""
         candidates, sent = [], []
-        for wish in wishes:
-            nonce = self.shards.nonce(wish.sender, home_key(wish.sender)) + sent.count(wish.sender)
-            candidates.append(self.shards.candidate(wish.sign(nonce), wish.frame_key))
-            sent.append(wish.sender)
+        for intent in intents:
+            nonce = self.shards.nonce(intent.sender, home_key(intent.sender)) + sent.count(
+                intent.sender
+            )
+            candidates.append(self.shards.candidate(intent.sign(nonce), intent.frame_key))
+            sent.append(intent.sender)
         while candidates:
             self.shards.round(*candidates)
             self.shard_counts[self.shards.epoch] = self.shards.count
@@ -141,7 +143,7 @@ class TracedChain:
                 shown = prestates[one.transaction.hash]
                 prestate = _holdings(shown, {})
                 for at, holding in prestate.items():
-                    true = state.get(at, Holding())
+                    true = state.get(at, AccountContents())
                     words = {slot: true.storage.get(slot, 0) for slot in holding.storage}
                     require(
                         holding == true._replace(storage=words),
@@ -177,10 +179,10 @@ class TracedChain:
             for shard_id in order.shards:
                 whole |= self.traces_of(number, shard_id, None, DIFFERENCE, unpaid[shard_id])
             for one in order.merge(by_shard):
-                before = state.get(coinbase, Holding()).balance + tips
+                before = state.get(coinbase, AccountContents()).balance + tips
                 done, state = _run(state, one.transaction, context)
                 tips += done.tip
-                after = state.get(coinbase, Holding()).balance + tips
+                after = state.get(coinbase, AccountContents()).balance + tips
                 trace, name = whole[one.transaction.hash], f"0x{coinbase.hex()}"
                 old = trace["pre"].get(
                     name, {"balance": hex(before) if before == after else "0x0"}
@@ -191,7 +193,7 @@ class TracedChain:
                 own = unpaid[one.shard_id][one.position : one.position + 1]
                 alone = self.traces_of(number, one.shard_id, one.position, DIFFERENCE, own)
                 require(alone == {one.transaction.hash: trace}, "alone, it has another difference")
-            paid = state.get(coinbase, Holding())
+            paid = state.get(coinbase, AccountContents())
             state = state | {coinbase: paid._replace(balance=paid.balance + tips)}
 
 
@@ -204,7 +206,7 @@ def _run(holdings, transaction, context):
     working = WorkingState(state, Place(0, 1))
     done = execute(working, transaction, home_key(transaction.sender), context)
     state.absorb(working)
-    return done, {at: holding_of(state, at) for at in state.accounts}
+    return done, {at: contents_of_account(state, at) for at in state.accounts}
 
 
 def _holdings(shown, before):
@@ -212,9 +214,9 @@ def _holdings(shown, before):
     found = {}
     for name, account in shown.items():
         at = bytes.fromhex(name[2:])
-        was = before.get(at, Holding())
+        was = before.get(at, AccountContents())
         words = {int(slot, 16): int(word, 16) for slot, word in account.get("storage", {}).items()}
-        found[at] = Holding(
+        found[at] = AccountContents(
             account.get("nonce", was.nonce),
             int(account.get("balance", hex(was.balance)), 16),
             bytes.fromhex(account["code"][2:]) if "code" in account else was.code,

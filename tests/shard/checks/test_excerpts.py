@@ -10,7 +10,7 @@ from quarkparsec.shard.checks.legs import LegAgreement
 from quarkparsec.state.account import Account
 from quarkparsec.wire.borrowing import EntryCopy
 from quarkparsec.wire.epoch import LaneEnded
-from tests.shard.neighbours import SHARD_COUNT, Neighbours
+from tests.shard.four_shards import SHARD_COUNT, FourShards
 
 CONTRACT = b"\x77" * 19 + b"\0"
 """An account without code, whose home is shard 0."""
@@ -49,7 +49,7 @@ CASES = {
 
 
 def faults(known_by_shard):
-    shards, found = Neighbours(), set()
+    shards, found = FourShards(), set()
     shards.epoch = 1
     for shard_id, known in known_by_shard.items():
         state = shards.states[shard_id]

@@ -16,7 +16,7 @@ from quarkparsec.types import home_key
 from quarkparsec.wire.epoch import GivenBlock, Round
 from tests.chain.blocks import header
 from tests.chain.genesis_text import text
-from tests.shard.neighbours import PEOPLE, SHARD_COUNT, SHARDS, Neighbours
+from tests.shard.four_shards import PEOPLE, SHARD_COUNT, SHARDS, FourShards
 
 ALICE, BOB = PEOPLE[0][0], PEOPLE[1][0].recipient
 HOME = home_key(BOB)
@@ -25,7 +25,7 @@ KEYS = {"home": HOME, "beside home": HOME ^ SHARD_COUNT, "away": 2}
 
 def import_transfer(transaction, key):
     """What shard 0 makes of a block in which the producer has paid a transfer under this key."""
-    shards = Neighbours()
+    shards = FourShards()
     shards.epoch = 1
     state, opening = shards.states[0], shards.opening()
     produced, followed = (

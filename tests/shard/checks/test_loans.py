@@ -20,7 +20,7 @@ from quarkparsec.types import ShardId, Slot, Wei
 from quarkparsec.wire.borrowing import EntryCopy
 from tests.runners.assembler import assemble
 from tests.runners.scene import Scene
-from tests.shard.neighbours import PEOPLE, SHARD_COUNT, Neighbours, contract_at, sign
+from tests.shard.four_shards import PEOPLE, SHARD_COUNT, FourShards, contract_at, sign
 from tests.shard.programs import COUNTER, creating, storing, word_of
 
 ALICE, BOB, CAROL = (PEOPLE[shard][0] for shard in (0, 1, 3))
@@ -30,10 +30,10 @@ LENDER, BORROWER = ShardId(2), ShardId(1)
 Blocks = Mapping[ShardId, ShardBlock]
 
 
-def fresh() -> Neighbours:
+def fresh() -> FourShards:
     """FAR counts its calls. NEAR calls it and keeps its balance; CREATOR creates two contracts."""
     call_far = f"0 0 0 0 5 {word_of(FAR)} GAS CALL {word_of(FAR)} BALANCE 0 SSTORE"
-    return Neighbours(
+    return FourShards(
         {NEAR: assemble(call_far), FAR: COUNTER, CREATOR: creating(storing(7), times=2)}
     )
 

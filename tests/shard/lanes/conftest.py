@@ -9,13 +9,13 @@ import pytest
 
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.runners import dispatch
-from tests.shard.neighbours import Neighbours
+from tests.shard.four_shards import FourShards
 
 
 @pytest.fixture
 def runs(monkeypatch: pytest.MonkeyPatch) -> Counter[bytes]:
     """How often the EVM has run each transaction, by its hash. Replays don't count."""
-    counted, evm, check_replay = Counter[bytes](), dispatch.the_evm(), Neighbours.check_replay
+    counted, evm, check_replay = Counter[bytes](), dispatch.the_evm(), FourShards.check_replay
     batch_runner = dispatch.the_batch_runner()
 
     def run(journal: Any, transaction: Transaction, *rest: Any) -> Any:
@@ -34,5 +34,5 @@ def runs(monkeypatch: pytest.MonkeyPatch) -> Counter[bytes]:
 
     monkeypatch.setattr(dispatch, "the_evm", lambda: run)
     monkeypatch.setattr(dispatch, "the_batch_runner", lambda: run_batch)
-    monkeypatch.setattr(Neighbours, "check_replay", replay)
+    monkeypatch.setattr(FourShards, "check_replay", replay)
     return counted

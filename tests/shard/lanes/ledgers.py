@@ -3,7 +3,7 @@
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.shard.candidate import Candidate
 from tests.runners.assembler import assemble
-from tests.shard.neighbours import PEOPLE, Neighbours, contract_at, sign
+from tests.shard.four_shards import PEOPLE, FourShards, contract_at, sign
 from tests.simulation.contracts import labelled, words
 
 _ADD_TO_ENTRY = "0 MSTORE 1 32 MSTORE 64 0 SHA3 DUP1 SLOAD 1 ADD SWAP1 SSTORE"
@@ -31,8 +31,8 @@ def entry(contract, key):
     return contract + keccak(words(key, 1))
 
 
-class Ledgers(Neighbours):
-    """Shard 0 has the contracts."""
+class LedgerShards(FourShards):
+    """Four shards, of which shard 0 has the `CONTRACTS`."""
 
     def __init__(self):
         super().__init__(CONTRACTS)

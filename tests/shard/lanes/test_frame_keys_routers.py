@@ -9,7 +9,7 @@ from quarkparsec.shard.candidate import MISSES_MAX
 from quarkparsec.types import LockType, home_key
 from quarkparsec.wire.lanes import TryLock
 from tests.runners.assembler import assemble
-from tests.shard.neighbours import DEPLOYER, PEOPLE, Neighbours, contract_at, salt_for_home, sign
+from tests.shard.four_shards import DEPLOYER, PEOPLE, FourShards, contract_at, salt_for_home, sign
 from tests.shard.programs import COUNTER, CREATE2_DEPLOYER
 from tests.simulation.contracts import CHILD, FACTORY, ROUTER, labelled, words
 
@@ -21,7 +21,7 @@ ALICE, BOB, CAROL = PEOPLE[2]
 def exchange(before="", more=(), **terms):
     """A market in each shard, and a router in shard 0 that runs `before` first."""
     contracts = {ENTRANCE: assemble(before) + ROUTER, MAKER: FACTORY}
-    return Neighbours(contracts | dict.fromkeys(MARKETS, COUNTER) | dict(more), **terms)
+    return FourShards(contracts | dict.fromkeys(MARKETS, COUNTER) | dict(more), **terms)
 
 
 def order(shards, sender, *arguments, to=ENTRANCE, **fields):
@@ -107,7 +107,7 @@ def test_what_a_router_puts_back_is_locked_only_for_reading():
 @pytest.mark.parametrize("terms", [{"any_key": False}, {"revision": 1}], ids=str)
 def test_other_rules_have_no_references_and_no_requested_keys(terms):
     shards = exchange()
-    shards.context = lambda: Neighbours.context(shards)._replace(**terms)
+    shards.context = lambda: FourShards.context(shards)._replace(**terms)
     assert [trade(shards, ALICE, 3) for _ in range(2)] == [0, 0]
     assert shards.account(MARKETS[3], 0) is None
     call = order(shards, ALICE, 7, to=MAKER, listed=(PLACEMENT,), slots=(words(3),))

@@ -6,39 +6,39 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.runners.host import Host
 from tests.runners.python_machine import program, slot
 from tests.runners.python_token import MINT, PAY, TAKE
-from tests.shard.market import AT, Market
-from tests.shard.neighbours import PEOPLE, home_of, sign
+from tests.shard.four_shards import PEOPLE, home_of, sign
+from tests.shard.token_shards import AT, TokenShards
 
 ALICE, BOB, CAROL = PEOPLE[0]
 DORA, EVE, _ = PEOPLE[2]
 
 
 def test_neighbours_pay_each_other_without_the_contracts_shard() -> None:
-    market = Market()
+    token_shards = TokenShards()
     for sender in (ALICE, DORA):
-        market.send(sender, MINT, sender, 100)  # brings the code to the sender's shard
+        token_shards.send(sender, MINT, sender, 100)  # brings the code to the sender's shard
     for sender, to in ((ALICE, BOB), (DORA, EVE), (BOB, CAROL)):
-        settled = market.send(sender, PAY, to, 30)
+        settled = token_shards.send(sender, PAY, to, 30)
         assert not settled.network.delivered
-    balances = [market.balance(each) for each in (ALICE, BOB, CAROL, DORA, EVE)]
+    balances = [token_shards.balance(each) for each in (ALICE, BOB, CAROL, DORA, EVE)]
     assert balances == [70, 0, 30, 70, 30]
 
 
 def test_rows_of_other_shards_are_borrowed() -> None:
-    market = Market()
-    market.send(ALICE, MINT, ALICE, 100)
-    settled = market.send(DORA, TAKE, ALICE, 40)
+    token_shards = TokenShards()
+    token_shards.send(ALICE, MINT, ALICE, 100)
+    settled = token_shards.send(DORA, TAKE, ALICE, 40)
     (call,) = settled.calls
     assert settled.legs(type(call), home_of(DORA.recipient)) == [call]
-    assert (market.balance(ALICE), market.balance(DORA)) == (60, 40)
+    assert (token_shards.balance(ALICE), token_shards.balance(DORA)) == (60, 40)
 
 
 def test_rows_are_predicted_and_only_those_of_other_shards_are_locked(runs) -> None:
     """The first call misses, gets to its end, records what it hashes, and runs. Neighbours need no ticket."""
-    market = Market()
+    token_shards = TokenShards()
     for holder in (ALICE, EVE):
-        market.send(holder, MINT, holder, 100)
-    settled = [market.send(DORA, TAKE, holder, 10) for holder in (ALICE, ALICE, EVE, EVE)]
+        token_shards.send(holder, MINT, holder, 100)
+    settled = [token_shards.send(DORA, TAKE, holder, 10) for holder in (ALICE, ALICE, EVE, EVE)]
     entries = [each.block(home_of(DORA.recipient)).entries[0] for each in settled]
     assert [runs[keccak(entry.raw)] for entry in entries] == [4, 1, 1, 1]
     assert [len(each.calls) for each in settled] == [1, 1, 0, 0]
@@ -50,16 +50,16 @@ def _count(host: Host) -> None:
 
 
 def test_the_contracts_own_storage_stays_where_it_is() -> None:
-    market = Market(_count)
+    token_shards = TokenShards(_count)
     for sender in (ALICE, DORA, ALICE):
-        settled = market.run(sign(sender, market.shards.nonce(sender.recipient), AT))
+        settled = token_shards.run(sign(sender, token_shards.shards.nonce(sender.recipient), AT))
         assert settled.calls
         assert settled.legs(type(settled.calls[0]), home_of(sender.recipient)) == settled.calls
-    assert market.shards.slot(AT, 0) == 3
+    assert token_shards.shards.slot(AT, 0) == 3
 
 
 def test_under_the_contract_rule_code_runs_with_the_contracts_key() -> None:
-    market = Market(any_key=False)
-    settled = market.send(ALICE, MINT, ALICE, 100)
+    token_shards = TokenShards(any_key=False)
+    settled = token_shards.send(ALICE, MINT, ALICE, 100)
     assert settled.legs(type(settled.calls[0]), home_of(AT)) == settled.calls
-    assert market.balance(ALICE) == 100
+    assert token_shards.balance(ALICE) == 100

@@ -14,7 +14,7 @@ from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.types import LockType, ShardId, ShardKey, home_key, shard_of
 from quarkparsec.wire.borrowing import Need
 from tests.runners.scene import SENDER, Scene, recipient
-from tests.shard.neighbours import PEOPLE, Neighbours, sign
+from tests.shard.four_shards import PEOPLE, FourShards, sign
 
 HERE, THERE, ABSENT = map(ShardId, (0, 2, 3))
 LANE_ROUTER = LaneRouter(HERE, 4, frozenset({HERE, ShardId(1), THERE}))
@@ -120,5 +120,5 @@ def test_the_needs_of_a_local_payment_are_not_worked_out_although_a_shard_is_abs
     sender, receiver, _ = PEOPLE[0]
     payment = sign(sender, 0, receiver.recipient, value=1)
     with patch.object(LaneRouter, "needs_of", return_value=()) as needs_of:
-        settled = Neighbours().run(payment, present=LANE_ROUTER.present)
+        settled = FourShards().run(payment, present=LANE_ROUTER.present)
     assert (settled.done(payment).receipt.status, needs_of.call_count) == (1, 0)

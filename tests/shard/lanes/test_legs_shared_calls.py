@@ -1,6 +1,6 @@
 """The transactions of a batch share a call: accounts are borrowed once, and go home once.
 
-`Neighbours` replays each block that it makes.
+`FourShards` replays each block that it makes.
 """
 
 from dataclasses import replace
@@ -13,7 +13,7 @@ from quarkparsec.errors import InvalidBlock
 from quarkparsec.shard.blocks.replay import replay
 from quarkparsec.types import home_key
 from tests.runners.assembler import assemble
-from tests.shard.neighbours import PEOPLE, SHARDS, Neighbours, contract_at, sign
+from tests.shard.four_shards import PEOPLE, SHARDS, FourShards, contract_at, sign
 from tests.shard.programs import COUNTER, calling, creating, storing
 from tests.simulation.wallet import CHAIN_ID
 
@@ -36,7 +36,7 @@ def sent(*targets):
 
 
 def test_a_sender_is_borrowed_and_returned_once_for_all_its_transactions():
-    shards = Neighbours(CONTRACTS)
+    shards = FourShards(CONTRACTS)
     settled = shards.run(*sent(*[COUNTING] * 5))
     (call,), (write_set,) = settled.calls, settled.write_sets
     assert (call.size, [copy.recipient for copy in call.borrowed]) == (5, [ALICE.recipient])
@@ -45,7 +45,7 @@ def test_a_sender_is_borrowed_and_returned_once_for_all_its_transactions():
 
 
 def test_each_transaction_sees_what_the_one_before_wrote_to_a_borrowed_slot():
-    shards = Neighbours(CONTRACTS)
+    shards = FourShards(CONTRACTS)
     shards.run(*sent(CALLING))
     settled = shards.run(*[sign(ALICE, nonce, CALLING) for nonce in (1, 2, 3)])
     assert ([call.size for call in settled.calls], shards.slot(FAR, 0)) == ([3], 4)
@@ -54,14 +54,14 @@ def test_each_transaction_sees_what_the_one_before_wrote_to_a_borrowed_slot():
 
 
 def test_a_run_that_is_undone_ends_the_call_and_adds_nothing_to_its_leg():
-    settled = Neighbours(CONTRACTS).run(*sent(COUNTING, COUNTING), sign(BOB, 0, READING))
+    settled = FourShards(CONTRACTS).run(*sent(COUNTING, COUNTING), sign(BOB, 0, READING))
     first, *_ = settled.calls
     assert [copy.recipient for copy in first.borrowed] == [ALICE.recipient]
     assert sum(call.size for call in settled.calls) == 3
 
 
 def test_a_transaction_that_creates_a_contract_is_the_last_of_its_call():
-    settled = Neighbours(CONTRACTS).run(*sent(COUNTING, CREATING, COUNTING, COUNTING))
+    settled = FourShards(CONTRACTS).run(*sent(COUNTING, CREATING, COUNTING, COUNTING))
     assert settled.calls[-1].size == 2
     assert sum(call.size for call in settled.calls) == 4
 
@@ -77,7 +77,7 @@ def with_one_call(block):
 
 
 def refusal(block, **context):
-    fresh = Neighbours(CONTRACTS)
+    fresh = FourShards(CONTRACTS)
     fresh.epoch = 1
     opening = fresh.opening()
     opening = opening._replace(context=opening.context._replace(**context))
@@ -87,17 +87,17 @@ def refusal(block, **context):
 
 
 def test_a_call_that_goes_on_after_a_creation_is_refused():
-    block = Neighbours(CONTRACTS).run(*sent(CREATING, COUNTING)).block(HERE)
+    block = FourShards(CONTRACTS).run(*sent(CREATING, COUNTING)).block(HERE)
     assert "goes on after an account was created or deleted" in refusal(with_one_call(block))
 
 
 def test_a_leg_with_several_transactions_is_refused_before_revision_1():
-    block = Neighbours(CONTRACTS).run(*sent(COUNTING, COUNTING)).block(HERE)
+    block = FourShards(CONTRACTS).run(*sent(COUNTING, COUNTING)).block(HERE)
     assert "needs a leg of its own" in refusal(block, revision=0)
 
 
 def test_a_transaction_with_explicit_keys_has_a_leg_of_its_own():
     named = sign(ALICE, 1, COUNTING, chain_id=key_chain_id(CHAIN_ID, home_key(ALICE.recipient)))
-    settled = Neighbours(CONTRACTS).run(sign(ALICE, 0, COUNTING), named, sign(ALICE, 2, COUNTING))
+    settled = FourShards(CONTRACTS).run(sign(ALICE, 0, COUNTING), named, sign(ALICE, 2, COUNTING))
     assert [call.size for call in settled.calls] == [1, 1, 1]
     assert "needs a leg of its own" in refusal(with_one_call(settled.block(HERE)))

@@ -9,8 +9,8 @@ from quarkparsec.state.word_table import WordTable
 from quarkparsec.types import LockType, home_key
 from quarkparsec.wire.borrowing import Need, is_slot
 from tests.runners.assembler import assemble
+from tests.shard.four_shards import PEOPLE, FourShards, contract_at, sign
 from tests.shard.lanes.tickets.scenes import statuses
-from tests.shard.neighbours import PEOPLE, Neighbours, contract_at, sign
 from tests.simulation.contracts import words
 
 ROUTER, TWIN, NEAR, LOYAL = (contract_at(0, each) for each in range(1, 5))
@@ -30,7 +30,7 @@ class Shard:
     """The predictor of shard 0."""
 
     def __init__(self):
-        self.shards = Neighbours(CONTRACTS, keys={MOVED: 7})
+        self.shards = FourShards(CONTRACTS, keys={MOVED: 7})
         self.caches = self.shards.caches[0]
 
     def run(self, wallet, token):

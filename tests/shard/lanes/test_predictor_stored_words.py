@@ -2,13 +2,13 @@
 
 import pytest
 
-from tests.shard.lanes.ledgers import COLLECTION, DESK, LIST, Ledgers, entry
-from tests.shard.neighbours import PEOPLE, contract_at
+from tests.shard.four_shards import PEOPLE, contract_at
+from tests.shard.lanes.ledgers import COLLECTION, DESK, LIST, LedgerShards, entry
 
 
 @pytest.mark.parametrize("contract", [COLLECTION, LIST], ids=["ids", "array"])
 def test_a_batch_locks_the_slots_to_which_a_counter_of_another_shard_will_lead(contract, runs):
-    shards = Ledgers().teach(contract)
+    shards = LedgerShards().teach(contract)
     for place in 2, 2, 3:
         calls = [shards.call(each, contract) for group in PEOPLE[1:] for each in group]
         assert shards.shards_of(*calls, place=place) == [place] * 9
@@ -17,7 +17,7 @@ def test_a_batch_locks_the_slots_to_which_a_counter_of_another_shard_will_lead(c
 
 
 def test_a_batch_borrows_the_word_that_names_a_party_before_a_call_runs(runs):
-    shards, parties = Ledgers(), [contract_at(each, 77) for each in range(4)]
+    shards, parties = LedgerShards(), [contract_at(each, 77) for each in range(4)]
     booked = [
         shards.call(PEOPLE[0][0], DESK, 100 + at, it, later=at) for at, it in enumerate(parties)
     ]

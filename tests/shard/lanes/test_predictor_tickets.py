@@ -19,9 +19,9 @@ from quarkparsec.shard.lanes.in_shard import SCOUTS_MAX
 from quarkparsec.state.spreading import part_of
 from quarkparsec.types import RECIPIENT_BYTES, Recipient, ShardId, Slot
 from tests.runners.assembler import assemble
-from tests.shard.lanes.ledgers import COIN, CONTRACTS, Ledgers, entry
+from tests.shard.four_shards import PEOPLE, SHARDS, FourShards, contract_at, home_of, sign
+from tests.shard.lanes.ledgers import COIN, CONTRACTS, LedgerShards, entry
 from tests.shard.lanes.tickets.scenes import CROWD, DEPLOYER, call, crowded, spread, statuses
-from tests.shard.neighbours import PEOPLE, SHARDS, Neighbours, contract_at, home_of, sign
 from tests.simulation.backlog.loads import TOKEN
 from tests.simulation.contracts import ROUTER, labelled, words
 
@@ -36,7 +36,7 @@ def payee_of(payer: Recipient) -> Recipient:
     return Recipient(keccak(payer)[:RECIPIENT_BYTES])
 
 
-def funded(home: ShardId) -> tuple[Neighbours, Recipient]:
+def funded(home: ShardId) -> tuple[FourShards, Recipient]:
     """A token in Solidity. The senders of one shard have some, and so do their payees: all these parts exist."""
     shards = crowded({})
     token = spread(shards, erc20.CREATION_CODE)
@@ -48,7 +48,7 @@ def funded(home: ShardId) -> tuple[Neighbours, Recipient]:
     return shards, token
 
 
-def payments(shards: Neighbours, token: Recipient, home: ShardId) -> list[Transaction]:
+def payments(shards: FourShards, token: Recipient, home: ShardId) -> list[Transaction]:
     """Each sender pays another payee."""
     return [
         call(shards, each, token, erc20.transfer_call(payee_of(each.recipient), 1))
@@ -146,7 +146,7 @@ def test_a_call_that_stops_early_does_not_spoil_the_prediction_for_others(runs, 
 
 @pytest.mark.parametrize("seed", range(10))
 def test_calls_of_three_shards_that_share_a_payee_all_pay_it_and_run_once(seed, runs):
-    shards, shop = Ledgers().teach(COIN, contract_at(1, 9)), contract_at(1, 50)
+    shards, shop = LedgerShards().teach(COIN, contract_at(1, 9)), contract_at(1, 50)
     calls = [
         shards.call(sender, COIN, shop if at == 1 else contract_at(home, 60 + at))
         for home in (1, 2, 3)
@@ -162,7 +162,7 @@ def test_only_the_first_calls_of_a_new_function_find_out_what_it_needs(runs):
     """The entrance passes each call on to a coin in another shard."""
     entrance, sender = contract_at(2, 8), PEOPLE[2][0]
     code = assemble(f"32 0 4 CALLDATACOPY 0 0 36 0 0 0x{COIN.hex()} GAS CALL")
-    shards = Neighbours(CONTRACTS | {entrance: code})
+    shards = FourShards(CONTRACTS | {entrance: code})
     calls = [
         sign(sender, at, entrance, data=words(contract_at(1, at)), gas_limit=200_000)
         for at in range(30)

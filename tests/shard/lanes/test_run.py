@@ -35,7 +35,7 @@ from quarkparsec.wire.borrowing import RowCredit
 from quarkparsec.wire.epoch import Round, Tickets
 from quarkparsec.wire.lanes import Outgoing
 from tests.runners.scene import Scene, recipient
-from tests.shard.neighbours import no_slots
+from tests.shard.four_shards import no_slots
 
 ROUND = Round(Epoch(5), 1, 0)
 HERE = ShardId(0)

@@ -25,7 +25,7 @@ from quarkparsec.wire.amounts import to_amount
 from tests.chain.signed import SENDER as NATIVE_SENDER
 from tests.chain.signed import sign_native
 from tests.runners.scene import ETHER, SENDER, Scene, recipient
-from tests.shard.neighbours import PEOPLE, PRICE, Neighbours, contract_at, nonce_for_home, sign
+from tests.shard.four_shards import PEOPLE, PRICE, FourShards, contract_at, nonce_for_home, sign
 from tests.shard.programs import COUNTER, storing
 from tests.shard.rounds import BASE_FEE
 
@@ -48,7 +48,7 @@ def transfer(nonce: int, to: Recipient, value: int = 5, **fields: Any) -> Transa
 
 
 def test_a_transfer_leaves_one_shard_and_arrives_in_another_in_the_same_epoch() -> None:
-    shards = Neighbours()
+    shards = FourShards()
     sent = transfer(0, DORA.recipient)
     settled = shards.run(sent)
     shard_id, receipt = settled.done(sent)
@@ -62,7 +62,7 @@ def test_a_transfer_leaves_one_shard_and_arrives_in_another_in_the_same_epoch() 
 
 
 def test_a_senders_transfers_to_several_shards_keep_their_order() -> None:
-    shards = Neighbours()
+    shards = FourShards()
     people = (DORA, FAYE, EVE, DORA)
     sent = [transfer(nonce, who.recipient, 1 + nonce) for nonce, who in enumerate(people)]
     settled = shards.run(*sent)
@@ -73,7 +73,7 @@ def test_a_senders_transfers_to_several_shards_keep_their_order() -> None:
 
 
 def test_a_transfer_within_the_shard_follows_one_that_leaves_without_any_ticket() -> None:
-    shards = Neighbours()
+    shards = FourShards()
     people = (DORA, BOB, EVE)
     sent = [transfer(nonce, who.recipient, 1 + nonce) for nonce, who in enumerate(people)]
     settled = shards.run(*sent)
@@ -84,7 +84,7 @@ def test_a_transfer_within_the_shard_follows_one_that_leaves_without_any_ticket(
 
 
 def test_money_that_a_sender_pays_to_itself_is_there_for_its_next_transfer() -> None:
-    shards = Neighbours()
+    shards = FourShards()
     amounts = ((DORA, 1), (ALICE, ETHER // 2), (EVE, ETHER // 2))
     sent = [transfer(nonce, who.recipient, wei) for nonce, (who, wei) in enumerate(amounts)]
     settled = shards.run(*sent)
@@ -92,7 +92,7 @@ def test_money_that_a_sender_pays_to_itself_is_there_for_its_next_transfer() -> 
 
 
 def test_a_transfer_creates_a_missing_account_at_its_home() -> None:
-    shards = Neighbours()
+    shards = FourShards()
     nobody = recipient(77, home=0x1002)
     shards.run(transfer(0, nobody, 9), transfer(1, recipient(78, home=3), 0))
     account = shards.account(nobody, 2)
@@ -102,7 +102,7 @@ def test_a_transfer_creates_a_missing_account_at_its_home() -> None:
 
 
 def test_an_unaffordable_transfer_is_invalid_and_its_successors_wait() -> None:
-    shards = Neighbours()
+    shards = FourShards()
     first, poor, after = (
         transfer(0, DORA.recipient),
         transfer(1, DORA.recipient, ETHER),
@@ -116,14 +116,14 @@ def test_an_unaffordable_transfer_is_invalid_and_its_successors_wait() -> None:
 
 
 def test_a_call_behind_a_transfer_follows_in_the_same_epoch() -> None:
-    shards = Neighbours({FAR: COUNTER})
+    shards = FourShards({FAR: COUNTER})
     sent, call = transfer(0, DORA.recipient), sign(ALICE, 1, FAR)
     settled = shards.run(sent, call)
     assert settled.done(sent).receipt.status == settled.done(call).receipt.status == 1
 
 
 def test_a_transfer_behind_a_call_follows_in_the_same_epoch() -> None:
-    shards = Neighbours({FAR: COUNTER})
+    shards = FourShards({FAR: COUNTER})
     call, sent = sign(ALICE, 0, FAR), transfer(1, DORA.recipient)
     settled = shards.run(call, sent)
     assert settled.done(call).receipt.status == settled.done(sent).receipt.status == 1
@@ -131,7 +131,7 @@ def test_a_transfer_behind_a_call_follows_in_the_same_epoch() -> None:
 
 @pytest.mark.parametrize("seed", range(4))
 def test_a_transfer_to_a_contract_is_refused_and_becomes_a_call(seed: int) -> None:
-    shards = Neighbours({FAR: COUNTER})
+    shards = FourShards({FAR: COUNTER})
     call = sign(ALICE, 1, FAR, value=5)
     unaware = Candidate(call, home_key(FAR))
     before, after = transfer(0, DORA.recipient), transfer(2, EVE.recipient)
@@ -147,7 +147,7 @@ def test_a_transfer_to_a_contract_is_refused_and_becomes_a_call(seed: int) -> No
 
 
 def test_a_transfer_to_a_contract_that_lives_away_from_home_follows_it() -> None:
-    shards = Neighbours()
+    shards = FourShards()
     create_elsewhere(shards)
     sent = sign(DORA, 0, ELSEWHERE, value=5)
     settled = shards.run(Candidate(sent, home_key(ELSEWHERE)))
@@ -158,7 +158,7 @@ def test_a_transfer_to_a_contract_that_lives_away_from_home_follows_it() -> None
 
 
 def test_a_payment_under_an_explicit_key_stays_there() -> None:
-    shards = Neighbours(balances={(ALICE.recipient, 1): ETHER, (EVE.recipient, 1): 1})
+    shards = FourShards(balances={(ALICE.recipient, 1): ETHER, (EVE.recipient, 1): 1})
     sent = sign(ALICE, 0, EVE.recipient, value=11, chain_id=20803 << 32 | 1, gas_limit=21_000)
     assert shards.run(shards.candidate(sent, key=1)).done(sent).shard_id == 1
     assert (shards.balance(EVE.recipient, 1), shards.balance(EVE.recipient)) == (12, ETHER)
@@ -174,7 +174,7 @@ def native(nonce: int, to: Recipient, to_key: int, value: int, data: bytes = b""
 @pytest.mark.parametrize("data", [b"", b"a memo"])
 def test_money_moves_between_two_accounts_of_one_recipient(data: bytes) -> None:
     home = home_key(SIGNER)
-    shards = Neighbours(balances={(SIGNER, home): ETHER})
+    shards = FourShards(balances={(SIGNER, home): ETHER})
     away = 1 + home % 4
     moved = native(0, SIGNER, away, 50, data)
     after = native(1, EVE.recipient, home_key(EVE.recipient), 7)
@@ -189,21 +189,21 @@ def test_money_moves_between_two_accounts_of_one_recipient(data: bytes) -> None:
     st.lists(st.tuples(st.integers(0, 11), st.integers(0, 14), st.integers(0, 50)), max_size=20),
     st.integers(0, 2**32),
 )
-def test_random_transfers_arrive_once(wishes: list[tuple[int, int, int]], seed: int) -> None:
+def test_random_transfers_arrive_once(intents: list[tuple[int, int, int]], seed: int) -> None:
     people = [wallet for group in PEOPLE for wallet in group]
     contracts = [contract_at(key) for key in (0, 1, 2)]
-    shards = Neighbours(dict.fromkeys(contracts, COUNTER))
+    shards = FourShards(dict.fromkeys(contracts, COUNTER))
     targets = [*[wallet.recipient for wallet in people], *contracts]
     nonces = dict.fromkeys(range(12), 0)
     sent = []
-    for sender, target, value in wishes:
+    for sender, target, value in intents:
         at = targets[target]
         made = sign(people[sender], nonces[sender], at, value=value, gas_limit=50_000)
         sent.append((made, Candidate(made, home_key(at))))
         nonces[sender] += 1
     settled = shards.run(*[each for _, each in sent], random=Random(seed), lost=0.2, repeated=0.2)
     expected = dict.fromkeys(targets, ETHER)
-    for (made, _), to in zip(sent, [targets[target] for _, target, _ in wishes], strict=True):
+    for (made, _), to in zip(sent, [targets[target] for _, target, _ in intents], strict=True):
         for place in settled.places(made):
             expected[made.sender] -= made.value + place.receipt.gas_used * PRICE
             expected[to] += made.value
@@ -214,7 +214,7 @@ def test_random_transfers_arrive_once(wishes: list[tuple[int, int, int]], seed: 
 @pytest.mark.parametrize("seed", range(12))
 def test_random_payments_under_keys_reach_users_there_and_contracts_where_they_live(seed) -> None:
     random, contracts = Random(seed), [contract_at(key) for key in range(4)]
-    shards = Neighbours(
+    shards = FourShards(
         dict.fromkeys(contracts, b"\0"), balances={(SIGNER, home_key(SIGNER)): ETHER}
     )
     users = [recipient(7, home=home) for home in range(4)]
@@ -401,7 +401,7 @@ def test_a_new_account_gets_one_key_even_if_credits_name_several() -> None:
     assert alone.step(2, (3, lanes.Credits(1, (first,)))) == [taken]
 
 
-def create_elsewhere(shards: Neighbours) -> None:
+def create_elsewhere(shards: FourShards) -> None:
     """Alice creates ELSEWHERE in her shard."""
     nonce = nonce_for_home(ALICE.recipient, 2)
     before = [transfer(each, BOB.recipient) for each in range(nonce)]

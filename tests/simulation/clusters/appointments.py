@@ -31,7 +31,7 @@ from quarkparsec.root.states import LinkUp
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.tables import ACCOUNT, CODE, STORAGE
 from tests.serializability.violation import require
-from tests.simulation.clusters.cluster import Cluster, Stage
+from tests.simulation.clusters.cluster import Cluster, NetworkSimulation
 from tests.simulation.clusters.forger import Script, honest, honest_block
 from tests.simulation.clusters.node import key_of
 from tests.simulation.faults import Faults
@@ -42,7 +42,7 @@ PATIENCE_MS = 30_000
 """How long the owner tries to appoint an heir amid faults."""
 
 
-class Appointments(Stage):
+class Appointments(NetworkSimulation):
     """One run."""
 
     has_liar = False

@@ -18,14 +18,14 @@ TIMEOUT_MS = 1_000
 class Attesting:
     """This lives as long as one start of a node's master."""
 
-    def __init__(self, stage, node, machine):
-        self._stage, self._node, self._machine = stage, node, machine
+    def __init__(self, simulation, node, machine):
+        self._simulation, self._node, self._machine = simulation, node, machine
         self._signs_at_ms = 0
         self._exchanges, self._asked = {}, {}
 
     def look(self, urls):
         """Sign and ask what is due."""
-        now_ms, role = self._stage.now_ms, self._machine.role
+        now_ms, role = self._simulation.now_ms, self._machine.role
         role.attester.keys = tuple(self._node.member_keys)
         wanted = role.to_attest()
         if wanted and now_ms >= self._signs_at_ms:
@@ -43,27 +43,27 @@ class Attesting:
 
     def sign(self, effect):
         """The keys may sign. From now on, anybody may have their signatures."""
-        stage, keys = self._stage, self._node.member_keys
+        simulation, keys = self._simulation, self._node.member_keys
         signed = [
-            attest(stage, keys[address], it)
+            attest(simulation, keys[address], it)
             for address, it in effect.statements
             if address in keys
         ]
-        stage.watch(stage.now_ms, partial(self.count, signed, is_for_sources=True))
+        simulation.watch(simulation.now_ms, partial(self.count, signed, is_for_sources=True))
 
     def count(self, encoded, *, is_for_sources):
-        signed = with_signers(self._stage.genesis.hash, encoded)
-        self._do(lambda it: it.hear(self._stage.now_ms, it.role.hear, signed, is_for_sources))
+        signed = with_signers(self._simulation.genesis.hash, encoded)
+        self._do(lambda it: it.hear(self._simulation.now_ms, it.role.hear, signed, is_for_sources))
 
     def _last_seen_by(self, url):
-        source = self._stage.nodes[url].machine
-        if source is None or self._stage.network.is_lost(self._node.name, url):
+        source = self._simulation.nodes[url].machine
+        if source is None or self._simulation.network.is_lost(self._node.name, url):
             return None
         answer = answer_to(source.role.certifier, RECALL.after)
-        return with_signers(self._stage.genesis.hash, answer.attestations)
+        return with_signers(self._simulation.genesis.hash, answer.attestations)
 
     def _ask(self, url, request):
-        source = self._stage.nodes[url]
+        source = self._simulation.nodes[url]
         if source.machine is not None:
             source.attesting.count(request.attestations, is_for_sources=True)
             answer = answer_to(source.machine.role.certifier, request.after)
@@ -79,8 +79,8 @@ class Attesting:
             self._node.cluster.master.do(act)
 
 
-def attest(stage, key, statement):
-    """An encoded attestation, of which the stage's checkers are told."""
-    attestation = Attestation(statement, sign_text(statement.text(stage.genesis.hash), key))
-    stage.attested(attestation)
+def attest(simulation, key, statement):
+    """An encoded attestation, of which the simulation's checkers are told."""
+    attestation = Attestation(statement, sign_text(statement.text(simulation.genesis.hash), key))
+    simulation.attested(attestation)
     return attestation.encode()

@@ -12,7 +12,7 @@ from tests.serializability.violation import require
 from tests.simulation.clusters.node import Node
 from tests.simulation.disk import Disk
 from tests.simulation.faults import Faults
-from tests.simulation.halves import Halves
+from tests.simulation.halves import SplitDriver
 from tests.simulation.harness import VirtualClock, boot_shard, first_disks
 from tests.simulation.network import Network
 from tests.simulation.process import Process
@@ -20,16 +20,16 @@ from tests.simulation.world import World
 
 
 class Cluster:
-    """To its processes, this is the world. The clock, the faults and the random numbers are those of `stage`."""
+    """To its processes, this is the world. The clock, the faults and the random numbers are those of `simulation`."""
 
     reads = World.reads
 
-    def __init__(self, stage, name, sources, trusted=None, disks=None):
+    def __init__(self, simulation, name, sources, trusted=None, disks=None):
         """`disks`: the master's and the shards', unless it begins at genesis."""
-        self._stage = stage
-        self.network, self._halves = Network(self), Halves(self)
-        self.node = Node(stage, self, name, sources, trusted)
-        root, shards = disks or first_disks(stage.genesis)
+        self._simulation = simulation
+        self.network, self._split_driver = Network(self), SplitDriver(self)
+        self.node = Node(simulation, self, name, sources, trusted)
+        root, shards = disks or first_disks(simulation.genesis)
         self.master = Process(self, f"{name} master", Disk(root), self.node.boot)
         self.shards = {}
         self._restart_soon(self.master)
@@ -37,14 +37,14 @@ class Cluster:
             self.add_shard(shard_id, Disk(store))
 
     def __getattr__(self, name):
-        return getattr(self._stage, name)
+        return getattr(self._simulation, name)
 
     def at(self, at_ms, act):
         """What happens here doesn't shorten the phase with faults."""
-        self._stage.watch(at_ms, act)
+        self._simulation.watch(at_ms, act)
 
     def add_shard(self, shard_id, disk):
-        boot = partial(boot_shard, self._stage.genesis, shard_id)
+        boot = partial(boot_shard, self._simulation.genesis, shard_id)
         self.shards[shard_id] = Process(self, f"{self.node.name} shard {shard_id}", disk, boot)
         self._restart_soon(self.shards[shard_id])
 
@@ -78,9 +78,9 @@ class Cluster:
 
     def announced(self, process, effect):
         if isinstance(effect, SplitDatabase):
-            self._halves.divide(process, effect)
+            self._split_driver.divide(process, effect)
         elif isinstance(effect, SplitPool):
-            self._halves.split_pool(process, effect)
+            self._split_driver.split_pool(process, effect)
         else:
             self.node.announced(effect)
 
@@ -113,8 +113,8 @@ class Cluster:
                 self.master.step(kind(shard_id))
 
 
-class Stage(VirtualClock):
-    """A clock for clusters whose sources are scripted."""
+class NetworkSimulation(VirtualClock):
+    """The clock, faults and network that several clusters share. Their sources are each other, or scripts."""
 
     has_liar = True
 

@@ -33,7 +33,7 @@ from quarkparsec.root.store import ATTESTED_ROW, RootStore
 from quarkparsec.shard.blocks.store import BlockStore
 from tests.serializability.violation import require
 from tests.simulation.clusters.attesting import attest
-from tests.simulation.clusters.cluster import Cluster, Stage
+from tests.simulation.clusters.cluster import Cluster, NetworkSimulation
 from tests.simulation.clusters.node import address_of, key_of
 from tests.simulation.disk import Disk
 from tests.simulation.faults import Faults
@@ -64,7 +64,7 @@ def signed_by(names, text):
     return b"".join(sign_text(text, key_of(name)) for name in names)
 
 
-class Consortium(Stage):
+class Consortium(NetworkSimulation):
     """One run. The honest members M0, M1 … have clusters of those names. The producer is A."""
 
     def __init__(self, seed, shape=None, liars=None, members=None):

@@ -177,10 +177,10 @@ class Script:
     machine = None
     """A script has no master that could exchange attestations."""
 
-    def __init__(self, stage, name, blocks, tamper=lambda batch: batch):
+    def __init__(self, simulation, name, blocks, tamper=lambda batch: batch):
         self.blocks, self._tamper = list(blocks), tamper
         self.fetches = 0
-        stage.nodes[name] = self
+        simulation.nodes[name] = self
 
     def answer(self, request):
         head, known = len(self.blocks), request.known

@@ -51,8 +51,8 @@ def finish(coroutine):
 class _Distant:
     """A source that is asked for tenures or signatures. Each request and each answer may be lost."""
 
-    def __init__(self, stage, asker, url):
-        self._stage, self._name, self._source = stage, asker.name, stage.nodes[url]
+    def __init__(self, simulation, asker, url):
+        self._simulation, self._name, self._source = simulation, asker.name, simulation.nodes[url]
 
     async def proof_after(self, known):
         self._travel()
@@ -70,14 +70,14 @@ class _Distant:
 
     def _travel(self):
         is_running = isinstance(self._source, Node) and self._source.machine is not None
-        if not is_running or self._stage.network.is_lost(self._name, self._source.name):
+        if not is_running or self._simulation.network.is_lost(self._name, self._source.name):
             raise Unavailable("no answer")
 
 
 class Node:
-    """`cluster` has the master and the shards. `stage` has the clock, and all nodes by name."""
+    """`cluster` has the master and the shards. `simulation` has the clock, and all nodes by name."""
 
-    def __init__(self, stage, cluster, name, sources=(), trusted=None):
+    def __init__(self, simulation, cluster, name, sources=(), trusted=None):
         self.name, self.cluster = name, cluster
         self.settings = NetworkSettings(tuple(sources), {address_of(name): key_of(name)})
         self.evidence = None
@@ -85,25 +85,25 @@ class Node:
         """Why sources were left alone."""
         self.member_keys = {}
         self.follower = self.attesting = None
-        self._stage, self._trusted = stage, trusted
-        self._genesis = stage.genesis
+        self._simulation, self._trusted = simulation, trusted
+        self._genesis = simulation.genesis
         self._asked = {}
         """By source, the request that is under way."""
-        stage.nodes[name] = self
+        simulation.nodes[name] = self
 
     def boot(self, disk):
         """The machine of a master that starts."""
-        stage, directory = self._stage, Directory(disk, self._genesis)
+        simulation, directory = self._simulation, Directory(disk, self._genesis)
         for block in directory.missing(RootStore(disk)):
             disk.write(directory.take(block), sync=False)
         machine = RootMachine(self._genesis, disk, None, self.settings)
         self.follower = Follower(
-            stage.now_ms, self._genesis, machine, machine.role, machine.importer, disk
+            simulation.now_ms, self._genesis, machine, machine.role, machine.importer, disk
         )
-        self.attesting, self._asked = Attesting(stage, self, machine), {}
+        self.attesting, self._asked = Attesting(simulation, self, machine), {}
         self.follower.accusation = str(self.evidence or "")
-        stage.at(stage.now_ms, partial(self._read_clock, self.follower))
-        stage.watch(stage.now_ms + 1, partial(self._look, self.follower))
+        simulation.at(simulation.now_ms, partial(self._read_clock, self.follower))
+        simulation.watch(simulation.now_ms + 1, partial(self._look, self.follower))
         return machine
 
     @property
@@ -117,20 +117,20 @@ class Node:
 
     @property
     def status(self):
-        return self.follower.status(self._stage.now_ms)
+        return self.follower.status(self._simulation.now_ms)
 
     def announced(self, effect):
         if isinstance(effect, EpochCommitted):
             disk = self.cluster.master.disk
             disk.write(Directory(disk, self._genesis).take(effect.block), sync=False)
-            self._stage.shown(self, effect.block)
+            self._simulation.shown(self, effect.block)
         elif isinstance(effect, Refuted):
             self.complaints.append(effect.reason)
-            self._accuse(self.follower.refuted(self._stage.now_ms, effect))
+            self._accuse(self.follower.refuted(self._simulation.now_ms, effect))
         elif isinstance(effect, MaySign):
             self.attesting.sign(effect)
         elif isinstance(effect, Equivocated):
-            self._stage.accuse(self, effect)
+            self._simulation.accuse(self, effect)
 
     # --- as a source
 
@@ -149,7 +149,7 @@ class Node:
             return Answer(
                 head, hops, without_bodies(finish(read_roots(self, known.number, 1))), True
             )
-        count = min(request.blocks, self._stage.random.choice((1, 3, 256)))
+        count = min(request.blocks, self._simulation.random.choice((1, 3, 256)))
         batch = finish(read_range(self, request.first, count)) if count else None
         if batch is None:
             return Answer(min(head, request.first - 1) if count else head, hops)
@@ -160,7 +160,7 @@ class Node:
         return [read_succession(self._genesis, each) for each in proof]
 
     async def show(self, succession):
-        self.cluster.master.do(lambda it: it.learn(self._stage.now_ms, succession))
+        self.cluster.master.do(lambda it: it.learn(self._simulation.now_ms, succession))
 
     async def ask_master(self, query):
         return self._signed_chain().roots(query.first, query.count)
@@ -194,33 +194,38 @@ class Node:
             self.cluster.master.step(ClockRead(0))
 
     def _look(self, follower):
-        stage = self._stage
+        simulation = self._simulation
         if not self._is_alive(follower):
             return
-        stage.watch(stage.now_ms + LOOK_MS, partial(self._look, follower))
-        if follower.update(stage.now_ms):
+        simulation.watch(simulation.now_ms + LOOK_MS, partial(self._look, follower))
+        if follower.update(simulation.now_ms):
             self._asked = {}
-        follower.tick(stage.now_ms, stage.now_ms)
+        follower.tick(simulation.now_ms, simulation.now_ms)
         if self.machine.role.certifier.certificates.has_members:
             self.attesting.look(follower.urls)
         for url in follower.urls:
-            if url not in self._asked and follower.due_ms(url) <= stage.now_ms:
+            if url not in self._asked and follower.due_ms(url) <= simulation.now_ms:
                 asked = self._asked[url] = (follower, url, follower.request(url), follower.tip)
                 self.carry(self.name, url, partial(self._serve, asked))
-                stage.watch(
-                    stage.now_ms + TIMEOUT_MS, partial(self._hear, asked, Unavailable("no answer"))
+                simulation.watch(
+                    simulation.now_ms + TIMEOUT_MS,
+                    partial(self._hear, asked, Unavailable("no answer")),
                 )
 
     def carry(self, sender, receiver, act):
-        stage = self._stage
-        if not stage.network.is_lost(sender, receiver):
-            for _ in range(2 if stage.random.random() < stage.faults.repetition else 1):
-                stage.watch(stage.now_ms + stage.random.randint(1, stage.faults.delay_ms_max), act)
+        simulation = self._simulation
+        if not simulation.network.is_lost(sender, receiver):
+            for _ in range(2 if simulation.random.random() < simulation.faults.repetition else 1):
+                simulation.watch(
+                    simulation.now_ms
+                    + simulation.random.randint(1, simulation.faults.delay_ms_max),
+                    act,
+                )
 
     def _serve(self, asked):
         _, url, request, _ = asked
         try:
-            answer = self._stage.nodes[url].answer(request)
+            answer = self._simulation.nodes[url].answer(request)
         except Unavailable as error:
             answer = error
         self.carry(url, self.name, partial(self._hear, asked, answer))
@@ -230,13 +235,15 @@ class Node:
         if self._asked.get(url) is not asked or not self._is_alive(follower):
             return
         del self._asked[url]
-        now_ms = self._stage.now_ms
+        now_ms = self._simulation.now_ms
         if isinstance(answer, Unavailable):
             follower.fail(now_ms, url, str(answer))
             return
         if tenure := follower.begin_exchange(now_ms, url, answer):
             with suppress(Unavailable):
-                finish(exchange(self, follower.tenure, _Distant(self._stage, self, url), tenure))
+                finish(
+                    exchange(self, follower.tenure, _Distant(self._simulation, self, url), tenure)
+                )
         for number in follower.missing_signatures(now_ms, url):
             with suppress(Unavailable, InvalidInput):
                 self._fetch_signature(url, number)
@@ -247,7 +254,7 @@ class Node:
             follower.fail(now_ms, url, str(rubbish))
             if follower.asks_for_proof(now_ms, url):
                 with suppress(Unavailable):
-                    finish(tell(_Distant(self._stage, self, url), self, follower.tenure))
+                    finish(tell(_Distant(self._simulation, self, url), self, follower.tenure))
             return
         if isinstance(found, Evidence):
             follower.fail(now_ms, url, str(found))
@@ -256,13 +263,13 @@ class Node:
             self.cluster.master.do(lambda _: follower.take(now_ms, url, request, answer, found))
 
     def _fetch_signature(self, url, number):
-        packed = _Distant(self._stage, self, url).signed_root(number)
+        packed = _Distant(self._simulation, self, url).signed_root(number)
         signature = self.follower.read_signature(number, packed)
         self.cluster.master.do(
-            lambda _: self.follower.take_signature(self._stage.now_ms, signature)
+            lambda _: self.follower.take_signature(self._simulation.now_ms, signature)
         )
 
     def _accuse(self, evidence):
         if evidence is not None:
-            require(self._stage.has_liar, f"an honest producer is accused: {evidence}")
+            require(self._simulation.has_liar, f"an honest producer is accused: {evidence}")
             self.evidence, self.follower.accusation = evidence, str(evidence)

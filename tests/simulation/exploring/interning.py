@@ -34,7 +34,7 @@ class _Pickler(pickle.Pickler):
     """Doesn't copy large values that never change."""
 
     dispatch_table = dict.fromkeys(
-        (Genesis, RootBlock), lambda it: (getattr, (intern(it, Letter), "value"))
+        (Genesis, RootBlock), lambda it: (getattr, (intern(it, MessageKey), "value"))
     )
 
 
@@ -57,7 +57,7 @@ class Interned(Shared):
         return found
 
 
-class Letter(Shared):
+class MessageKey(Shared):
     """A message as a key. The message itself may not be hashable, or equal a tuple of another class."""
 
     def __init__(self, value):

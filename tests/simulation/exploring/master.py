@@ -29,7 +29,7 @@ from quarkparsec.root.states import EpochCommitted, Held, LinkDown, LinkUp, Rear
 from quarkparsec.root.topology import SlavePlace
 from quarkparsec.wire.health import Condition
 from quarkparsec.wire.moves import EndMove
-from tests.simulation.exploring.interning import Letter, intern
+from tests.simulation.exploring.interning import MessageKey, intern
 from tests.simulation.exploring.shard import GENESIS, SHARD, Database, rows_in
 
 
@@ -48,7 +48,7 @@ class Master:
 
     def _note_durable(self):
         self.topology, self.group = (
-            intern(self.root.topology, Letter),
+            intern(self.root.topology, MessageKey),
             self.root.topology.groups[SHARD],
         )
         self.block_hash = self.root.head.summaries[SHARD].block_hash
@@ -117,10 +117,10 @@ class Master:
         for effect in effects:
             match effect:
                 case Persist():
-                    self.writes.append(intern(effect, Letter))
+                    self.writes.append(intern(effect, MessageKey))
                 case Send():
                     self.outbox.append(
-                        (self.root.topology.holder(SHARD), intern(effect.message, Letter))
+                        (self.root.topology.holder(SHARD), intern(effect.message, MessageKey))
                     )
                 case AskReplica():
                     self.outbox.append((effect.slave, effect))

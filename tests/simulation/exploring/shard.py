@@ -9,7 +9,7 @@ from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.machine import ShardMachine
 from quarkparsec.types import ShardId, home_key
-from tests.simulation.exploring.interning import Letter, Shared, intern
+from tests.simulation.exploring.interning import MessageKey, Shared, intern
 from tests.simulation.scenery import WALLETS_PER_SHARD, contents_of, genesis_of, wallets
 
 SHARD = ShardId(0)
@@ -91,7 +91,7 @@ class Shard:
 
     def step(self, _, event):
         """A number stands for a payment by that account."""
-        step = intern(event, Letter), self._database.versions[-1]
+        step = intern(event, MessageKey), self._database.versions[-1]
         history, effects = self.history.after(step)
         if not isinstance(event, Tick):  # that only repeats a Join
             self.history = history

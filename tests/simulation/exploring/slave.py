@@ -25,7 +25,7 @@ from quarkparsec.shard.states import Idle
 from quarkparsec.wire.epoch import Down
 from quarkparsec.wire.replication import FromLeader
 from tests.serializability.violation import require
-from tests.simulation.exploring.interning import Letter, intern
+from tests.simulation.exploring.interning import MessageKey, intern
 from tests.simulation.exploring.shard import GENESIS, SHARD, Database, Shard, first_rows
 from tests.simulation.replicas.replica import replay_blocks
 
@@ -196,7 +196,7 @@ class Slave:
         for effect in effects:
             match effect:
                 case Persist():
-                    self.writes.append(intern(effect, Letter))
+                    self.writes.append(intern(effect, MessageKey))
                     if self.shard is None:
                         self.write()
                 case Send() if self.shard is None:
@@ -211,4 +211,4 @@ class Slave:
                     self._live(effect)
 
     def _send(self, receiver, message):
-        self.outbox.append((receiver, intern(message, Letter)))
+        self.outbox.append((receiver, intern(message, MessageKey)))

@@ -48,9 +48,9 @@ class Moved(NamedTuple):
     """What is added to rows when the block ends, so that a further transaction wouldn't see it."""
 
 
-def moves(court, scene):
+def moves(checker, scene):
     """All moves of a scene with one transaction."""
-    (candidate,), states = scene.candidates, court.forger.states
+    (candidate,), states = scene.candidates, checker.forger.states
     transaction, bodies, count = candidate.transaction, epoch_of(scene).bodies, len(states)
     (honest,) = [entry.frame_key for body in bodies for entry in body.entries]
     lent = [it.recipient for body in bodies for leg in body.legs.calls for it in leg.borrowed]
@@ -70,9 +70,9 @@ def moves(court, scene):
             yield Move(Lane.TICKETS, key, address, *way)
 
 
-def moved(court, scene, move):
+def moved(checker, scene, move):
     """The block of a move, and what users would see after it. None if the transaction can't run like that."""
-    mover = _Mover(scene, court.forger, move)
+    mover = _Mover(scene, checker.forger, move)
     try:
         mover.include(scene.candidates[0].transaction)
         sealed = mover.seal()

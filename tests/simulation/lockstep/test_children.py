@@ -22,7 +22,7 @@ from tests.simulation.lockstep.forger import Forger
 from tests.simulation.lockstep.mover import without_garbage
 from tests.simulation.lockstep.place_scenes import NAMES, SPREAD_FACTORY, genesis_for, scenes_of
 from tests.simulation.lockstep.scenes import ENTRANCE, GAS, Clients, user
-from tests.simulation.lockstep.verdicts import Court, shown_of
+from tests.simulation.lockstep.verdicts import ForgeryChecker, shown_of
 from tests.simulation.scenery import factory_of
 
 CHAIN = "children at home"
@@ -127,10 +127,10 @@ def test_a_child_has_its_factorys_key_without_the_rule_and_under_same_key(fields
 @pytest.mark.parametrize("name", [name for chain, name in NAMES if chain == CHAIN])
 def test_a_sample_of_forgeries_is_proved_or_harmless(name):
     scene = scenes_of(CHAIN)[name]
-    court, every = Court(scene), list(Forger(scene).forgeries())
+    checker, every = ForgeryChecker(scene), list(Forger(scene).forgeries())
     for forgery in Random(name).sample(every, min(SAMPLE, len(every))):
-        court.hear(forgery)
-    assert court.verdicts["evidence"]
+        checker.check(forgery)
+    assert checker.verdicts["evidence"]
 
 
 LIES = {
@@ -149,7 +149,7 @@ def test_a_child_with_another_key_ends_in_evidence(monkeypatch, lie, name):
         producer.send(scene.candidates)
     (key,) = {each.shard_key for each in entries_of(producer, child).values()}
     assert key != home_key(child)
-    assert Court(scene).verdict(producer.block(scene.block.root.number)) == "evidence"
+    assert ForgeryChecker(scene).verdict(producer.block(scene.block.root.number)) == "evidence"
 
 
 @pytest.mark.parametrize("key", range(4))
@@ -159,7 +159,7 @@ def test_a_call_that_creates_children_runs_in_any_shard_without_going_back(key, 
     monkeypatch.setattr(FrameKeys, "true_key", lambda *_: key)
     producer.send(scene.candidates)
     assert [entry.frame_key for entry, _ in producer.results(number)] == [key]
-    assert Court(scene).verdict(producer.block(number)) == "harmless"
+    assert ForgeryChecker(scene).verdict(producer.block(number)) == "harmless"
 
 
 @pytest.mark.parametrize("by_nonce", [0, BY_NONCE])

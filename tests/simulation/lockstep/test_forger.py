@@ -24,7 +24,7 @@ from tests.simulation.lockstep.cluster import Cluster
 from tests.simulation.lockstep.fields import Walker, others
 from tests.simulation.lockstep.forger import WALKER, Forger, epoch_of
 from tests.simulation.lockstep.scenes import NAMES, scenes
-from tests.simulation.lockstep.verdicts import Court
+from tests.simulation.lockstep.verdicts import ForgeryChecker
 
 SAMPLE = amount("FORGERIES", 100, gate=25)
 """For each scene. None has more than 10,000."""
@@ -41,11 +41,11 @@ def of_field(scene, name):
 
 @pytest.mark.parametrize("scene", NAMES)
 def test_a_sample_of_forgeries_is_proved_or_harmless(scene):
-    court, every = Court(scenes()[scene]), forgeries(scene)
-    assert court.verdict(scenes()[scene].block) == "harmless"
+    checker, every = ForgeryChecker(scenes()[scene]), forgeries(scene)
+    assert checker.verdict(scenes()[scene].block) == "harmless"
     for forgery in Random(scene).sample(every, min(SAMPLE, len(every))):
-        court.hear(forgery)
-    assert court.verdicts["evidence"]
+        checker.check(forgery)
+    assert checker.verdicts["evidence"]
 
 
 def test_a_block_that_is_sealed_again_without_a_change_is_the_same():
@@ -87,7 +87,7 @@ def lent_with(scene, root):
     ids=lambda value: value.hex()[:4] if isinstance(value, bytes) else None,
 )
 def test_only_first_words_of_the_epoch_may_be_outdated_in_a_copy(scene, root, verdict):
-    assert Court(scenes()[scene]).verdict(lent_with(scene, root)) == verdict
+    assert ForgeryChecker(scenes()[scene]).verdict(lent_with(scene, root)) == verdict
 
 
 @pytest.mark.parametrize("failing", [1, 3])
@@ -140,7 +140,7 @@ def test_a_producer_may_move_a_call_to_another_shard_unless_it_creates(monkeypat
         producer.send([each.pinned(3) for each in scene.candidates])
     number = scene.block.root.number
     assert {entry.frame_key for entry, _ in producer.results(number)} == {3}
-    assert Court(scene).verdict(producer.block(number)) == verdict
+    assert ForgeryChecker(scene).verdict(producer.block(number)) == verdict
 
 
 def test_a_new_field_is_forged_by_itself():
@@ -230,12 +230,12 @@ PLANTS = {
 @pytest.mark.parametrize("name", PLANTS)
 def test_a_planted_bug_is_found_by_the_name_of_its_field(monkeypatch, name):
     plant, scene, field, words = PLANTS[name]
-    court, some = Court(scenes()[scene]), of_field(scene, field)
+    checker, some = ForgeryChecker(scenes()[scene]), of_field(scene, field)
     for forgery in some:
-        court.hear(forgery)
+        checker.check(forgery)
     monkeypatch.setattr(*plant)
-    court, symptom = Court(scenes()[scene]), Symptom(f"a forged {field}: .*{words}")
-    expect(symptom, lambda index: court.hear(some[index]), range(len(some)))
+    checker, symptom = ForgeryChecker(scenes()[scene]), Symptom(f"a forged {field}: .*{words}")
+    expect(symptom, lambda index: checker.check(some[index]), range(len(some)))
 
 
 def _is_authentic(scene, block):

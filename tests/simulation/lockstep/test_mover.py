@@ -37,7 +37,7 @@ from tests.simulation.lockstep.place_scenes import (
     scenes_of,
 )
 from tests.simulation.lockstep.scenes import GAS, GOLD, Scene, user
-from tests.simulation.lockstep.verdicts import Court, shown_of
+from tests.simulation.lockstep.verdicts import ForgeryChecker, shown_of
 from tests.simulation.scenery import ledger_of
 
 
@@ -52,34 +52,34 @@ def honest(scene):
 @cache
 def forgeries(scene):
     """The blocks of all moves that change a result, and of those that don't."""
-    court, follower, found = Court(scene), honest(scene), ({}, {})
+    checker, follower, found = ForgeryChecker(scene), honest(scene), ({}, {})
     right = (
         [shown_of(it) for _, it in follower.results(scene.block.root.number)],
         without_garbage(follower.state, len(follower.shards)),
         late_credits_of(epoch_of(scene).bodies),
     )
-    for move in moves(court, scene):
-        if (made := moved(court, scene, move)) is not None:
+    for move in moves(checker, scene):
+        if (made := moved(checker, scene, move)) is not None:
             found[made[1:] == right].setdefault(made.block.root.hash, (move, made.block))
     return [[*each.values()] for each in found]
 
 
 def judge(scene):
-    court = Court(scene)
+    checker = ForgeryChecker(scene)
     for move, block in forgeries(scene)[0]:
-        require(court.fault_of(block), f"it is accepted with a false result: {move}")
+        require(checker.fault_of(block), f"it is accepted with a false result: {move}")
 
 
 @pytest.mark.parametrize(("chain", "name"), NAMES)
 def test_every_move_that_changes_a_result_is_proved(chain, name):
     scene = scenes_of(chain)[name]
-    court, (false, harmless) = Court(scene), forgeries(scene)
+    checker, (false, harmless) = ForgeryChecker(scene), forgeries(scene)
     judge(scene)
-    assert not all(court.fault_of(block) for _, block in harmless), (
+    assert not all(checker.fault_of(block) for _, block in harmless), (
         "the mover makes no valid block"
     )
     for _, block in false[-1:]:
-        assert court.verdict(block) == "evidence"
+        assert checker.verdict(block) == "evidence"
 
 
 def account(chain, name, recipient, shard_id):
@@ -207,18 +207,18 @@ def test_the_home_of_a_contract_without_code_takes_part_when_that_is_paid(chain)
 
 def test_a_lender_tells_that_a_copy_hides_its_delegation():
     scene = scenes_of("keyed accounts")["an heir with a second account"]
-    court, stand_in = Court(scene), Address(DELEGATING.recipient, 3)
-    made = moved(court, scene, Move(Lane.TICKETS, 1, stand_in, hides_code=True))
-    assert court.fault_of(made.block).endswith("and hid its delegation")
+    checker, stand_in = ForgeryChecker(scene), Address(DELEGATING.recipient, 3)
+    made = moved(checker, scene, Move(Lane.TICKETS, 1, stand_in, hides_code=True))
+    assert checker.fault_of(made.block).endswith("and hid its delegation")
 
 
 def test_a_transfer_for_one_key_does_not_end_in_the_account_with_another():
     """The payee has key 3 in the shard of key 7, so an honest producer refuses the payment."""
     scene = copy(scenes_of("keyed accounts")["a payment from a key"])
     sent = user(1).sign_native(0, home_key(user(1).recipient), TWICE.recipient, 7, 5, 21_000)
-    scene.candidates, court = [Candidate(sent, 7)], Court(scene)
-    made = moved(court, scene, Move(Lane.TRANSFERS, 7, enlists_all=True))
-    assert court.fault_of(made.block).endswith("under a key that it hasn't here")
+    scene.candidates, checker = [Candidate(sent, 7)], ForgeryChecker(scene)
+    made = moved(checker, scene, Move(Lane.TRANSFERS, 7, enlists_all=True))
+    assert checker.fault_of(made.block).endswith("under a key that it hasn't here")
 
 
 def _skip(*_, **__):
@@ -287,4 +287,4 @@ def test_a_follower_accepts_several_transfers_of_one_shard(calls, key):
         sent = [payer.sign_native(nonce, home, payee, key, 5, 21_000) for nonce in range(2)]
     candidates = [Candidate(each, key or home_key(payee)) for each in sent]
     scene = Scene(Cluster(genesis, disks), Cluster(genesis, disks, follows=True), candidates)
-    assert not Court(scene).fault_of(scene.block)
+    assert not ForgeryChecker(scene).fault_of(scene.block)

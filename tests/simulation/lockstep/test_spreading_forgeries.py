@@ -22,7 +22,7 @@ from tests.simulation.lockstep.spreading import (
     genesis_with_token,
     take,
 )
-from tests.simulation.lockstep.verdicts import Court
+from tests.simulation.lockstep.verdicts import ForgeryChecker
 
 pytestmark = pytest.mark.slow
 
@@ -70,9 +70,9 @@ def reason_against(scene, lie):
     """Return the fault that the evidence against a lying producer shows to a third node."""
     with lie:
         scene.block = produce(scene).block(scene.parent.number + 1)
-    court = Court(scene)
-    assert court.verdict(scene.block) == "evidence"
-    return court.fault_of(scene.block)
+    checker = ForgeryChecker(scene)
+    assert checker.verdict(scene.block) == "evidence"
+    return checker.fault_of(scene.block)
 
 
 def _moved(key, distance):

@@ -13,7 +13,7 @@ from tests.simulation.contracts import CHILD, DEPLOYER, TALLY, TILL, words
 from tests.simulation.lockstep.cluster import MASTER, Cluster, new_disks
 from tests.simulation.lockstep.forger import Forger
 from tests.simulation.lockstep.scenes import GOLD, TABLE, Clients, Scene, genesis_with, user
-from tests.simulation.lockstep.verdicts import Court
+from tests.simulation.lockstep.verdicts import ForgeryChecker
 from tests.simulation.scenery import factory_of, ledger_of, relay_of
 from tests.simulation.tokens import order
 
@@ -115,11 +115,11 @@ def test_forgeries_of_a_block_with_several_legs_are_proved_or_harmless():
     scene = Scene(producer, follower, calls)
     assert producer.summed > len(calls) / 2
     assert len({each.standing.ticket for each in producer.said(Promise)}) > 1
-    court, every = Court(scene), [*Forger(scene).forgeries()]
-    assert court.verdict(scene.block) == "harmless"
+    checker, every = ForgeryChecker(scene), [*Forger(scene).forgeries()]
+    assert checker.verdict(scene.block) == "harmless"
     for forgery in Random(0).sample(every, min(len(every), amount("FORGERIES", 300, gate=50))):
-        court.hear(forgery)
-    assert court.verdicts["evidence"]
+        checker.check(forgery)
+    assert checker.verdicts["evidence"]
 
 
 def test_a_dormant_owner_is_enlisted_late_and_the_others_sleep_on():
@@ -130,7 +130,7 @@ def test_a_dormant_owner_is_enlisted_late_and_the_others_sleep_on():
     assert producer.summed == before + 1
     assert min(it.exchange for it in producer.said(Promise) if ledger_of(2) in it.amounts) > 1
     assert scene.block.root.participants == (0, 2)
-    assert Court(scene).verdict(scene.block) == "harmless"
+    assert ForgeryChecker(scene).verdict(scene.block) == "harmless"
 
 
 def test_well_known_contracts_run_by_sums_unless_they_create():

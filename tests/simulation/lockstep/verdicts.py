@@ -24,14 +24,14 @@ UNSIGNED = {*TIES, "base_fee"}
 """A base fee that fits another demand may mean that a source has lied about the parent's, which no hash covers."""
 
 
-class Court:
-    """Judges the forgeries of one scene."""
+class ForgeryChecker:
+    """Gives the forgeries of one scene to a follower, and counts what becomes of them."""
 
     def __init__(self, scene):
         self.forger, self.verdicts = Forger(scene), Counter()
         self._scene, self._follower, self._known = scene, None, set()
 
-    def hear(self, forgery):
+    def check(self, forgery):
         """Raises Violation unless a forgery is harmless, or proves the producer wrong."""
         block = self.forger.seal(forgery)
         if block is None or (block.root.encode(), block.bodies) in self._known:

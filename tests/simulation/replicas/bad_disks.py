@@ -17,7 +17,7 @@ from quarkparsec.wire.epoch import Down
 from quarkparsec.wire.health import DiskState
 from quarkparsec.wire.replication import StreamReport
 from tests.serializability.violation import require
-from tests.simulation.replicas.broken_links import Breaks, BrokenWires
+from tests.simulation.replicas.broken_links import Breaks, BrokenNetwork
 from tests.simulation.replicas.liveness import LivenessWorld
 from tests.simulation.replicas.master import Master
 from tests.simulation.replicas.slave import Slave
@@ -119,7 +119,7 @@ class MonitoredMaster(Monitored, Master):
             self._step_down()
 
 
-class GatedWires(BrokenWires):
+class GatedNetwork(BrokenNetwork):
     def send(self, sender, message):
         if isinstance(message, StreamReport) and sender.slave.disk_state.fault:
             message = replace(message, is_writing=False)
@@ -135,7 +135,7 @@ class GatedWires(BrokenWires):
 class BadDiskWorld(LivenessWorld):
     """One run. master-0 leads at first."""
 
-    wires, slave_class, master_class = GatedWires, MonitoredSlave, MonitoredMaster
+    network_class, slave_class, master_class = GatedNetwork, MonitoredSlave, MonitoredMaster
     thinking_ms = (1_000, 4_000)
 
     def __init__(self, trouble, seed):

@@ -8,7 +8,7 @@ from itertools import permutations
 from typing import NamedTuple
 
 from cluster.limits import BEAT_MS, SILENCE_MS
-from tests.simulation.replicas.wires import Wires
+from tests.simulation.replicas.network import ReplicaNetwork
 
 ELECTION_MS = (700, 2_800)
 """etcd's election timeout is 700 to 1,400 ms, and one vote may be split."""
@@ -43,7 +43,7 @@ def host_of(name):
     return int(name.rpartition("-")[2])
 
 
-class BrokenWires(Wires):
+class BrokenNetwork(ReplicaNetwork):
     """The bus."""
 
     def __init__(self, world):

@@ -15,7 +15,7 @@ from quarkparsec.types import home_key, shard_of
 from tests.serializability.violation import require
 from tests.simulation.contracts import words
 from tests.simulation.faults import Faults
-from tests.simulation.replicas.broken_links import BrokenEtcd, BrokenWires, works
+from tests.simulation.replicas.broken_links import BrokenEtcd, BrokenNetwork, works
 from tests.simulation.replicas.world import ReplicatedWorld
 from tests.simulation.scenery import WALLETS_PER_SHARD, ledger_of
 from tests.simulation.traffic import CALL_GAS, Traffic
@@ -76,7 +76,7 @@ class Payer:
 class LivenessWorld(ReplicatedWorld):
     """One run."""
 
-    wires = BrokenWires
+    network_class = BrokenNetwork
     small_limits = ()
     """The times that it checks are promised for the real limits."""
     min_epochs_ms = (50,)

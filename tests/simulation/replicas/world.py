@@ -47,9 +47,9 @@ from tests.simulation.replicas import master as simulated_master
 from tests.simulation.replicas.disasters import Disasters
 from tests.simulation.replicas.etcd import NOBODY, EtcdMembers, EtcdWrite, Link
 from tests.simulation.replicas.master import Master
+from tests.simulation.replicas.network import ReplicaNetwork
 from tests.simulation.replicas.replica import Replica
 from tests.simulation.replicas.slave import Slave
-from tests.simulation.replicas.wires import Wires
 from tests.simulation.scenery import contents_of
 from tests.simulation.traffic import NO_SPLITS, Splits, Traffic, draw_traffic
 from tests.simulation.waits import Waits
@@ -95,12 +95,12 @@ class ReplicatedWorld(World):
 
     replicas = 3
     """How many there are of everything."""
-    wires, slave_class, master_class = Wires, Slave, Master
+    network_class, slave_class, master_class = ReplicaNetwork, Slave, Master
     small_limits = SMALL_LIMITS
     has_lookups = False
     sends_every_ms = (300, 1_000)
     checker: GroupChecker
-    network: Wires
+    network: ReplicaNetwork
     master: Master
     shards: dict[ShardId, Replica]  # type: ignore[assignment]
     """The replicas that lead according to the log, whether they know it or not."""
@@ -148,7 +148,7 @@ class ReplicatedWorld(World):
         self._copy = LogReplayer(
             self.genesis, "the checker", self.agreed.safe, reader, is_first=False
         )
-        self.network = self.wires(self)
+        self.network = self.network_class(self)
         names = [f"master-{n}" for n in range(self.replicas)]
         self.masters = [
             self.master_class(self, name, Disk(chain), Link(self, self.etcd_members, name))

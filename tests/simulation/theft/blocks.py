@@ -34,7 +34,7 @@ def is_unapproved(rules):
     return rules.threshold == 1 or address_of("thief") in (rules.producer, rules.coinbase)
 
 
-class Forge:
+class BlockMaker:
     """Makes blocks of one chain. Its genesis file names the members, unless they come `late`."""
 
     def __init__(self, late, revision=LATEST_REVISION):
@@ -91,4 +91,4 @@ class Forge:
         return Certificate(statement, split_signatures(signatures))
 
 
-forge_of = cache(Forge)
+forge_of = cache(BlockMaker)

@@ -51,7 +51,7 @@ def recorded() -> dict[str, dict[str, Any]]:
     return {scene["name"]: scene for scene in json.loads(RECORDED.read_text())}
 
 
-class Stage:
+class RecordedScene:
     """A scene's accounts and block, and its transaction."""
 
     def __init__(self, recorded_scene: dict[str, Any]) -> None:
@@ -105,7 +105,9 @@ def stage_with(*programs, balance=0, storage=None):
         for number, each in enumerate(programs)
     }
     transaction = {"to": address_of(0), "data": "0x", "value": 0, "gas": 1_000_000}
-    return Stage(recorded()["a payment"] | {"accounts": accounts, "transaction": transaction})
+    return RecordedScene(
+        recorded()["a payment"] | {"accounts": accounts, "transaction": transaction}
+    )
 
 
 def address_of(number):

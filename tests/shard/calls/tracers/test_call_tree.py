@@ -6,14 +6,14 @@ from typing import Any
 
 from quarkparsec.wire.traces import CallFilter, TraceOptions
 from tests.shard.calls.tracers.recorder import ONE, THREE, TWO
-from tests.shard.calls.tracers.scenes import SENDER, Stage, recorded, stage_with
+from tests.shard.calls.tracers.scenes import SENDER, RecordedScene, recorded, stage_with
 
 SCENES = recorded()
 SENT_BY = "0x" + SENDER.hex()
 
 
 def trace(scene: str, tracer: str, **options: Any) -> Any:
-    return Stage(SCENES[scene]).trace(TraceOptions(tracer, **options))
+    return RecordedScene(SCENES[scene]).trace(TraceOptions(tracer, **options))
 
 
 def test_only_the_call_of_the_transaction_is_shown_if_no_other_is_wanted() -> None:
@@ -50,17 +50,17 @@ def test_calls_of_precompiled_contracts_are_left_out_of_flat_lists() -> None:
 
 def test_parity_shows_a_call_of_a_precompiled_contract_only_if_it_pays():
     for value, shown in ((0, []), (5, ["0x5"])):
-        stage = stage_with(f"0 0 0 0 {value} 4 GAS CALL", balance=5)
-        inner = stage.trace(TraceOptions("parityCalls"))[1:]
+        prepared = stage_with(f"0 0 0 0 {value} 4 GAS CALL", balance=5)
+        inner = prepared.trace(TraceOptions("parityCalls"))[1:]
         assert [each["action"]["value"] for each in inner] == shown
 
 
 def test_functions_are_counted_by_their_selectors() -> None:
     scene = SCENES["a payment"]
     asked = scene["transaction"] | {"data": "0x123456780000"}
-    stage = Stage(scene | {"transaction": asked})
-    assert stage.trace(TraceOptions("4byteTracer")) == {"0x12345678-2": 1}
-    assert stage.trace(TraceOptions("noopTracer")) == {}
+    prepared = RecordedScene(scene | {"transaction": asked})
+    assert prepared.trace(TraceOptions("4byteTracer")) == {"0x12345678-2": 1}
+    assert prepared.trace(TraceOptions("noopTracer")) == {}
 
 
 def test_otterscan_gets_a_list_with_depths() -> None:
@@ -110,10 +110,10 @@ def test_a_search_finds_calls_creations_and_deletions_by_both_sides() -> None:
 def test_a_creation_that_failed_has_no_recipient() -> None:
     scene = SCENES["a payment"]
     asked = scene["transaction"] | {"to": None, "data": "0xfe", "gas": 100_000}
-    stage = Stage(scene | {"transaction": asked})
-    (call,) = stage.trace(TraceOptions("otsCalls"))
+    prepared = RecordedScene(scene | {"transaction": asked})
+    (call,) = prepared.trace(TraceOptions("otsCalls"))
     assert (
-        stage.trace(TraceOptions("parityCalls", calls=CallFilter(recipients=only(call["to"]))))
+        prepared.trace(TraceOptions("parityCalls", calls=CallFilter(recipients=only(call["to"]))))
         == []
     )
 

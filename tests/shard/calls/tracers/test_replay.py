@@ -6,13 +6,13 @@ import pytest
 
 from quarkparsec.wire.traces import REPLAY_PARTS, TraceOptions
 from tests.runners.assembler import assemble
-from tests.shard.calls.tracers.scenes import Stage, recorded
+from tests.shard.calls.tracers.scenes import RecordedScene, recorded
 
 SCENES = recorded()
 
 
 def replay(scene, *parts):
-    return Stage(scene).trace(TraceOptions("parityReplay", parts=frozenset(parts)))
+    return RecordedScene(scene).trace(TraceOptions("parityReplay", parts=frozenset(parts)))
 
 
 def with_code(source, gas=300_000):
@@ -115,7 +115,7 @@ def test_the_parts_are_the_same_alone_and_together() -> None:
     assert nothing == {"output": output, "trace": [], "stateDiff": None, "vmTrace": None}
     for part in REPLAY_PARTS:
         assert replay(scene, part) == nothing | {part: everything[part]}
-    placed = Stage(scene).trace(TraceOptions("parityCalls"))
+    placed = RecordedScene(scene).trace(TraceOptions("parityCalls"))
     place = ("blockHash", "blockNumber", "transactionHash", "transactionPosition")
     assert everything["trace"] == [
         {k: v for k, v in each.items() if k not in place} for each in placed

@@ -10,13 +10,15 @@ import pytest
 from quarkparsec.errors import Rejected
 from quarkparsec.operator_limits import DEFAULT_LIMITS
 from quarkparsec.wire.traces import TraceOptions
-from tests.shard.calls.tracers.scenes import Stage, recorded
+from tests.shard.calls.tracers.scenes import RecordedScene, recorded
 
 SCENES = recorded()
 
 
 def steps(scene: str, **options: Any) -> list[dict[str, Any]]:
-    found: list[dict[str, Any]] = Stage(SCENES[scene]).trace(TraceOptions(**options))["structLogs"]
+    found: list[dict[str, Any]] = RecordedScene(SCENES[scene]).trace(TraceOptions(**options))[
+        "structLogs"
+    ]
     return found
 
 
@@ -37,8 +39,8 @@ def test_the_step_that_fails_for_gas_or_stack_says_so(
 
 
 def test_a_limit_ends_the_list_but_not_the_execution() -> None:
-    whole = Stage(SCENES["calls of all kinds"]).trace(TraceOptions())
-    short = Stage(SCENES["calls of all kinds"]).trace(TraceOptions(limit=5))
+    whole = RecordedScene(SCENES["calls of all kinds"]).trace(TraceOptions())
+    short = RecordedScene(SCENES["calls of all kinds"]).trace(TraceOptions(limit=5))
     assert short == whole | {"structLogs": whole["structLogs"][:5]}
 
 
@@ -61,14 +63,14 @@ def test_a_trace_that_grows_too_large_ends() -> None:
     with pytest.raises(
         Rejected, match=r"^the trace is larger than 24000000 bytes; .*tracesizecap is 24MB$"
     ):
-        Stage(endless).trace(TraceOptions())
+        RecordedScene(endless).trace(TraceOptions())
 
 
 def test_a_step_takes_memory_in_proportion_to_its_text() -> None:
-    stage = Stage(SCENES["all gas used"])
+    prepared = RecordedScene(SCENES["all gas used"])
     tracemalloc.start()
     try:
-        found = stage.trace(TraceOptions(limit=2_000))["structLogs"]
+        found = prepared.trace(TraceOptions(limit=2_000))["structLogs"]
         _, peak_bytes = tracemalloc.get_traced_memory()
     finally:
         tracemalloc.stop()

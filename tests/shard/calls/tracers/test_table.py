@@ -10,7 +10,7 @@ import pytest
 from quarkparsec.errors import InvalidInput
 from quarkparsec.shard.calls.tracers.table import tracer_for
 from quarkparsec.wire.traces import TraceOptions
-from tests.shard.calls.tracers.scenes import TRACERS, Stage, recorded
+from tests.shard.calls.tracers.scenes import TRACERS, RecordedScene, recorded
 
 SCENES: Final = recorded()
 COINBASE: Final = "0x" + "00" * 20
@@ -79,7 +79,7 @@ MEND: Final = {"calls": calls, "before": accounts, "changes": changes, "steps": 
 @pytest.mark.parametrize("name", TRACERS)
 def test_a_trace_is_the_same_as_another_client_has_recorded(scene: str, name: str) -> None:
     _, _, options = TRACERS[name]
-    ours = Stage(SCENES[scene]).trace(options)
+    ours = RecordedScene(SCENES[scene]).trace(options)
     theirs = deepcopy(SCENES[scene]["traces"][name])
     MEND[name](theirs, ours)
     assert ours == theirs

@@ -8,7 +8,7 @@ from quarkparsec.state.account import Spread
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.spreading import SENDER_LIST
 from quarkparsec.types import home_key
-from tests.shard.neighbours import ETHER, contract_at
+from tests.shard.four_shards import ETHER, contract_at
 from tests.shard.rounds import COINBASE
 from tests.simulation.contracts import labelled, words
 from tests.simulation.tokens import SOURCE

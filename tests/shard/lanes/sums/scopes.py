@@ -8,10 +8,10 @@ from quarkparsec.runners.patterns.pattern import Pattern
 from quarkparsec.shard.lanes.sums import lane
 from quarkparsec.state.account import Account, Spread
 from quarkparsec.types import WORD_MAX
+from tests.shard.four_shards import SHARDS
 from tests.shard.lanes.sums import dapps
 from tests.shard.lanes.sums.dapps import ACCOUNTS, ROBOT, SPREAD_ROBOT, USERS, Do, robot
-from tests.shard.lanes.sums.town import Town, legs_at
-from tests.shard.neighbours import SHARDS
+from tests.shard.lanes.sums.summing_shards import SummingShards, legs_at
 from tests.simulation.contracts import words
 
 SENDERS = [USERS[each][0] for each in range(3)]
@@ -69,9 +69,9 @@ class Scope:
     """Shards that know the menu's functions, and guess wrong in one way."""
 
     def __init__(self, guess, monkeypatch):
-        self._guess, self._town = guess, Town()
+        self._guess, self._shards = guess, SummingShards()
         for call in MENU.values():
-            self._town.play(*[(each, call) for each in SENDERS])
+            self._shards.play(*[(each, call) for each in SENDERS])
         if guess in PROMISES:
             promise, falsify = Pattern.promise, PROMISES[guess]
             monkeypatch.setattr(Pattern, "promise", lambda *a, **k: falsify(promise(*a, **k)))
@@ -82,19 +82,19 @@ class Scope:
     def play(self, number):
         """Run a case on the first state."""
         (names, legs), guess = CASES[number], self._guess
-        town = Town() if guess == "nothing known" else self._town
-        town.rewind()
+        shards = SummingShards() if guess == "nothing known" else self._shards
+        shards.rewind()
         for each in SHARDS:
-            town.caches[each].fallbacks.clear()
+            shards.caches[each].fallbacks.clear()
             if guess == "stale words":
-                town.caches[each].recent_words = _AnyWord()
+                shards.caches[each].recent_words = _AnyWord()
         for shard_id, (at, entry) in product((0, 2), self._stale_contracts().items()):
             code_hash = keccak(entry.code)
             account = Account(1, 0, EMPTY_TRIE_ROOT, code_hash, entry.shard_key, entry.spread)
-            town.caches[shard_id].stale.remember_contract(at, account, entry.code)
-        wishes = zip(SENDERS, map(MENU.get, names), strict=True)
+            shards.caches[shard_id].stale.remember_contract(at, account, entry.code)
+        intents = zip(SENDERS, map(MENU.get, names), strict=True)
         try:
-            return town.play(*wishes, plan=legs_at(*legs), random=Random(number))
+            return shards.play(*intents, plan=legs_at(*legs), random=Random(number))
         except Exception as error:
             error.add_note(f"case {number}: {names} in the legs {legs}")
             raise

@@ -1,4 +1,4 @@
-"""What runs by sums, and what takes a ticket. `Town` compares each round with a follower and a plain EVM."""
+"""What runs by sums, and what takes a ticket. `SummingShards` compares each round with a follower and a plain EVM."""
 
 from itertools import permutations, product
 from random import Random
@@ -15,6 +15,7 @@ from quarkparsec.types import WORD_MAX
 from quarkparsec.wire.sums import Promise
 from tests.plants import Symptom, expect
 from tests.shard import shuffling
+from tests.shard.four_shards import ETHER, SHARDS, home_of
 from tests.shard.lanes.sums import dapps
 from tests.shard.lanes.sums.dapps import (
     AWAY_ROBOT,
@@ -31,10 +32,9 @@ from tests.shard.lanes.sums.dapps import (
     robot,
     transfer,
 )
-from tests.shard.lanes.sums.town import Town, legs_at
-from tests.shard.neighbours import ETHER, SHARDS, home_of
+from tests.shard.lanes.sums.summing_shards import SummingShards, legs_at
 from tests.shard.rounds import COINBASE
-from tests.shard.shuffling import Shuffling
+from tests.shard.shuffling import ShufflingNetwork
 from tests.simulation.contracts import CHILD, words
 from tests.simulation.tokens import order
 
@@ -88,8 +88,8 @@ SUMMED = {
 @EVERY_LEG
 @pytest.mark.parametrize("name", BARRED)
 def test_what_sums_cant_express_takes_a_ticket(name, place):
-    wishes = (ANN, PAYMENT), (BOB, BARRED[name]), (BOB, PAYMENT), (CAT, PAYMENT)
-    played = Town(history_since=1).play(*wishes, plan=legs_at(0, place, place))
+    intents = (ANN, PAYMENT), (BOB, BARRED[name]), (BOB, PAYMENT), (CAT, PAYMENT)
+    played = SummingShards(history_since=1).play(*intents, plan=legs_at(0, place, place))
     assert played.ways == "stts"
     assert played.settled.done(played.calls[1]).receipt.status
 
@@ -97,117 +97,121 @@ def test_what_sums_cant_express_takes_a_ticket(name, place):
 @pytest.mark.parametrize("legs", [SHARDS, (0,), (3, 3, 2, 2)], ids=str)
 @pytest.mark.parametrize("name", SUMMED)
 def test_anything_else_runs_by_sums(name, legs):
-    played = Town().play(*[(each, SUMMED[name]) for each in FOUR], plan=legs_at(*legs))
+    played = SummingShards().play(*[(each, SUMMED[name]) for each in FOUR], plan=legs_at(*legs))
     assert (played.ways, played.statuses) == ("ssss", [1] * 4)
 
 
 @pytest.mark.parametrize("legs", [*product(range(3), repeat=2)], ids=str)
 def test_a_word_that_one_call_sets_and_another_clears_runs_by_sums(legs):
-    town, steps = Town(), [(Do.ADD, 7, 1), (Do.ADD, 7, WORD_MAX), (Do.LOAD, 7)]
-    wishes = zip((ANN, BOB, CAT), map(spread, steps), strict=True)
-    assert town.play(*wishes, plan=legs_at(*legs, 3)).ways == "sss"
-    assert town.account(NEW_PART, home_of(NEW_PART)) is None
+    shards, steps = SummingShards(), [(Do.ADD, 7, 1), (Do.ADD, 7, WORD_MAX), (Do.LOAD, 7)]
+    intents = zip((ANN, BOB, CAT), map(spread, steps), strict=True)
+    assert shards.play(*intents, plan=legs_at(*legs, 3)).ways == "sss"
+    assert shards.account(NEW_PART, home_of(NEW_PART)) is None
 
 
 def test_a_call_with_too_many_keys_takes_a_ticket(monkeypatch):
     monkeypatch.setattr(leg, "KEYS_MAX", 20)
     wide = robot(*[(Do.LOAD, slot) for slot in range(30)])
-    assert Town().play((ANN, wide), (CAT, PAYMENT)).ways == "ts"
+    assert SummingShards().play((ANN, wide), (CAT, PAYMENT)).ways == "ts"
 
 
 def test_a_call_with_too_much_code_takes_a_ticket(monkeypatch):
     monkeypatch.setattr(borrower, "FETCHED_CODE_BYTES_MAX", len(dapps.ROBOT_CODE) - 1)
-    assert Town().play((DAN, robot(*COUNT)), (CAT, PAYMENT)).ways == "ts"
+    assert SummingShards().play((DAN, robot(*COUNT)), (CAT, PAYMENT)).ways == "ts"
 
 
 @pytest.mark.parametrize("step", [(Do.BALANCE, CAT.recipient), (Do.PAY, AWAY_ROBOT, 1)])
 def test_a_shard_that_is_down_holds_up_only_the_calls_that_need_it(step):
-    town = Town()
-    calls = town.signed((ANN, robot(*COUNT, step)), (BOB, robot(*COUNT)), (DAN, robot(*COUNT)))
-    assert town.play_signed(calls, present=(0, 1, 3)).ways == "-ss"
-    assert town.play_signed(calls[:1]).statuses == [1]
+    shards = SummingShards()
+    calls = shards.signed((ANN, robot(*COUNT, step)), (BOB, robot(*COUNT)), (DAN, robot(*COUNT)))
+    assert shards.play_signed(calls, present=(0, 1, 3)).ways == "-ss"
+    assert shards.play_signed(calls[:1]).statuses == [1]
 
 
 def test_a_credit_for_a_shard_that_is_down_waits():
-    town = Town()
-    town.play(*[(each, (GOLD, order("mint(uint256)", 9))) for each in (ANN, BOB)])
+    shards = SummingShards()
+    shards.play(*[(each, (GOLD, order("mint(uint256)", 9))) for each in (ANN, BOB)])
     calls = [(GOLD, order("transfer(address,uint256)", it.recipient, 1)) for it in (DAN, CAT)]
-    assert town.play((ANN, calls[0]), (BOB, calls[1]), present=(0, 1, 2)).ways == "-s"
+    assert shards.play((ANN, calls[0]), (BOB, calls[1]), present=(0, 1, 2)).ways == "-s"
 
 
 @EVERY_LEG
 def test_rows_and_credits_of_lua_run_by_sums(place):
-    town = Town()
+    shards = SummingShards()
     for data in (
         order("mint(uint256)", 100),
         order("transfer(address,uint256)", BOB.recipient, 30),
         order("collect(address[],uint256)", 64, 70, 1, BOB.recipient),
     ):
-        played = town.play(*[(each, (GOLD, data)) for each in FOUR], plan=legs_at(place, 1))
+        played = shards.play(*[(each, (GOLD, data)) for each in FOUR], plan=legs_at(place, 1))
         assert (played.ways, played.statuses) == ("ssss", [1] * 4)
 
 
 @EVERY_LEG
 def test_a_changed_delegation_counts_at_once(place):
-    town, own = Town(), robot(*COUNT, at=DELEGATING.recipient)
+    shards, own = SummingShards(), robot(*COUNT, at=DELEGATING.recipient)
     for delegate in (AWAY_ROBOT, bytes(20), ROBOT):
-        assert town.play((ANN, own), (DELEGATING, own), plan=legs_at(place)).ways == "ss"
-        permission = DELEGATING.authorize(delegate, town.nonce(DELEGATING.recipient))
+        assert shards.play((ANN, own), (DELEGATING, own), plan=legs_at(place)).ways == "ss"
+        permission = DELEGATING.authorize(delegate, shards.nonce(DELEGATING.recipient))
         change = BOB, PAYMENT, {"authorizations": (permission,)}
-        assert town.play(change, (ANN, own), plan=legs_at(place)).ways == "ts"
+        assert shards.play(change, (ANN, own), plan=legs_at(place)).ways == "ts"
 
 
 def test_an_authorization_in_lane_1_may_take_the_nonce_of_an_offered_call():
     change = USERS[1][1], PAYMENT, {"authorizations": (BOB.authorize(ROBOT, 0),)}
-    assert Town().play(change, (BOB, PAYMENT), (BOB, PAYMENT)).ways == "t-s"
+    assert SummingShards().play(change, (BOB, PAYMENT), (BOB, PAYMENT)).ways == "t-s"
 
 
 @EVERY_LEG
 def test_only_senders_with_roles_run(place):
-    town = Town(permissions=Permissions(sender_roles=True))
+    shards = SummingShards(permissions=Permissions(sender_roles=True))
     revoke = BOB, (SENDER_LIST, order("setNone(address)", DELEGATING.recipient))
-    wishes = (DELEGATING, PAYMENT), (ANN, robot(*COUNT, at=DELEGATING.recipient))
-    assert town.play(*wishes, (WHALE, PAYMENT), revoke, plan=legs_at(place)).ways == "ss-t"
-    assert town.play(*wishes, plan=legs_at(place)).ways == "-s"
-    assert town.slot(DELEGATING.recipient, 0) == 1
+    intents = (DELEGATING, PAYMENT), (ANN, robot(*COUNT, at=DELEGATING.recipient))
+    assert shards.play(*intents, (WHALE, PAYMENT), revoke, plan=legs_at(place)).ways == "ss-t"
+    assert shards.play(*intents, plan=legs_at(place)).ways == "-s"
+    assert shards.slot(DELEGATING.recipient, 0) == 1
 
 
 def test_a_code_is_borrowed_once():
-    town = Town()
+    shards = SummingShards()
     for expected in ({SPREAD_ROBOT, AWAY_ROBOT}, set()):
-        played = town.play((ANN, spread((Do.CALL, AWAY_ROBOT), *COUNT)))
+        played = shards.play((ANN, spread((Do.CALL, AWAY_ROBOT), *COUNT)))
         assert played.ways == "s"
         assert {it.recipient for it in played.settled.calls[0].borrowed if it.code} == expected
 
 
 def test_no_call_keeps_a_run_on_a_stale_code_of_the_coinbase():
     """The coinbase is always warm, and later calls find its code in the interpreter's cache."""
-    town, code = Town(), b"\x5b\x00"
-    stale = town.account(COINBASE, 1)._replace(code_hash=keccak(code))
-    town.caches[0].stale.remember_contract(COINBASE, stale, code)
-    wishes = [(each, robot((Do.CALL, COINBASE), at=TWIN_ROBOT)) for each in USERS[0]]
-    assert town.play(*wishes, (BOB, PAYMENT)).ways == "tttts"
+    shards, code = SummingShards(), b"\x5b\x00"
+    stale = shards.account(COINBASE, 1)._replace(code_hash=keccak(code))
+    shards.caches[0].stale.remember_contract(COINBASE, stale, code)
+    intents = [(each, robot((Do.CALL, COINBASE), at=TWIN_ROBOT)) for each in USERS[0]]
+    assert shards.play(*intents, (BOB, PAYMENT)).ways == "tttts"
 
 
 def test_a_word_in_an_access_list_is_confirmed_like_any_other():
     listing = {"listed": (ROBOT, AWAY_ROBOT, NOBODY), "slots": (words(1), words(9))}
     reader = robot((Do.LOAD, 1))
-    wishes = (ANN, robot((Do.FOLLOW, 5, 1), (Do.ADD, 1, 1))), (DAN, reader), (DAN, reader, listing)
-    assert Town().play(*wishes).ways == "sss"
+    intents = (
+        (ANN, robot((Do.FOLLOW, 5, 1), (Do.ADD, 1, 1))),
+        (DAN, reader),
+        (DAN, reader, listing),
+    )
+    assert SummingShards().play(*intents).ways == "sss"
 
 
 @pytest.mark.parametrize("legs", [*permutations((0, 1, 3))], ids=str)
 def test_a_huge_balance_is_spent_once_and_only_after_it_has_arrived(legs):
     huge = {"value": 2**255 - ETHER}
     gift = WHALE, robot((Do.PAY, ANN.recipient, huge["value"])), huge
-    wishes = gift, gift, (ANN, robot(), huge), (BOB, robot((Do.BALANCE, ROBOT)))
-    played = Town().play(*wishes, plan=legs_at(*SHARDS, order=legs))
+    intents = gift, gift, (ANN, robot(), huge), (BOB, robot((Do.BALANCE, ROBOT)))
+    played = SummingShards().play(*intents, plan=legs_at(*SHARDS, order=legs))
     assert played.ways == ("s-ss" if legs.index(3) < legs.index(0) else "s-ts")
 
 
 def test_owners_join_when_a_leg_needs_them():
     call = robot((Do.CALL, AWAY_ROBOT), *COUNT)
-    played = Town().play((ANN, call), plan=legs_at(0, is_sparse=True))
+    played = SummingShards().play((ANN, call), plan=legs_at(0, is_sparse=True))
     assert played.ways == "s"
     assert {it for each in played.promises for it in each.standing.new_owners} >= {2, 3}
 
@@ -216,8 +220,8 @@ def test_owners_join_when_a_leg_needs_them():
 @pytest.mark.parametrize("mishap", ["lost", "repeated in the end"])
 def test_no_single_message_decides_a_block(mishap, monkeypatch):
     def play():
-        wishes = (ANN, dapps.swap(5)), (BOB, dapps.swap(7))
-        return Town().play(*wishes, plan=legs_at(1, 0, is_sparse=True), random=Random(1))
+        intents = (ANN, dapps.swap(5)), (BOB, dapps.swap(7))
+        return SummingShards().play(*intents, plan=legs_at(1, 0, is_sparse=True), random=Random(1))
 
     def step(network, lanes, shard_id, items):
         if items and len(network.delivered) == number:
@@ -227,8 +231,8 @@ def test_no_single_message_decides_a_block(mishap, monkeypatch):
         if held and all(each.has_ended for each in lanes.values()):
             usual_step(network, *held.pop())
 
-    usual, usual_step, held = play(), Shuffling._step, []
-    monkeypatch.setattr(Shuffling, "_step", step)
+    usual, usual_step, held = play(), ShufflingNetwork._step, []
+    monkeypatch.setattr(ShufflingNetwork, "_step", step)
     assert usual.ways == "ss"
     for number in range(1, 1 + len(usual.settled.network.delivered)):
         blocks = map(play().settled.block, SHARDS)
@@ -251,7 +255,7 @@ def test_an_owner_that_answers_only_once_is_found(monkeypatch):
             heard.add((self, source, item.exchange))
 
     def play(seed):
-        Town().play((ANN, PAYMENT), random=Random(seed), lost=0.3)
+        SummingShards().play((ANN, PAYMENT), random=Random(seed), lost=0.3)
 
     usual, heard = lane.SumLane._hear, set()
     monkeypatch.setattr(shuffling, "STEPS_MAX", 1_000)

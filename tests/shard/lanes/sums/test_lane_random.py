@@ -9,10 +9,10 @@ from quarkparsec.root.load.leg_plan import plan_legs
 from quarkparsec.state.spreading import part_of
 from quarkparsec.types import WORD_MAX
 from tests.settings import amount
+from tests.shard.four_shards import SHARDS
 from tests.shard.lanes.sums import dapps
 from tests.shard.lanes.sums.dapps import DELEGATING, GOLD, SPREAD_ROBOT, USERS, Do
-from tests.shard.lanes.sums.town import Town, legs_at
-from tests.shard.neighbours import SHARDS
+from tests.shard.lanes.sums.summing_shards import SummingShards, legs_at
 from tests.shard.rounds import COINBASE
 from tests.simulation.contracts import words
 from tests.simulation.tokens import order
@@ -38,7 +38,7 @@ def draw_step(random):
     return what, random.choice(among), random.choice([0, 0, 1, 60])
 
 
-def draw_wish(random, town):
+def draw_wish(random, shards):
     person, size = random.choice(PEOPLE), random.choice([0, 7, 600, 1_200])
     steps = [draw_step(random) for _ in range(random.randint(1, 4))]
     usual = [
@@ -60,24 +60,24 @@ def draw_wish(random, town):
         {"tip": 9},
         {"gas_limit": random.randrange(30_000, 60_000)},
         {"listed": (random.choice(ROBOTS), call[0]), "slots": (words(1),)},
-        {"authorizations": (authority.authorize(delegate, town.nonce(authority.recipient)),)},
+        {"authorizations": (authority.authorize(delegate, shards.nonce(authority.recipient)),)},
     ]
     return random.choice(SENDERS), call, random.choice([*fields, *[{}] * 12])
 
 
 def play(seed):
-    random, town, ways = Random(seed), Town(), ""
+    random, shards, ways = Random(seed), SummingShards(), ""
     for _ in range(4):
-        wishes = [draw_wish(random, town) for _ in range(random.randint(2, 12))]
+        intents = [draw_wish(random, shards) for _ in range(random.randint(2, 12))]
         # Equal calls find their words and codes in the interpreter's cache.
-        wishes += [(each, *wishes[0][1:]) for each in random.sample(SENDERS, 3)]
+        intents += [(each, *intents[0][1:]) for each in random.sample(SENDERS, 3)]
         legs, is_sparse = random.choices(SHARDS, k=4), random.random() < 0.5
         plan = legs_at(*legs, order=random.sample(SHARDS, 4), is_sparse=is_sparse)
         lost, repeated = random.choice([(0, 0), (0.2, 0.2)])
         plan = random.choice([plan, plan, plan_legs])
-        ways += town.play(*wishes, plan=plan, random=random, lost=lost, repeated=repeated).ways
+        ways += shards.play(*intents, plan=plan, random=random, lost=lost, repeated=repeated).ways
         if random.random() < 0.2:
-            town.rewind()
+            shards.rewind()
     return ways
 
 

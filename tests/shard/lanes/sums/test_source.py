@@ -14,10 +14,10 @@ from quarkparsec.shard.lanes.sums.source import Source
 from quarkparsec.wire.sums import Fate
 from tests.plants import Symptom, expect
 from tests.serializability.violation import require
+from tests.shard.four_shards import SHARDS
 from tests.shard.lanes.sums import dapps
 from tests.shard.lanes.sums.dapps import MERCHANT, SPREAD_TOKEN, USERS, Do, chase, robot, transfer
-from tests.shard.lanes.sums.town import Town, legs_at
-from tests.shard.neighbours import SHARDS
+from tests.shard.lanes.sums.summing_shards import SummingShards, legs_at
 
 pytestmark = pytest.mark.slow
 
@@ -36,25 +36,25 @@ PAYMENTS = crowd(partial(transfer, MERCHANT, token=SPREAD_TOKEN))
 @pytest.fixture
 def runs(runs, monkeypatch):
     """Without those of the plain EVM."""
-    compare = Town._compare
+    compare = SummingShards._compare
 
     def uncounted(*arguments):
         before = runs.copy()
         compare(*arguments)
         runs.subtract(runs - before)
 
-    monkeypatch.setattr(Town, "_compare", uncounted)
+    monkeypatch.setattr(SummingShards, "_compare", uncounted)
     return runs
 
 
-def practised(wishes, town=None):
+def practised(intents, shards=None):
     """The fourth round with these calls."""
-    town = town or Town()
-    return [town.play(*wishes, plan=plan_legs) for _ in range(4)][-1]
+    shards = shards or SummingShards()
+    return [shards.play(*intents, plan=plan_legs) for _ in range(4)][-1]
 
 
 @pytest.mark.parametrize(
-    ("wishes", "legs"),
+    ("intents", "legs"),
     [
         pytest.param(PAYMENTS, 4, id="a merchant"),
         pytest.param(crowd(lambda _: dapps.mint()), 4, id="a counter"),
@@ -62,8 +62,8 @@ def practised(wishes, town=None):
         pytest.param([(LONER, call, LIGHT) for _, call, _ in PAYMENTS[:18]], 4, id="one sender"),
     ],
 )
-def test_known_calls_run_once_and_share_a_leg_only_for_a_conflict_key(wishes, legs, runs):
-    played = practised(wishes)
+def test_known_calls_run_once_and_share_a_leg_only_for_a_conflict_key(intents, legs, runs):
+    played = practised(intents)
     assert (set(played.ways), set(played.statuses)) == ({"s"}, {1})
     assert len(set(played.shards)) == legs
     assert {runs[each.hash] for each in played.calls} == {1}
@@ -71,20 +71,20 @@ def test_known_calls_run_once_and_share_a_leg_only_for_a_conflict_key(wishes, le
 
 
 def test_each_shard_has_the_first_leg_in_turn():
-    town, firsts = Town(), set()
+    shards, firsts = SummingShards(), set()
     for _ in SHARDS:
-        played = town.play(*PAYMENTS, plan=plan_legs)
+        played = shards.play(*PAYMENTS, plan=plan_legs)
         firsts |= {it for it in SHARDS if played.settled.block(it).legs.calls[0].position == 1}
     assert firsts == set(SHARDS)
 
 
 def test_a_sender_whose_calls_never_settle_is_soon_kept_from_the_legs(runs):
-    town, exchanges = Town(), []
-    usual = practised(PAYMENTS, town).exchanges
+    shards, exchanges = SummingShards(), []
+    usual = practised(PAYMENTS, shards).exchanges
     for start in range(1, 400, 80):
         if start > 300:
-            town.caches[0].begin_block(FALLBACK_EPOCHS)
-        played = town.play((LONER, chase(start, 40), LIGHT), *PAYMENTS)
+            shards.caches[0].begin_block(FALLBACK_EPOCHS)
+        played = shards.play((LONER, chase(start, 40), LIGHT), *PAYMENTS)
         require(played.exchanges <= EXCHANGES_MAX, "the exchanges go on")
         assert played.ways[0] != "s"
         assert set(played.ways[1:]) == {"s"}
@@ -97,14 +97,14 @@ def test_a_sender_whose_calls_never_settle_is_soon_kept_from_the_legs(runs):
 
 
 def test_a_call_that_keeps_changing_a_shared_word_makes_the_others_run_three_times_at_most(runs):
-    town = Town()
-    practised(PAYMENTS, town)
-    played = town.play((LONER, (dapps.PAYING_CHASE, b""), LIGHT | {"tip": 50}), *PAYMENTS)
+    shards = SummingShards()
+    practised(PAYMENTS, shards)
+    played = shards.play((LONER, (dapps.PAYING_CHASE, b""), LIGHT | {"tip": 50}), *PAYMENTS)
     assert played.ways[0] != "s"
     assert set(played.ways[1:]) == {"s"}
     # At first, in the first closing pass, and once the call has left.
     require(max(runs[call.hash] for call in played.calls[1:]) <= 3, "the others run in every pass")
-    assert [*chain(*[town.caches[shard].fallbacks for shard in SHARDS])] == [LONER.recipient]
+    assert [*chain(*[shards.caches[shard].fallbacks for shard in SHARDS])] == [LONER.recipient]
 
 
 def test_a_leg_that_runs_outdated_calls_at_once_is_found(runs, monkeypatch):
@@ -114,42 +114,42 @@ def test_a_leg_that_runs_outdated_calls_at_once_is_found(runs, monkeypatch):
 
 
 def test_calls_that_each_change_once_do_so_in_the_same_pass():
-    town, payer = Town(), USERS[1][3]
-    practised(PAYMENTS, town)
+    shards, payer = SummingShards(), USERS[1][3]
+    practised(PAYMENTS, shards)
     uncovered = LONER, transfer(payer.recipient, 20 * dapps.TOKENS, SPREAD_TOKEN), LIGHT
     payments = 12 * [(payer, transfer(MERCHANT, dapps.TOKENS, SPREAD_TOKEN), LIGHT)]
-    played = town.play(uncovered, *payments)
+    played = shards.play(uncovered, *payments)
     assert played.statuses == [0, 1, *[0] * 11]
     assert played.exchanges <= 7
 
 
 def test_a_source_without_a_pattern_fills_the_leg_although_gas_limits_are_generous():
-    town, swaps = Town(gas_limit=1_000_000), [(LONER, dapps.swap(9), LIGHT)] * 15
+    shards, swaps = SummingShards(gas_limit=1_000_000), [(LONER, dapps.swap(9), LIGHT)] * 15
     counts = []
     for _ in range(2):
-        counts.append(town.play(*swaps, plan=legs_at(3)).ways.count("s"))
+        counts.append(shards.play(*swaps, plan=legs_at(3)).ways.count("s"))
     assert counts == [5, 15]
 
 
 def test_the_calls_for_which_a_factorys_block_has_no_gas_run_in_their_senders_shards():
-    town = Town(gas_limit=400_000, children_at_home=True)
-    played = practised([(user, robot((Do.CREATE,)), LIGHT) for user in CROWD], town)
+    shards = SummingShards(gas_limit=400_000, children_at_home=True)
+    played = practised([(user, robot((Do.CREATE,)), LIGHT) for user in CROWD], shards)
     executed = [call for call, way in zip(played.calls, played.ways, strict=True) if way == "t"]
     assert len({played.settled.done(call).shard_id for call in executed}) > 1
 
 
 def test_the_highest_tips_get_the_room():
-    town = Town(gas_limit=400_000)
+    shards = SummingShards(gas_limit=400_000)
     for _ in range(2):  # these small blocks must have enough runs for a study
-        practised(crowd(lambda _: dapps.swap(9)), town)
-    wishes = [(it, dapps.swap(9), LIGHT | {"tip": 2 + 7 * n}) for n, it in enumerate(CROWD)]
-    ways = practised(wishes, town).ways
+        practised(crowd(lambda _: dapps.swap(9)), shards)
+    intents = [(it, dapps.swap(9), LIGHT | {"tip": 2 + 7 * n}) for n, it in enumerate(CROWD)]
+    ways = practised(intents, shards).ways
     assert ways == "".join(sorted(ways))
     assert set(ways) == {"-", "s"}
 
 
 @pytest.mark.parametrize(
-    "wish",
+    "intent",
     [
         pytest.param((chase(1, 40), LIGHT), id="unsettled"),
         pytest.param((robot((Do.CREATE,)), LIGHT), id="barred"),
@@ -157,10 +157,13 @@ def test_the_highest_tips_get_the_room():
         pytest.param((dapps.swap(5), LIGHT), id="with a conflict key"),
     ],
 )
-def test_no_call_starves_while_the_legs_are_full(wish):
-    town, load = Town(gas_limit=400_000), 2 * crowd(lambda _: transfer(MERCHANT, 2, SPREAD_TOKEN))
-    assert {"s", "-"} <= set(practised(load, town).ways)
-    rounds = (town.play((LONER, *wish), *load, plan=plan_legs) for _ in range(8))
+def test_no_call_starves_while_the_legs_are_full(intent):
+    shards, load = (
+        SummingShards(gas_limit=400_000),
+        2 * crowd(lambda _: transfer(MERCHANT, 2, SPREAD_TOKEN)),
+    )
+    assert {"s", "-"} <= set(practised(load, shards).ways)
+    rounds = (shards.play((LONER, *intent), *load, plan=plan_legs) for _ in range(8))
     require(any(each.ways[0] != "-" for each in rounds), "a call starves")
 
 

@@ -19,7 +19,15 @@ from quarkparsec.wire.epoch import Tickets
 from quarkparsec.wire.lanes import NotExecuted, Obstacle, Outgoing
 from tests.broker.lock_keys import write
 from tests.runners.scene import Scene, recipient
-from tests.shard.neighbours import ETHER, PEOPLE, SHARD_COUNT, contract_at, home_of, no_slots, sign
+from tests.shard.four_shards import (
+    ETHER,
+    PEOPLE,
+    SHARD_COUNT,
+    contract_at,
+    home_of,
+    no_slots,
+    sign,
+)
 from tests.shard.programs import COUNTER, creating, paying, storing, watching
 
 GUEST = PEOPLE[1][0]

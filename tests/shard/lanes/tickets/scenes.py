@@ -11,7 +11,7 @@ from quarkparsec.chain.transaction import Transaction
 from quarkparsec.state.spreading import SPREAD_ADDRESS
 from quarkparsec.types import Recipient, home_key
 from tests.runners.assembler import assemble
-from tests.shard.neighbours import ETHER, PEOPLE, SHARD_COUNT, Neighbours, sign
+from tests.shard.four_shards import ETHER, PEOPLE, SHARD_COUNT, FourShards, sign
 from tests.shard.programs import COUNTER, calling
 from tests.shard.rounds import RoundResult
 from tests.simulation.wallet import Wallet, wallets
@@ -35,9 +35,9 @@ def relay(*callees: Recipient) -> dict[Recipient, bytes]:
 CROWD = wallets(SHARD_COUNT, 50)
 
 
-def crowded(contracts: dict[Recipient, bytes]) -> Neighbours:
+def crowded(contracts: dict[Recipient, bytes]) -> FourShards:
     everybody = [wallet.recipient for group in CROWD.values() for wallet in group]
-    return Neighbours(contracts, {(who, home_key(who)): ETHER for who in everybody})
+    return FourShards(contracts, {(who, home_key(who)): ETHER for who in everybody})
 
 
 ROUNDS_MAX: Final = 60
@@ -46,7 +46,7 @@ MINTING: Final = assemble("0 SLOAD 1 ADD DUP1 0 SSTORE ORIGIN SWAP1 SSTORE")
 """Counts its calls in slot 0, and stores the sender of the n-th one in slot n."""
 
 
-def statuses(shards: Neighbours, sent: Sequence[Transaction], **network: Any) -> list[int | None]:
+def statuses(shards: FourShards, sent: Sequence[Transaction], **network: Any) -> list[int | None]:
     """Run rounds until all transactions are in blocks. Returns the status of each; None if it still waits."""
     waiting = {each.hash: shards.candidate(each) for each in sent}
     found: dict[bytes, int] = {}
@@ -66,7 +66,7 @@ DEPLOYER = PEOPLE[0][0]
 GAS = 100_000
 
 
-def spread(shards: Neighbours, init_code: bytes) -> Recipient:
+def spread(shards: FourShards, init_code: bytes) -> Recipient:
     """Create a spread contract."""
     nonce = shards.nonce(DEPLOYER.recipient)
     creation = sign(DEPLOYER, nonce, None, data=init_code, listed=(SPREAD_ADDRESS,))
@@ -74,6 +74,6 @@ def spread(shards: Neighbours, init_code: bytes) -> Recipient:
     return create_address(DEPLOYER.recipient, nonce)
 
 
-def call(shards: Neighbours, wallet: Wallet, to: Recipient, data: bytes = b"") -> Transaction:
+def call(shards: FourShards, wallet: Wallet, to: Recipient, data: bytes = b"") -> Transaction:
     """A sender's next transaction."""
     return sign(wallet, shards.nonce(wallet.recipient), to, data=data, gas_limit=GAS)

@@ -14,18 +14,18 @@ from quarkparsec.shard.lanes.tickets.batcher import BATCH_MAX
 from quarkparsec.types import Recipient
 from quarkparsec.wire import lanes
 from tests.runners.assembler import assemble
-from tests.shard.lanes.tickets.scenes import CROWD, MINTING, crowded, said, statuses
-from tests.shard.neighbours import (
+from tests.shard.four_shards import (
     ETHER,
     PEOPLE,
     SHARD_COUNT,
     SHARDS,
-    Neighbours,
+    FourShards,
     contract_at,
     home_of,
     number_of,
     sign,
 )
+from tests.shard.lanes.tickets.scenes import CROWD, MINTING, crowded, said, statuses
 from tests.shard.programs import COUNTER, calling, word_of
 from tests.shard.rounds import RoundResult
 from tests.simulation.wallet import Wallet
@@ -43,14 +43,14 @@ def trading(*others: Recipient) -> bytes:
     return assemble(" ".join((trade, *calls, "STOP")))
 
 
-def exchange() -> Neighbours:
+def exchange() -> FourShards:
     """One trader has traded, so the exchange's shard has stale copies of the token."""
-    shards = Neighbours({EXCHANGE: trading(), TOKEN: LEDGER})
+    shards = FourShards({EXCHANGE: trading(), TOKEN: LEDGER})
     shards.run(sign(TRADERS[0], 0, EXCHANGE, data=b"swap1"))
     return shards
 
 
-def trades(shards: Neighbours, data: bytes = b"swap22") -> list[Transaction]:
+def trades(shards: FourShards, data: bytes = b"swap22") -> list[Transaction]:
     return [sign(each, shards.nonce(each.recipient), EXCHANGE, data=data) for each in TRADERS]
 
 
@@ -120,7 +120,7 @@ def test_the_lender_has_a_write_set_for_each_in_their_order() -> None:
 def test_a_call_that_needs_more_than_its_hint_says_finds_that_out() -> None:
     """Only the later traders' token calls another contract."""
     more = contract_at(3)
-    shards = Neighbours({EXCHANGE: trading(more), TOKEN: LEDGER, more: COUNTER})
+    shards = FourShards({EXCHANGE: trading(more), TOKEN: LEDGER, more: COUNTER})
     shards.run(sign(TRADERS[0], 0, EXCHANGE, data=b"swap1", gas_limit=60_000))
     wanted = trades(shards)
     settled = shards.run(*wanted)
@@ -185,7 +185,7 @@ def test_a_swap_over_three_shards_runs_once_even_for_a_new_sender(
     """Only the pair's storage says which token it calls. The exchange counts, so the swaps stay in its shard."""
     pair, first, new = contract_at(1), PEOPLE[3][1], PEOPLE[home][0]
     counting = assemble("9 SLOAD 1 ADD 9 SSTORE") + calling(pair)
-    shards = Neighbours({EXCHANGE: counting, pair: pair_of(TOKEN), TOKEN: LEDGER})
+    shards = FourShards({EXCHANGE: counting, pair: pair_of(TOKEN), TOKEN: LEDGER})
     shards.run(sign(first, 0, pair, data=b"open"))
     shards.run(sign(first, 1, EXCHANGE))
     swaps = [sign(new, nonce, EXCHANGE) for nonce in range(3)]
@@ -195,7 +195,7 @@ def test_a_swap_over_three_shards_runs_once_even_for_a_new_sender(
     assert (shards.slot(pair, 0), shards.slot(TOKEN, number_of(new.recipient))) == (4, 3)
 
 
-def appending(executing: Sequence[int], each: int) -> tuple[Neighbours, list[Transaction]]:
+def appending(executing: Sequence[int], each: int) -> tuple[FourShards, list[Transaction]]:
     """Calls of `each` senders of every executing shard that append to a list in shard 2, with little spare gas."""
     routers = {shard: contract_at(shard) for shard in executing}
     shards = crowded({**dict.fromkeys(routers.values(), calling(TOKEN)), TOKEN: MINTING})

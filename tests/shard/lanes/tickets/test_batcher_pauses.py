@@ -6,6 +6,7 @@ from quarkparsec.shard.lanes.tickets.batcher import SLICE_MS
 from quarkparsec.types import home_key
 from quarkparsec.wire import lanes
 from tests.broker.lock_keys import write
+from tests.shard.four_shards import PEOPLE, sign
 from tests.shard.lanes.tickets.deciding import (
     COUNTING,
     FROM,
@@ -16,7 +17,6 @@ from tests.shard.lanes.tickets.deciding import (
     Shard,
     submitted,
 )
-from tests.shard.neighbours import PEOPLE, sign
 
 ROOM = LATER_LANE_TIME_MS // SLICE_MS
 """The calls for which the lane has time."""

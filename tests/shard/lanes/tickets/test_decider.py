@@ -32,6 +32,13 @@ from quarkparsec.wire.borrowing import Need, code_key_of
 from quarkparsec.wire.lanes import NotExecuted, Obstacle
 from tests.broker.lock_keys import read, write
 from tests.runners.assembler import assemble
+from tests.shard.four_shards import (
+    ETHER,
+    PRICE,
+    contract_at,
+    home_of,
+    sign,
+)
 from tests.shard.lanes.given_patterns import predict
 from tests.shard.lanes.tickets.deciding import (
     ALL_SHARDS,
@@ -54,13 +61,6 @@ from tests.shard.lanes.tickets.deciding import (
     Shard,
     refused,
     submitted,
-)
-from tests.shard.neighbours import (
-    ETHER,
-    PRICE,
-    contract_at,
-    home_of,
-    sign,
 )
 from tests.shard.programs import COUNTER, paying, watching
 

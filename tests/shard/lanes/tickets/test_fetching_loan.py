@@ -4,8 +4,8 @@ from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.tickets.fetching_loan import FetchingLoan
 from quarkparsec.types import ShardKey, home_key
 from quarkparsec.wire.borrowing import EntryCopy
+from tests.shard.four_shards import PEOPLE, SHARD_COUNT
 from tests.shard.lanes.tickets.deciding import ALL_SHARDS, HERE, user
-from tests.shard.neighbours import PEOPLE, SHARD_COUNT
 from tests.state.words import new_account
 
 WHO = PEOPLE[1][0].recipient

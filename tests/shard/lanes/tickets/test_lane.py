@@ -12,14 +12,14 @@ from quarkparsec.shard.candidate import Candidate
 from quarkparsec.state.account import Account
 from quarkparsec.types import Recipient, home_key
 from tests.runners.assembler import deploying
-from tests.shard.neighbours import (
+from tests.shard.four_shards import (
     DEPLOYER,
     ETHER,
     GAS,
     PEOPLE,
     PRICE,
     SHARD_COUNT,
-    Neighbours,
+    FourShards,
     contract_at,
     home_of,
     nonce_for_home,
@@ -50,7 +50,7 @@ FAR = contract_at(2)
 
 
 def test_a_call_sent_to_the_contracts_home_follows_it_in_the_next_epoch() -> None:
-    shards = Neighbours()
+    shards = FourShards()
     nonce = nonce_for_home(DORA.recipient, 2)
     creations = [sign(DORA, each, None, data=deploying(COUNTER)) for each in range(nonce + 1)]
     shards.run(*creations)
@@ -66,7 +66,7 @@ def test_a_call_sent_to_the_contracts_home_follows_it_in_the_next_epoch() -> Non
 
 
 def test_a_contract_on_another_shard_sees_the_sender_and_the_exact_value() -> None:
-    shards = Neighbours({FAR: WITNESS})
+    shards = FourShards({FAR: WITNESS})
     call = sign(ALICE, 0, FAR, value=5)
     settled = shards.run(call)
     shard_id, receipt = settled.done(call)
@@ -81,7 +81,7 @@ def test_a_contract_on_another_shard_sees_the_sender_and_the_exact_value() -> No
 
 
 def test_the_receipt_is_in_the_contracts_shard_and_the_senders_part_in_its_own() -> None:
-    shards = Neighbours({FAR: WITNESS})
+    shards = FourShards({FAR: WITNESS})
     call = sign(ALICE, 0, FAR, value=5)
     settled = shards.run(call)
     _, receipt = settled.done(call)
@@ -99,7 +99,7 @@ def test_the_receipt_is_in_the_contracts_shard_and_the_senders_part_in_its_own()
 
 
 def test_a_reverted_call_only_costs_gas() -> None:
-    shards = Neighbours({FAR: REFUSER})
+    shards = FourShards({FAR: REFUSER})
     call = sign(ALICE, 0, FAR, value=5)
     _, receipt = shards.run(call).done(call)
     assert (receipt.status, receipt.logs) == (0, ())
@@ -110,7 +110,7 @@ def test_a_reverted_call_only_costs_gas() -> None:
 
 
 def test_a_senders_account_on_the_contracts_shard_is_not_used() -> None:
-    shards = Neighbours({FAR: WITNESS}, balances={(ALICE.recipient, 2): 77})
+    shards = FourShards({FAR: WITNESS}, balances={(ALICE.recipient, 2): 77})
     call = sign(ALICE, 0, FAR)
     shards.run(call)
     assert shards.slot(FAR, 3) == ETHER - GAS * PRICE
@@ -121,7 +121,7 @@ def test_a_senders_account_on_the_contracts_shard_is_not_used() -> None:
 
 
 def test_money_from_a_contract_to_its_caller_arrives_at_home() -> None:
-    shards = Neighbours({FAR: paying(ALICE.recipient, 1_000)})
+    shards = FourShards({FAR: paying(ALICE.recipient, 1_000)})
     call = sign(ALICE, 0, FAR)
     _, receipt = shards.run(call).done(call)
     assert shards.balance(ALICE.recipient) == ETHER + 1_000 - receipt.gas_used * PRICE
@@ -130,7 +130,7 @@ def test_money_from_a_contract_to_its_caller_arrives_at_home() -> None:
 
 def test_calls_of_one_sender_happen_in_the_order_of_their_nonces() -> None:
     near, other = contract_at(0), contract_at(3)
-    shards = Neighbours({FAR: COUNTER, other: COUNTER, near: COUNTER})
+    shards = FourShards({FAR: COUNTER, other: COUNTER, near: COUNTER})
     calls = [sign(ALICE, nonce, to) for nonce, to in enumerate((FAR, near, other, FAR, near))]
     settled = shards.run(*calls, random=Random(1))
     positions = {
@@ -145,7 +145,7 @@ def test_calls_of_one_sender_happen_in_the_order_of_their_nonces() -> None:
 
 
 def test_an_unaffordable_call_is_invalid_and_its_successors_wait() -> None:
-    shards = Neighbours({FAR: COUNTER})
+    shards = FourShards({FAR: COUNTER})
     poor = sign(ALICE, 0, FAR, value=ETHER)
     later = sign(ALICE, 1, FAR)
     settled = shards.run(poor, later)
@@ -157,7 +157,7 @@ def test_an_unaffordable_call_is_invalid_and_its_successors_wait() -> None:
 
 
 def test_a_call_refused_by_the_contracts_shard_is_invalid() -> None:
-    shards = Neighbours({FAR: COUNTER})
+    shards = FourShards({FAR: COUNTER})
     short = sign(ALICE, 0, FAR, gas_limit=20_999)
     settled = shards.run(short)
     (invalid,) = settled.invalid
@@ -166,7 +166,7 @@ def test_a_call_refused_by_the_contracts_shard_is_invalid() -> None:
 
 
 def test_a_call_waits_if_the_block_has_no_gas_left() -> None:
-    shards = Neighbours({FAR: COUNTER})
+    shards = FourShards({FAR: COUNTER})
     first = sign(EVE, 0, FAR)
     large = sign(ALICE, 0, FAR, gas_limit=30_000_000)
     settled = shards.run(first, large)
@@ -176,7 +176,7 @@ def test_a_call_waits_if_the_block_has_no_gas_left() -> None:
 
 
 def test_no_ticket_starts_after_the_lanes_time_limit() -> None:
-    shards = Neighbours({FAR: COUNTER})
+    shards = FourShards({FAR: COUNTER})
     settled = shards.run(sign(ALICE, 0, FAR), deadline_ms=0)
     assert settled.calls == []
     assert settled.invalid == []
@@ -185,7 +185,7 @@ def test_no_ticket_starts_after_the_lanes_time_limit() -> None:
 # --- creations
 
 
-def reference_of(shards: Neighbours, contract: Recipient, shard_id: int) -> Account:
+def reference_of(shards: FourShards, contract: Recipient, shard_id: int) -> Account:
     """What a shard knows about a contract that lives elsewhere."""
     account = shards.account(contract, shard_id)
     assert account is not None
@@ -196,7 +196,7 @@ def reference_of(shards: Neighbours, contract: Recipient, shard_id: int) -> Acco
 def test_a_creation_takes_the_money_at_its_home_and_leaves_a_reference_there() -> None:
     nonce = nonce_for_home(ALICE.recipient, 3)
     contract = create_address(ALICE.recipient, nonce)
-    shards = Neighbours(balances={(contract, home_key(contract)): 500})
+    shards = FourShards(balances={(contract, home_key(contract)): 500})
     before = [sign(ALICE, each, BOB.recipient, gas_limit=21_000) for each in range(nonce)]
     create = sign(ALICE, nonce, None, value=9, data=storing(42))
     settled = shards.run(*before, create)
@@ -212,7 +212,7 @@ def test_a_creation_takes_the_money_at_its_home_and_leaves_a_reference_there() -
 def test_a_creation_with_another_shards_key_is_paid_for_at_home() -> None:
     nonce = nonce_for_home(ALICE.recipient, 0)
     contract = create_address(ALICE.recipient, nonce)
-    shards = Neighbours(balances={(contract, home_key(contract)): 500})
+    shards = FourShards(balances={(contract, home_key(contract)): 500})
     before = [sign(ALICE, each, BOB.recipient, gas_limit=21_000) for each in range(nonce)]
     create = sign(ALICE, nonce, None, value=9, data=storing(42), **requesting(0x22))
     settled = shards.run(*before, shards.candidate(create, key=0x22))
@@ -230,7 +230,7 @@ def test_a_creation_with_another_shards_key_is_paid_for_at_home() -> None:
 def test_a_contract_created_at_home_keeps_the_money_there() -> None:
     nonce = nonce_for_home(ALICE.recipient, 2)
     contract = create_address(ALICE.recipient, nonce)
-    shards = Neighbours(balances={(contract, home_key(contract)): 500})
+    shards = FourShards(balances={(contract, home_key(contract)): 500})
     before = [sign(ALICE, each, BOB.recipient, gas_limit=21_000) for each in range(nonce)]
     create = sign(ALICE, nonce, None, data=storing(42), **requesting(0x22))
     shards.run(*before, shards.candidate(create, key=0x22))
@@ -242,7 +242,7 @@ def test_a_contract_created_at_home_keeps_the_money_there() -> None:
 def test_a_contract_without_code_is_found_where_it_was_created() -> None:
     nonce = nonce_for_home(ALICE.recipient, 2)
     contract = create_address(ALICE.recipient, nonce)
-    shards = Neighbours(balances={(contract, 2): 100})
+    shards = FourShards(balances={(contract, 2): 100})
     creations = [sign(ALICE, each, None, value=7) for each in range(nonce + 1)]
     settled = shards.run(*creations)
     assert settled.done(creations[-1]).receipt.status == 1
@@ -256,7 +256,7 @@ def test_a_contract_without_code_is_found_where_it_was_created() -> None:
 def test_a_failed_creation_leaves_the_money_at_home() -> None:
     nonce = nonce_for_home(ALICE.recipient, 3)
     contract = create_address(ALICE.recipient, nonce)
-    shards = Neighbours(balances={(contract, home_key(contract)): 500})
+    shards = FourShards(balances={(contract, home_key(contract)): 500})
     before = [sign(ALICE, each, BOB.recipient, gas_limit=21_000) for each in range(nonce)]
     create = sign(ALICE, nonce, None, data=REFUSER)
     settled = shards.run(*before, create)
@@ -268,7 +268,7 @@ def test_a_failed_creation_leaves_the_money_at_home() -> None:
 def test_a_contract_that_destroys_itself_at_once_frees_its_address() -> None:
     nonce = nonce_for_home(ALICE.recipient, 3)
     contract = create_address(ALICE.recipient, nonce)
-    shards = Neighbours(balances={(contract, home_key(contract)): 500})
+    shards = FourShards(balances={(contract, home_key(contract)): 500})
     before = [sign(ALICE, each, BOB.recipient, gas_limit=21_000) for each in range(nonce)]
     create = sign(ALICE, nonce, None, data=SELF_DESTRUCTING)
     settled = shards.run(*before, create)
@@ -289,7 +289,7 @@ def deployment(home: int) -> tuple[Recipient, bytes]:
 @pytest.mark.parametrize("home", range(SHARD_COUNT))
 def test_a_deployer_that_runs_everywhere_puts_a_contract_into_the_callers_shard(home: int) -> None:
     contract, data = deployment(home)
-    shards = Neighbours(deployer=CREATE2_DEPLOYER, balances={(contract, home_key(contract)): 300})
+    shards = FourShards(deployer=CREATE2_DEPLOYER, balances={(contract, home_key(contract)): 300})
     deploy = sign(DORA, 0, DEPLOYER, data=data)
     settled = shards.run(deploy)
     assert settled.done(deploy).shard_id == 1
@@ -301,7 +301,7 @@ def test_a_deployer_that_runs_everywhere_puts_a_contract_into_the_callers_shard(
 @pytest.mark.parametrize("home", range(SHARD_COUNT))
 def test_an_address_can_be_created_only_once_in_the_cluster(home: int) -> None:
     contract, data = deployment(home)
-    shards = Neighbours(deployer=CREATE2_DEPLOYER)
+    shards = FourShards(deployer=CREATE2_DEPLOYER)
     for wallet, nonce in ((ALICE, 0), (DORA, 0), (ALICE, 1)):
         shards.run(sign(wallet, nonce, DEPLOYER, data=data))
         assert shards.nonce(wallet.recipient) == nonce + 1
@@ -313,7 +313,7 @@ def test_an_address_can_be_created_only_once_in_the_cluster(home: int) -> None:
 def test_only_one_of_two_racing_deployers_gets_the_address(seed: int) -> None:
     """Both tickets end (PArSEC's scenario 14). One creates the contract, and the other only pays for its gas."""
     contract, data = deployment(3)
-    shards = Neighbours(deployer=CREATE2_DEPLOYER, balances={(contract, home_key(contract)): 300})
+    shards = FourShards(deployer=CREATE2_DEPLOYER, balances={(contract, home_key(contract)): 300})
     first, second = sign(ALICE, 0, DEPLOYER, data=data), sign(DORA, 0, DEPLOYER, data=data)
     settled = shards.run(first, second, random=Random(seed))
     assert [settled.done(each).receipt.status for each in (first, second)] == [1, 1]
@@ -324,7 +324,7 @@ def test_only_one_of_two_racing_deployers_gets_the_address(seed: int) -> None:
 
 
 def test_a_remote_contract_can_create_contracts_with_any_home() -> None:
-    shards = Neighbours({FAR: creating(storing(5), times=3)})
+    shards = FourShards({FAR: creating(storing(5), times=3)})
     contracts = [create_address(FAR, nonce) for nonce in (1, 2, 3)]
     away = [contract for contract in contracts if home_of(contract) != 2]
     assert away
@@ -338,7 +338,7 @@ def test_a_remote_contract_can_create_contracts_with_any_home() -> None:
 
 
 def test_a_call_that_turns_out_to_need_an_absent_home_waits() -> None:
-    shards = Neighbours({FAR: creating(storing(5), times=4)})
+    shards = FourShards({FAR: creating(storing(5), times=4)})
     assert {home_of(create_address(FAR, nonce)) for nonce in (1, 2, 3, 4)} == {1, 2, 3}
     call, after = sign(ALICE, 0, FAR), sign(ALICE, 1, contract_at(0))
     settled = shards.run(call, after, present=(0, 1, 2))
@@ -355,7 +355,7 @@ def test_a_call_that_turns_out_to_need_an_absent_home_waits() -> None:
 @pytest.mark.parametrize("seed", range(10))
 def test_a_contract_can_pay_a_sender_whose_own_call_is_in_progress(seed: int) -> None:
     near = contract_at(0)
-    shards = Neighbours({near: paying(ALICE.recipient, 1_000), FAR: COUNTER})
+    shards = FourShards({near: paying(ALICE.recipient, 1_000), FAR: COUNTER})
     call = sign(ALICE, 0, FAR, value=1)
     pay = sign(DORA, 0, near)
     settled = shards.run(call, pay, random=Random(seed))
@@ -368,7 +368,7 @@ def test_a_contract_can_pay_a_sender_whose_own_call_is_in_progress(seed: int) ->
 @pytest.mark.parametrize("seed", range(10))
 def test_all_calls_of_senders_that_pay_each_other_succeed(seed: int) -> None:
     at_dora, at_alice = contract_at(0), contract_at(1)
-    shards = Neighbours(
+    shards = FourShards(
         {at_dora: paying(ALICE.recipient, 10), at_alice: paying(DORA.recipient, 100)}
     )
     calls = [sign(DORA, nonce, at_dora) for nonce in range(3)]

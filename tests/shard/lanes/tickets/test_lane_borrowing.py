@@ -15,16 +15,16 @@ from quarkparsec.wire import lanes
 from quarkparsec.wire.lanes import TryLock
 from tests.broker.lock_keys import READ, WRITE
 from tests.runners.assembler import assemble
-from tests.shard.lanes.tickets.scenes import relay, said
-from tests.shard.neighbours import (
+from tests.shard.four_shards import (
     ETHER,
     PEOPLE,
     PRICE,
-    Neighbours,
+    FourShards,
     contract_at,
     number_of,
     sign,
 )
+from tests.shard.lanes.tickets.scenes import relay, said
 from tests.shard.programs import (
     COUNTER,
     REFUSER,
@@ -55,7 +55,7 @@ def reading(at: Recipient) -> bytes:
 
 
 def test_a_contract_calls_one_on_another_shard_with_value() -> None:
-    shards = Neighbours({NEAR: calling(FAR, value=3), FAR: WITNESS})
+    shards = FourShards({NEAR: calling(FAR, value=3), FAR: WITNESS})
     call = sign(ALICE, 0, NEAR)
     settled = shards.run(call)
     shard_id, receipt = settled.done(call)
@@ -74,7 +74,7 @@ def test_a_call_to_another_shard_costs_as_much_as_one_within_the_shard(code: byt
     neighbour = contract_at(0, 2)
     receipts = []
     for callee in (neighbour, FAR):
-        shards = Neighbours({NEAR: calling(callee, value=3), callee: code})
+        shards = FourShards({NEAR: calling(callee, value=3), callee: code})
         call = sign(ALICE, 0, NEAR)
         receipts.append(shards.run(call).done(call).receipt)
     assert receipts[0].gas_used == receipts[1].gas_used
@@ -88,7 +88,7 @@ def test_a_contract_on_another_shard_can_call_back() -> None:
     entry = assemble(f"CALLDATASIZE {4 + len(out)} JUMPI")
     near = entry + out + assemble("JUMPDEST") + back
     far = assemble(f"0 0 9 0 0 {word_of(NEAR)} GAS CALL 0 SSTORE STOP")
-    shards = Neighbours({NEAR: near, FAR: far})
+    shards = FourShards({NEAR: near, FAR: far})
     call = sign(ALICE, 0, NEAR)
     assert shards.run(call).done(call).receipt.status == 1
     assert shards.slot(FAR, 0) == 1
@@ -97,7 +97,7 @@ def test_a_contract_on_another_shard_can_call_back() -> None:
 
 def test_a_chain_of_calls_can_cross_all_shards() -> None:
     second = contract_at(1)
-    shards = Neighbours(
+    shards = FourShards(
         {
             NEAR: calling(second, value=1),
             second: calling(FAR, value=2),
@@ -120,7 +120,7 @@ def test_a_chain_of_calls_can_cross_all_shards() -> None:
 
 
 def test_a_revert_on_another_shard_undoes_only_that_call() -> None:
-    shards = Neighbours({NEAR: calling(FAR, value=3), FAR: REFUSER})
+    shards = FourShards({NEAR: calling(FAR, value=3), FAR: REFUSER})
     call = sign(ALICE, 0, NEAR)
     settled = shards.run(call)
     assert settled.done(call).receipt.status == 1
@@ -131,7 +131,7 @@ def test_a_revert_on_another_shard_undoes_only_that_call() -> None:
 
 def test_a_revert_after_a_successful_call_undoes_it_on_the_other_shard() -> None:
     inner = f"0 0 0 0 3 {word_of(FAR)} GAS CALL POP"
-    shards = Neighbours({NEAR: assemble(f"7 0 SSTORE {inner} 0 0 REVERT"), FAR: COUNTER})
+    shards = FourShards({NEAR: assemble(f"7 0 SSTORE {inner} 0 0 REVERT"), FAR: COUNTER})
     call = sign(ALICE, 0, NEAR, value=2)
     _, receipt = shards.run(call).done(call)
     assert receipt.status == 0
@@ -142,14 +142,14 @@ def test_a_revert_after_a_successful_call_undoes_it_on_the_other_shard() -> None
 
 def test_a_delegatecall_runs_code_of_another_shard_on_the_callers_storage() -> None:
     library = f"0 0 0 0 {word_of(FAR)} GAS DELEGATECALL 5 SSTORE STOP"
-    shards = Neighbours({NEAR: assemble(library), FAR: COUNTER})
+    shards = FourShards({NEAR: assemble(library), FAR: COUNTER})
     for nonce in range(2):
         shards.run(sign(ALICE, nonce, NEAR))
     assert (shards.slot(NEAR, 0), shards.slot(NEAR, 5), shards.slot(FAR, 0)) == (2, 1, 0)
 
 
 def test_code_of_another_shard_is_fetched_only_once() -> None:
-    shards = Neighbours({NEAR: calling(FAR), FAR: COUNTER})
+    shards = FourShards({NEAR: calling(FAR), FAR: COUNTER})
     fetched = []
     for nonce in range(2):
         settled = shards.run(sign(ALICE, nonce, NEAR))
@@ -160,7 +160,7 @@ def test_code_of_another_shard_is_fetched_only_once() -> None:
 
 
 def test_under_quarkchains_rule_a_call_to_another_shard_reverts() -> None:
-    shards = Neighbours({NEAR: calling(FAR, value=3), FAR: COUNTER}, any_key=False)
+    shards = FourShards({NEAR: calling(FAR, value=3), FAR: COUNTER}, any_key=False)
     call = sign(ALICE, 0, NEAR)
     assert shards.run(call).done(call).receipt.status == 1
     assert (shards.slot(NEAR, 0), shards.slot(FAR, 0)) == (0, 0)
@@ -181,7 +181,7 @@ def test_balances_and_codes_of_all_shards_are_visible() -> None:
         f"{len(COUNTER)} 0 {32 - len(COUNTER)} {word_of(FAR)} EXTCODECOPY 0 MLOAD",
     ]
     program = " ".join(f"{look} {slot} SSTORE" for slot, look in enumerate(looks))
-    shards = Neighbours({NEAR: assemble(f"{program} STOP"), FAR: COUNTER})
+    shards = FourShards({NEAR: assemble(f"{program} STOP"), FAR: COUNTER})
     call = sign(ALICE, 0, NEAR)
     assert shards.run(call).done(call).receipt.status == 1
     assert [shards.slot(NEAR, slot) for slot in range(len(looks))] == [
@@ -196,21 +196,21 @@ def test_balances_and_codes_of_all_shards_are_visible() -> None:
 
 
 def test_contracts_pay_users_of_other_shards_in_the_same_epoch() -> None:
-    shards = Neighbours({NEAR: paying(DORA.recipient, 7), FAR: paying(DORA.recipient, 9)})
+    shards = FourShards({NEAR: paying(DORA.recipient, 7), FAR: paying(DORA.recipient, 9)})
     shards.run(sign(ALICE, 0, NEAR), sign(BOB, 0, FAR), sign(EVE, 0, FAR))
     assert shards.balance(DORA.recipient) == ETHER + 7 + 9 + 9
     assert shards.account(DORA.recipient, 0) is shards.account(DORA.recipient, 2) is None
 
 
 def test_a_selfdestruct_pays_an_account_of_another_shard() -> None:
-    shards = Neighbours({NEAR: assemble(f"{word_of(EVE.recipient)} SELFDESTRUCT")})
+    shards = FourShards({NEAR: assemble(f"{word_of(EVE.recipient)} SELFDESTRUCT")})
     shards.run(sign(ALICE, 0, NEAR, value=5))
     assert shards.balance(EVE.recipient) == 2 * ETHER + 5
     assert shards.balance(NEAR) == 0
 
 
 def test_a_user_of_another_shard_can_delegate() -> None:
-    shards = Neighbours({NEAR: COUNTER})
+    shards = FourShards({NEAR: COUNTER})
     set_code = sign(ALICE, 0, NEAR, authorizations=(EVE.authorize(NEAR, 0),))
     assert shards.run(set_code).done(set_code).receipt.status == 1
     assert shards.code(EVE.recipient, 2) == DELEGATION_PREFIX + NEAR
@@ -221,7 +221,7 @@ def test_a_user_of_another_shard_can_delegate() -> None:
 
 
 def test_a_payment_to_a_user_whose_delegate_lives_elsewhere_runs_its_code() -> None:
-    shards = Neighbours({NEAR: COUNTER})
+    shards = FourShards({NEAR: COUNTER})
     shards.run(sign(ALICE, 0, BOB.recipient, authorizations=(EVE.authorize(NEAR, 0),)))
     pay = sign(DORA, 0, EVE.recipient, value=5)
     refused = shards.run(Candidate(pay, home_key(EVE.recipient)))
@@ -236,7 +236,7 @@ def test_a_payment_to_a_user_whose_delegate_lives_elsewhere_runs_its_code() -> N
 @pytest.mark.parametrize("seed", range(5))
 def test_readers_of_one_contract_do_not_disturb_each_other(seed: int) -> None:
     readers = {key: contract_at(key, 5) for key in (0, 1, 3)}
-    shards = Neighbours({**dict.fromkeys(readers.values(), reading(FAR)), FAR: RESPONSE})
+    shards = FourShards({**dict.fromkeys(readers.values(), reading(FAR)), FAR: RESPONSE})
     calls = [sign(PEOPLE[key][0], 0, at) for key, at in readers.items()]
     settled = shards.run(*calls, random=Random(seed))
     assert [settled.done(call).receipt.status for call in calls] == [1, 1, 1]
@@ -244,7 +244,7 @@ def test_readers_of_one_contract_do_not_disturb_each_other(seed: int) -> None:
 
 
 def test_only_what_is_written_is_locked_for_writing() -> None:
-    shards = Neighbours({NEAR: calling(FAR), FAR: assemble("0 SLOAD CALLDATASIZE 1 SSTORE STOP")})
+    shards = FourShards({NEAR: calling(FAR), FAR: assemble("0 SLOAD CALLDATASIZE 1 SSTORE STOP")})
     shards.run(sign(EVE, 0, FAR, data=b"12345"))
     settled = shards.run(sign(ALICE, 0, NEAR))
     locks: dict[bytes, LockType] = {}
@@ -260,7 +260,7 @@ def test_only_what_is_written_is_locked_for_writing() -> None:
 @pytest.mark.parametrize("seed", range(10))
 def test_writers_of_one_contract_on_several_shards_lose_no_update(seed: int) -> None:
     callers = [contract_at(key, 5) for key in range(4)]
-    shards = Neighbours({**dict.fromkeys(callers, calling(FAR, value=1)), FAR: COUNTER})
+    shards = FourShards({**dict.fromkeys(callers, calling(FAR, value=1)), FAR: COUNTER})
     calls = [sign(PEOPLE[key][who], 0, callers[key]) for key in range(4) for who in range(3)]
     settled = shards.run(*calls, sign(EVE, 1, FAR), random=Random(seed))
     assert [settled.done(call).receipt.status for call in calls] == [1] * 12
@@ -270,7 +270,7 @@ def test_writers_of_one_contract_on_several_shards_lose_no_update(seed: int) -> 
 
 @pytest.mark.parametrize("to", [None, FAR], ids=["a creation", "a factory"])
 def test_the_address_of_a_new_contract_is_locked_only_by_its_creator(to: Recipient | None) -> None:
-    shards = Neighbours({FAR: creating(storing(5))})
+    shards = FourShards({FAR: creating(storing(5))})
     creators: dict[Recipient, set[int]] = {}
     for nonce in range(6):
         settled = shards.run(sign(ALICE, nonce, to, data=storing(5)))
@@ -288,7 +288,7 @@ def test_the_address_of_a_new_contract_is_locked_only_by_its_creator(to: Recipie
 def test_a_call_that_lacks_one_contract_after_the_other_waits_for_a_turn() -> None:
     """No block without a turn tries it, nor the next transaction of its sender."""
     callees = [contract_at(key % 4, key) for key in range(4, 8 + 2 * MISSES_MAX)]
-    shards = Neighbours(relay(*callees))
+    shards = FourShards(relay(*callees))
     call, after = sign(ALICE, 0, callees[0]), sign(ALICE, 1, BOB.recipient, value=1)
     settled = shards.run(call, after)
     assert settled.places(call) == settled.places(after) == []
@@ -305,7 +305,7 @@ def test_a_call_that_lacks_one_contract_after_the_other_waits_for_a_turn() -> No
 
 def test_all_accounts_that_a_call_looks_at_are_found_in_one_run() -> None:
     people = [wallet.recipient for wallet in (*PEOPLE[1], *PEOPLE[2], *PEOPLE[3])]
-    shards = Neighbours({NEAR: watching(*people)})
+    shards = FourShards({NEAR: watching(*people)})
     call = sign(ALICE, 0, NEAR)
     settled = shards.run(call)
     assert settled.done(call).receipt.status == 1
@@ -316,7 +316,7 @@ def test_all_accounts_that_a_call_looks_at_are_found_in_one_run() -> None:
 
 
 def test_a_sender_who_alternates_between_calls_and_payments_gets_all_into_one_block() -> None:
-    shards = Neighbours({NEAR: COUNTER})
+    shards = FourShards({NEAR: COUNTER})
     sent = [
         sign(ALICE, nonce, EVE.recipient, value=1, gas_limit=21_000)
         if nonce % 2

@@ -9,8 +9,8 @@ import pytest
 from quarkparsec.shard.lanes.run import TICKET_LANE_BUDGET_MS
 from quarkparsec.types import Recipient, home_key
 from tests.runners.assembler import assemble
+from tests.shard.four_shards import ETHER, PEOPLE, SHARD_COUNT, FourShards, contract_at, sign
 from tests.shard.lanes.tickets.scenes import MINTING, statuses
-from tests.shard.neighbours import ETHER, PEOPLE, SHARD_COUNT, Neighbours, contract_at, sign
 from tests.shard.programs import COUNTER, calling, word_of
 from tests.simulation.wallet import wallets
 
@@ -30,7 +30,7 @@ def numbering(store: Recipient) -> bytes:
 
 @pytest.mark.parametrize("key", range(4))
 def test_a_contract_is_found_wherever_it_lives(key: int) -> None:
-    shards = Neighbours({ROUTER: calling(TOKEN), TOKEN: TWO_COUNTERS}, keys={TOKEN: key})
+    shards = FourShards({ROUTER: calling(TOKEN), TOKEN: TWO_COUNTERS}, keys={TOKEN: key})
     assert statuses(shards, [sign(ALICE, 0, ROUTER, gas_limit=100_000)]) == [1]
     assert [shards.slot(TOKEN, slot, key) for slot in (0, 1)] == [1, 1]
 
@@ -45,7 +45,7 @@ def test_calls_that_change_what_the_others_need_all_succeed(
     contracts: dict[Recipient, bytes],
 ) -> None:
     crowd = [wallet for group in wallets(SHARD_COUNT, 10).values() for wallet in group]
-    shards = Neighbours(
+    shards = FourShards(
         contracts, {(each.recipient, home_key(each.recipient)): ETHER for each in crowd}
     )
     sent = [sign(wallet, 0, ROUTER, gas_limit=100_000) for wallet in crowd]
@@ -55,7 +55,7 @@ def test_calls_that_change_what_the_others_need_all_succeed(
 
 @pytest.mark.parametrize("callers", [1, len(EVERYBODY)])
 def test_calls_are_executed_although_a_round_trip_takes_longer_than_the_lane(callers: int) -> None:
-    shards = Neighbours({ROUTER: calling(TOKEN), TOKEN: COUNTER})
+    shards = FourShards({ROUTER: calling(TOKEN), TOKEN: COUNTER})
     sent = [sign(wallet, 0, ROUTER, gas_limit=100_000) for wallet in EVERYBODY[-callers:]]
     found = statuses(shards, sent, deadline_ms=20, delay_ms=15)
     assert found == [1] * callers

@@ -17,7 +17,8 @@ from quarkparsec.state.place import Place
 from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import Recipient, ShardId, Slot, home_key
 from tests.runners.dict_state import DictState
-from tests.shard.lanes.tickets.wishes import (
+from tests.shard.four_shards import DEPLOYER, ETHER, FourShards
+from tests.shard.lanes.tickets.intents import (
     CONTRACTS,
     NETWORKS,
     TURNS,
@@ -27,7 +28,6 @@ from tests.shard.lanes.tickets.wishes import (
     fresh,
     signed,
 )
-from tests.shard.neighbours import DEPLOYER, ETHER, Neighbours
 from tests.shard.programs import CREATE2_DEPLOYER
 from tests.shard.rounds import RoundResult
 
@@ -61,7 +61,7 @@ def alone() -> WorkingState:
     return WorkingState(state, Place(ShardId(0), 1))
 
 
-def home_of_state(shards: Neighbours, who: Recipient) -> int:
+def home_of_state(shards: FourShards, who: Recipient) -> int:
     """The shard where an account lives."""
     return shards.contracts.get(who, home_key(who)) % len(shards.states)
 
@@ -70,14 +70,14 @@ def home_of_state(shards: Neighbours, who: Recipient) -> int:
 @TURNS
 @given(WISHES, NETWORKS)
 def test_several_shards_do_the_same_as_one(
-    turn: int | None, wishes: Sequence[Wish], network: tuple[int, float, float]
+    turn: int | None, intents: Sequence[Wish], network: tuple[int, float, float]
 ) -> None:
     """The second round has the predictions and the stale copies of the first."""
     shards, one = fresh(), alone()
     seed, lost, repeated = network
     for _ in range(2):
         settled = shards.run(
-            *signed(shards, wishes),
+            *signed(shards, intents),
             random=Random(seed),
             lost=lost,
             repeated=repeated,
@@ -86,7 +86,7 @@ def test_several_shards_do_the_same_as_one(
         check_against(one, shards, settled)
 
 
-def check_against(one: WorkingState, shards: Neighbours, settled: RoundResult) -> None:
+def check_against(one: WorkingState, shards: FourShards, settled: RoundResult) -> None:
     """Run a round's transactions in one shard, and compare the receipts and the accounts."""
     seen = {*CONTRACTS, *[wallet.recipient for wallet in WALLETS], DEPLOYER}
     for entry, receipt in serial_order(settled):

@@ -1,6 +1,6 @@
 """Lane 2 with messages that are reordered, lost and repeated at random.
 
-After every round, `Neighbours` checks the properties that must always hold: the exact supply, each block's replay,
+After every round, `FourShards` checks the properties that must always hold: the exact supply, each block's replay,
 and that each transaction is executed at most once.
 """
 
@@ -15,7 +15,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from quarkparsec.chain.legs import ExecutionLeg, WriteSet
-from tests.shard.lanes.tickets.wishes import (
+from tests.shard.four_shards import ETHER, PRICE, contract_at, sign
+from tests.shard.lanes.tickets.intents import (
     NETWORKS,
     TURNS,
     WALLETS,
@@ -24,7 +25,6 @@ from tests.shard.lanes.tickets.wishes import (
     fresh,
     signed,
 )
-from tests.shard.neighbours import ETHER, PRICE, contract_at, sign
 from tests.shard.rounds import RoundResult
 
 pytestmark = pytest.mark.slow
@@ -53,11 +53,11 @@ def check_legs(settled: RoundResult) -> None:
 @TURNS
 @given(WISHES, NETWORKS)
 def test_every_transaction_is_executed_at_most_once_on_a_faulty_network(
-    turn: int | None, wishes: Sequence[Wish], network: tuple[int, float, float]
+    turn: int | None, intents: Sequence[Wish], network: tuple[int, float, float]
 ) -> None:
     shards = fresh()
     seed, lost, repeated = network
-    candidates = signed(shards, wishes)
+    candidates = signed(shards, intents)
     settled = shards.run(*candidates, random=Random(seed), lost=lost, repeated=repeated, turn=turn)
     check_legs(settled)
     done = dict.fromkeys((wallet.recipient for wallet in WALLETS), 0)
@@ -72,13 +72,13 @@ def test_every_transaction_is_executed_at_most_once_on_a_faulty_network(
 @given(WISHES, NETWORKS, st.integers(0, 4_000))
 def test_no_transaction_is_half_done_when_a_lane_runs_out_of_time(
     turn: int | None,
-    wishes: Sequence[Wish],
+    intents: Sequence[Wish],
     network: tuple[int, float, float],
     deadline_ms: int,
 ) -> None:
     shards = fresh()
     seed, lost, repeated = network
-    candidates = signed(shards, wishes)
+    candidates = signed(shards, intents)
     settled = shards.run(
         *candidates,
         random=Random(seed),
@@ -129,7 +129,7 @@ def test_without_losses_every_transaction_is_executed_in_one_epoch(
 
 def test_the_wishes_cover_every_kind_of_leg() -> None:
     shards = fresh()
-    wishes = [("send", 0, 1), ("deploy", 0, 1), ("create", 1, 3)]
-    settled = shards.run(*signed(shards, wishes))
+    intents = [("send", 0, 1), ("deploy", 0, 1), ("create", 1, 3)]
+    settled = shards.run(*signed(shards, intents))
     kinds = {type(leg) for built in settled.blocks.values() for leg in built.block.legs.tickets}
     assert kinds == {ExecutionLeg, WriteSet}

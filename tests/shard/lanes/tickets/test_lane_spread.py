@@ -15,6 +15,7 @@ from quarkparsec.state.spreading import part_of
 from quarkparsec.types import LockType, Recipient, Slot
 from quarkparsec.wire import lanes
 from tests.runners.assembler import deploying
+from tests.shard.four_shards import PEOPLE, SHARDS, FourShards, home_of
 from tests.shard.lanes.tickets.scenes import (
     CROWD,
     call,
@@ -23,7 +24,6 @@ from tests.shard.lanes.tickets.scenes import (
     spread,
     statuses,
 )
-from tests.shard.neighbours import PEOPLE, SHARDS, Neighbours, home_of
 from tests.shard.rounds import RoundResult
 from tests.simulation.contracts import TALLY_CODE, words
 from tests.simulation.spread_tokens import MINT, NEW_TOKEN, PAUSE, PAUSED, TRANSFER
@@ -33,7 +33,7 @@ from tests.simulation.tokens import order
 
 
 def keep_counting(
-    shards: Neighbours, counter: Recipient, epochs: int, **network: int
+    shards: FourShards, counter: Recipient, epochs: int, **network: int
 ) -> list[RoundResult]:
     """Five senders of each shard always have a call waiting."""
     senders = [wallet for group in CROWD.values() for wallet in group[-5:]]
@@ -77,7 +77,7 @@ def test_a_counter_is_exact_and_starves_nobody(deadline_ms: int, ticket_lead: in
 # --- a slot that every call reads
 
 
-def known_token() -> tuple[Neighbours, Recipient]:
+def known_token() -> tuple[FourShards, Recipient]:
     """Every shard has called the token a few times, so it has the code and the formulas of `transfer`."""
     shards = crowded({})
     token = spread(shards, NEW_TOKEN)
@@ -90,7 +90,7 @@ def known_token() -> tuple[Neighbours, Recipient]:
     return shards, token
 
 
-def transfers(shards: Neighbours, token: Recipient, each: int) -> list[Transaction]:
+def transfers(shards: FourShards, token: Recipient, each: int) -> list[Transaction]:
     """Transfers of nothing from `each` senders of every shard to themselves. They share only the pause's slot."""
     senders = [wallet for group in CROWD.values() for wallet in group[-each:]]
     return [call(shards, one, token, order(TRANSFER, one.recipient, 0, 0)) for one in senders]

@@ -1,6 +1,6 @@
 """Transactions take from their batch's loan what they touch, and see what the earlier ones have left there.
 
-On real states, `Neighbours` replays each block, and a replay has each call's copies from the start.
+On real states, `FourShards` replays each block, and a replay has each call's copies from the start.
 """
 
 from __future__ import annotations
@@ -18,14 +18,13 @@ from quarkparsec.wire.borrowing import EntryCopy, Need
 from tests.broker.lock_keys import READ, WRITE, read, write
 from tests.runners.assembler import assemble, deploying
 from tests.runners.python_token import MINT, PAY, balance_of, order
-from tests.shard.market import AT, Market
-from tests.shard.neighbours import (
+from tests.shard.four_shards import (
     DEPLOYER,
     ETHER,
     PEOPLE,
     SHARD_COUNT,
     SHARDS,
-    Neighbours,
+    FourShards,
     contract_at,
     home_of,
     salt_for_home,
@@ -39,6 +38,7 @@ from tests.shard.programs import (
     creating,
     paying,
 )
+from tests.shard.token_shards import AT, TokenShards
 
 ALICE, BOB, _ = PEOPLE[0]
 DORA, EVE = PEOPLE[1][0], PEOPLE[2][0]
@@ -112,7 +112,7 @@ def test_a_full_batch_takes_no_predictions() -> None:
 # --- on real states
 
 
-def in_one_batch(shards: Neighbours, needs: tuple[Need, ...], *sent: Transaction) -> None:
+def in_one_batch(shards: FourShards, needs: tuple[Need, ...], *sent: Transaction) -> None:
     """Run Alice's transactions in shard 0, with a loan that has `needs` from the start."""
     settled = shards.run(*[shards.candidate(each).abandoned(0, needs) for each in sent])
     assert [settled.done(each).receipt.status for each in sent] == [1] * len(sent)
@@ -122,7 +122,7 @@ def in_one_batch(shards: Neighbours, needs: tuple[Need, ...], *sent: Transaction
 def test_a_delegation_is_set_changed_and_cleared_within_a_batch() -> None:
     once, tenfold, eve = contract_at(0, 2), contract_at(0, 3), EVE.recipient
     ten = assemble("0 SLOAD 10 ADD 0 SSTORE")
-    shards = Neighbours({NEAR: calling(eve), once: COUNTER, tenfold: ten})
+    shards = FourShards({NEAR: calling(eve), once: COUNTER, tenfold: ten})
     sent = []
     for turn, delegate in enumerate((once, tenfold, Recipient(bytes(20)))):
         sent.append(sign(ALICE, 2 * turn, NEAR, authorizations=(EVE.authorize(delegate, turn),)))
@@ -141,7 +141,7 @@ def test_an_address_is_paid_created_and_paid_again_within_a_batch(
 ) -> None:
     salt = salt_for_home(initcode, 2)
     new, data = create2_address(DEPLOYER, salt, initcode), salt.to_bytes(32, "big") + initcode
-    shards = Neighbours({NEAR: paying(new, 5)}, deployer=CREATE2_DEPLOYER)
+    shards = FourShards({NEAR: paying(new, 5)}, deployer=CREATE2_DEPLOYER)
     targets = NEAR, DEPLOYER, NEAR, NEAR
     in_one_batch(
         shards, write(new), *[sign(ALICE, *each, data=data) for each in enumerate(targets)]
@@ -151,20 +151,20 @@ def test_an_address_is_paid_created_and_paid_again_within_a_batch(
 
 
 def test_a_row_that_the_loan_has_is_credited_at_once_and_any_other_at_the_end() -> None:
-    market = Market()
-    market.send(ALICE, MINT, ALICE, 100)
+    token_shards = TokenShards()
+    token_shards.send(ALICE, MINT, ALICE, 100)
     sent = [
         sign(ALICE, nonce, AT, data=order(PAY, who.recipient, 7))
         for nonce, who in enumerate((DORA, EVE, DORA), 1)
     ]
     row = balance_of(AT, DORA.recipient)
-    in_one_batch(market.shards, write(row.account, b"".join(row)), *sent)
-    assert [market.balance(each) for each in (ALICE, DORA, EVE)] == [79, 14, 7]
+    in_one_batch(token_shards.shards, write(row.account, b"".join(row)), *sent)
+    assert [token_shards.balance(each) for each in (ALICE, DORA, EVE)] == [79, 14, 7]
 
 
 def test_a_code_that_only_an_abandoned_run_has_deployed_is_still_borrowed() -> None:
     factories = (contract_at(0, number) for number in range(2, 99))
     factory = next(each for each in factories if home_of(create_address(each, 1)) == 3)
     codes = {NEAR: calling(FAR), FAR: COUNTER, factory: creating(deploying(COUNTER))}
-    settled = Neighbours(codes).run(sign(ALICE, 0, factory), sign(BOB, 0, NEAR), present=(0, 1, 2))
+    settled = FourShards(codes).run(sign(ALICE, 0, factory), sign(BOB, 0, NEAR), present=(0, 1, 2))
     assert [copy.code for call in settled.calls for copy in call.borrowed] == [COUNTER]

@@ -13,7 +13,7 @@ from quarkparsec.state.place import Place
 from quarkparsec.state.shard_state import ShardState
 from quarkparsec.types import ShardId, home_key
 from quarkparsec.wire.borrowing import Need
-from tests.shard.neighbours import SHARD_COUNT, contract_at
+from tests.shard.four_shards import SHARD_COUNT, contract_at
 from tests.shard.rounds import GENESIS_HASH, genesis_store
 
 BEFORE, BOOK, AFTER = (contract_at(0, number) for number in (1, 2, 3))

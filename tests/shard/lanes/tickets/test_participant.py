@@ -13,7 +13,7 @@ from quarkparsec.wire.lanes import Outgoing
 from tests.broker.lock_keys import read, write
 from tests.runners.assembler import assemble
 from tests.runners.scene import Scene, recipient
-from tests.shard.neighbours import no_slots
+from tests.shard.four_shards import no_slots
 
 ONE, TWO = ShardId(1), ShardId(2)
 """The shards of the agents whose tickets lock keys here."""

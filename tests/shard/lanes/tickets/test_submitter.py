@@ -18,14 +18,14 @@ from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire.lanes import NotExecuted, Obstacle, SubmitResponse
 from quarkparsec.wire.sums import Fate
+from tests.shard.four_shards import PEOPLE, RULES, FourShards, contract_at, sign
 from tests.shard.lanes.tickets.scenes import CROWD, GAS
-from tests.shard.neighbours import PEOPLE, RULES, Neighbours, contract_at, sign
 from tests.shard.programs import COUNTER
 from tests.simulation.wallet import wallets
 
 
 def test_ranked_transactions_get_every_second_place_in_the_order_of_their_ranks():
-    shards, senders = Neighbours({contract_at(1): COUNTER}), wallets(4, 6)[ShardId(0)]
+    shards, senders = FourShards({contract_at(1): COUNTER}), wallets(4, 6)[ShardId(0)]
     offered = []
     for index, rank in enumerate((9, 3, 7, 5, None, None)):
         candidate = shards.candidate(sign(senders[index], 0, contract_at(1)))
@@ -43,7 +43,7 @@ def test_ranked_transactions_get_every_second_place_in_the_order_of_their_ranks(
 
 @pytest.mark.parametrize(("destinations", "asks"), [((1, 1), False), ((1, 2), True)])
 def test_a_shard_asks_for_another_turn_only_if_a_call_cannot_join_this_one(destinations, asks):
-    shards = Neighbours({contract_at(each): COUNTER for each in destinations})
+    shards = FourShards({contract_at(each): COUNTER for each in destinations})
     calls = [sign(PEOPLE[0][at], 0, contract_at(it)) for at, it in enumerate(destinations)]
     settled = shards.run(*calls, turn=0)
     assert [len(settled.places(each)) for each in calls] == [1, 1]
@@ -51,7 +51,7 @@ def test_a_shard_asks_for_another_turn_only_if_a_call_cannot_join_this_one(desti
 
 
 def test_calls_of_a_full_factory_move_to_their_senders_shard_in_the_order_of_their_nonces():
-    shards, caches = Neighbours({contract_at(1): COUNTER}), LaneCaches()
+    shards, caches = FourShards({contract_at(1): COUNTER}), LaneCaches()
     state, context = shards.states[0], shards.context()._replace(children_at_home=True)
     work = Worklist(BlockDraft(context.working_state(state, state.place), context))
     limits = enumerate([context.gas_limit, 100_000, 300_000])
@@ -78,7 +78,7 @@ class Source:
     """Shard 0, whose senders all call a contract in shard 1. The test plays that shard."""
 
     def __init__(self, count, gas_limit=GAS):
-        self.shards = Neighbours({contract_at(1): COUNTER})
+        self.shards = FourShards({contract_at(1): COUNTER})
         calls = [sign(each, 0, contract_at(1), gas_limit=gas_limit) for each in CROWD[0][:count]]
         self.waiting = [self.shards.candidate(each) for each in calls]
 

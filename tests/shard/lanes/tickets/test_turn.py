@@ -29,10 +29,10 @@ from quarkparsec.types import Demand, Epoch, Recipient, ShardId
 from quarkparsec.wire import lanes
 from tests.broker.lock_keys import read
 from tests.runners.assembler import assemble
+from tests.shard.four_shards import ETHER, PEOPLE, RULES, FourShards, contract_at, sign
 from tests.shard.lanes.tickets import deciding
 from tests.shard.lanes.tickets.scenes import relay, said, statuses
 from tests.shard.lanes.tickets.walks import ALICE, SLOW, TABLE, VISITING, in_turn, walking
-from tests.shard.neighbours import ETHER, PEOPLE, RULES, Neighbours, contract_at, sign
 from tests.shard.programs import word_of
 
 EVERYBODY = [wallet for group in PEOPLE for wallet in group]
@@ -55,7 +55,7 @@ def end_of_walk(counts: dict[int, int], links: int, slots: int = 2**256) -> int:
 )
 def test_walks_that_disturb_each_other_all_end_as_they_would_one_after_the_other(network, seed):
     walkers = [contract_at(key) for key in (0, 1, 3)]
-    shards = Neighbours({TABLE: VISITING, **dict.fromkeys(walkers, walking(12, slots=512))})
+    shards = FourShards({TABLE: VISITING, **dict.fromkeys(walkers, walking(12, slots=512))})
     sent = [sign(each, 0, walkers[n % 3], gas_limit=400_000) for n, each in enumerate(EVERYBODY)]
     assert statuses(shards, sent, random=Random(seed), **network) == [1] * len(sent)
     counts = {}
@@ -67,7 +67,7 @@ def test_walks_that_disturb_each_other_all_end_as_they_would_one_after_the_other
 
 def test_a_walk_in_a_turn_takes_a_few_runs_and_fetches_each_key_once(runs):
     walker = contract_at(1)
-    shards = Neighbours({TABLE: VISITING, walker: walking(40)})
+    shards = FourShards({TABLE: VISITING, walker: walking(40)})
     sent = [sign(each, 0, walker, gas_limit=2_000_000) for each in PEOPLE[0]]
     settled = shards.run(*[in_turn(shards, each) for each in sent], turn=0)
     assert [settled.done(each).receipt.status for each in sent] == [1, 1, 1]
@@ -85,7 +85,7 @@ def test_a_walk_in_a_turn_takes_a_few_runs_and_fetches_each_key_once(runs):
 def test_a_chain_of_reads_that_is_too_long_for_one_turn_ends_after_several(monkeypatch):
     monkeypatch.setattr(turn_run, "FETCHES", 16)
     links = (SETBACKS_MAX + 4) * 16
-    shards = Neighbours({TABLE: VISITING, contract_at(0): walking(links)})
+    shards = FourShards({TABLE: VISITING, contract_at(0): walking(links)})
     assert statuses(shards, [sign(ALICE, 0, contract_at(0), gas_limit=6_000_000)], **SLOW) == [1]
     assert shards.epoch > SETBACKS_MAX
 
@@ -95,12 +95,12 @@ def test_a_long_chain_that_changes_once_near_its_end_is_walked_again(monkeypatch
     monkeypatch.setattr(turn_run, "FETCHES", 16)
     turns = SETBACKS_MAX + 4
     walk = walking(16 * (turns + 2), f"{turns} NUMBER GT")
-    shards = Neighbours({TABLE: VISITING, contract_at(0): walk})
+    shards = FourShards({TABLE: VISITING, contract_at(0): walk})
     assert statuses(shards, [sign(ALICE, 0, contract_at(0), gas_limit=8_000_000)], **SLOW) == [1]
     assert shards.epoch > 2 * turns
 
 
-def until_dropped(shards: Neighbours, transaction, **network):
+def until_dropped(shards: FourShards, transaction, **network):
     candidate = shards.candidate(transaction)
     for _ in range(4 * SETBACKS_MAX):
         settled = shards.run(candidate, **network)
@@ -113,13 +113,13 @@ def until_dropped(shards: Neighbours, transaction, **network):
 
 
 def test_a_walk_that_is_new_in_every_block_ends_within_the_fetches_that_it_is_owed():
-    shards = Neighbours({TABLE: VISITING, contract_at(0): walking(FETCHES - 8, "NUMBER")})
+    shards = FourShards({TABLE: VISITING, contract_at(0): walking(FETCHES - 8, "NUMBER")})
     assert statuses(shards, [sign(ALICE, 0, contract_at(0), gas_limit=4_000_000)], **SLOW) == [1]
 
 
 @pytest.mark.slow
 def test_a_longer_walk_that_is_new_in_every_block_is_dropped_unpaid():
-    shards = Neighbours({TABLE: VISITING, contract_at(0): walking(FETCHES + 8, "NUMBER")})
+    shards = FourShards({TABLE: VISITING, contract_at(0): walking(FETCHES + 8, "NUMBER")})
     call = sign(ALICE, 0, contract_at(0), gas_limit=4_000_000)
     assert until_dropped(shards, call, **SLOW) == ALWAYS_NEW
 
@@ -128,7 +128,7 @@ def test_a_call_that_needs_more_code_than_a_block_can_carry_is_dropped_unpaid(mo
     monkeypatch.setattr(fetching_loan, "BORROWED_CODE_BYTES_MAX", 100)
     callees = [contract_at(key % 4, key) for key in range(4, 400)]
     call = sign(ALICE, 0, callees[0], gas_limit=20_000_000)
-    shards = Neighbours(relay(*callees))
+    shards = FourShards(relay(*callees))
     assert until_dropped(shards, call) == TOO_MUCH_CODE
 
 
@@ -141,7 +141,7 @@ def test_a_transaction_that_this_node_cannot_run_is_dropped_with_the_error(monke
         Recipient((4).to_bytes(20, "big")),
         Precompile(lambda _: 15, breaks),
     )
-    shards = Neighbours({contract_at(0): assemble("0 0 0 0 0 4 GAS CALL")})
+    shards = FourShards({contract_at(0): assemble("0 0 0 0 0 4 GAS CALL")})
     reason = until_dropped(shards, sign(ALICE, 0, contract_at(0)))
     assert reason.startswith("this node has failed to run")
     assert reason.endswith("MemoryError()")
@@ -150,14 +150,14 @@ def test_a_transaction_that_this_node_cannot_run_is_dropped_with_the_error(monke
 @pytest.mark.parametrize("key", range(4))
 def test_a_turn_follows_a_reference_to_where_the_contract_lives(key):
     callee = contract_at(1)
-    shards = Neighbours(relay(contract_at(0), callee), keys={callee: key})
+    shards = FourShards(relay(contract_at(0), callee), keys={callee: key})
     call = sign(ALICE, 0, contract_at(0))
     assert shards.run(in_turn(shards, call), turn=0).done(call).receipt.status == 1
     assert shards.slot(callee, 0, key) == 1
 
 
 def test_a_turn_that_needs_an_absent_shard_waits_without_a_setback():
-    shards = Neighbours(relay(contract_at(0), contract_at(3)))
+    shards = FourShards(relay(contract_at(0), contract_at(3)))
     settled = shards.run(
         in_turn(shards, sign(ALICE, 0, contract_at(0))), turn=0, present=(0, 1, 2)
     )
@@ -167,7 +167,7 @@ def test_a_turn_that_needs_an_absent_shard_waits_without_a_setback():
 
 @pytest.mark.parametrize(("old_place", "new_place"), [((1, 0), (2, 0)), ((2, 5), (1, 6))])
 def test_the_turn_goes_by_rank_and_then_by_arrival_whatever_others_pay(old_place, new_place):
-    shards = Neighbours({contract_at(1): VISITING, contract_at(2): VISITING})
+    shards = FourShards({contract_at(1): VISITING, contract_at(2): VISITING})
     old = in_turn(shards, sign(PEOPLE[0][0], 0, contract_at(1)))
     new = replace(shards.candidate(sign(PEOPLE[0][1], 0, contract_at(2))), stage=Stage.WANTS_TURN)
     by_tip = [
@@ -201,7 +201,7 @@ def test_a_shard_hears_its_own_submission_before_a_turn_may_go_on(monkeypatch):
     monkeypatch.setattr(Submitter, "submit", submitting)
     monkeypatch.setattr(Batcher, "hear", lambda *it: events.append("heard") or hear(*it))
     monkeypatch.setattr(Turn, "advance", lambda *it: events.append("turn") or advance(*it))
-    shards = Neighbours(relay(contract_at(0), contract_at(1)))
+    shards = FourShards(relay(contract_at(0), contract_at(1)))
     shards.run(sign(ALICE, 0, contract_at(1)), sign(ALICE, 1, contract_at(0)))
     assert events[events.index("submitted") + 1] == "heard"
     assert shards.slot(contract_at(1), 0) == 2

@@ -11,6 +11,7 @@ from quarkparsec.shard.lanes.tickets.turn_run import FETCHES, KEPT_KEYS_MAX, TOO
 from quarkparsec.types import Recipient
 from quarkparsec.wire import lanes
 from tests.runners.assembler import assemble
+from tests.shard.four_shards import PEOPLE, FourShards, contract_at, home_of, sign
 from tests.shard.lanes.tickets.scenes import said, statuses
 from tests.shard.lanes.tickets.walks import (
     ALICE,
@@ -20,7 +21,6 @@ from tests.shard.lanes.tickets.walks import (
     in_turn,
     walking,
 )
-from tests.shard.neighbours import PEOPLE, Neighbours, contract_at, home_of, sign
 from tests.shard.programs import calling, word_of
 from tests.simulation.contracts import labelled, words
 
@@ -43,7 +43,7 @@ def round_trips(settled) -> int:
     return max(each.number for each in said(settled, lanes.Fetch))
 
 
-def in_one_turn(shards: Neighbours, to: Recipient = CALLER, **network):
+def in_one_turn(shards: FourShards, to: Recipient = CALLER, **network):
     call = sign(ALICE, 0, to, gas_limit=FULL_GAS)
     settled = shards.run(in_turn(shards, call), turn=0, **network)
     assert settled.done(call).receipt.status == 1
@@ -51,7 +51,7 @@ def in_one_turn(shards: Neighbours, to: Recipient = CALLER, **network):
 
 
 def test_paying_450_winners_of_the_block_takes_two_runs_and_one_round_trip(runs):
-    shards = Neighbours({CALLER: labelled(f"NUMBER 0 MSTORE {raffle(450)}")})
+    shards = FourShards({CALLER: labelled(f"NUMBER 0 MSTORE {raffle(450)}")})
     assert (round_trips(in_one_turn(shards, **SLOW)), runs.total()) == (1, 2)
     winners = [Recipient(keccak(words(shards.epoch, each + 1))[12:]) for each in range(450)]
     assert {shards.balance(each) for each in winners} == {1}
@@ -61,7 +61,7 @@ def test_paying_450_winners_of_the_block_takes_two_runs_and_one_round_trip(runs)
 @pytest.mark.parametrize("network", [{}, SLOW, {"deadline_ms": 200, "delay_ms": 1_000}], ids=str)
 def test_700_prices_under_the_number_of_the_block_are_stored_on_any_network(network):
     oracle = labelled("NUMBER 0 MSTORE " + repeated(700, "DUP1 64 0 SHA3 SSTORE"))
-    shards = Neighbours({CALLER: calling(TABLE), TABLE: oracle})
+    shards = FourShards({CALLER: calling(TABLE), TABLE: oracle})
     assert statuses(shards, [sign(ALICE, 0, CALLER, gas_limit=FULL_GAS)], **network) == [1]
     slots = [int.from_bytes(keccak(words(shards.epoch, each))) for each in (1, 700)]
     assert [shards.slot(TABLE, each) for each in slots] == [1, 700]
@@ -72,7 +72,7 @@ def test_700_prices_under_the_number_of_the_block_are_stored_on_any_network(netw
 def test_winners_that_follow_from_a_walk_are_paid_in_one_turn_on_a_slow_network(links):
     visit = f"32 32 32 0 0 {word_of(TABLE)} GAS CALL POP 64 0 SHA3 0 MSTORE "
     code = labelled(f"NUMBER 0 MSTORE {visit * links} {raffle(300)}")
-    in_one_turn(Neighbours({TABLE: VISITING, CALLER: code}), **SLOW)
+    in_one_turn(FourShards({TABLE: VISITING, CALLER: code}), **SLOW)
 
 
 @pytest.mark.slow
@@ -82,7 +82,7 @@ def test_a_walk_over_3000_stored_links_ends_in_one_turn_on_a_slow_network(step, 
     append = f"SWAP1 DUP1 {step} DUP1 SWAP2 SSTORE SWAP1"
     fill = f"0 SLOAD DUP1 ISZERO ADD 600 :more {append} 1 SWAP1 SUB DUP1 @more JUMPI POP 0 SSTORE"
     book = labelled(f"CALLDATASIZE @fill JUMPI 1 :next SLOAD DUP1 @next JUMPI STOP :fill {fill}")
-    shards = Neighbours({CALLER: calling(TABLE), TABLE: book})
+    shards = FourShards({CALLER: calling(TABLE), TABLE: book})
     for nonce in range(5):
         filling = sign(FILLER, nonce, TABLE, data=b"x", gas_limit=FULL_GAS)
         assert statuses(shards, [filling]) == [1]
@@ -96,7 +96,7 @@ def test_a_walk_over_3000_stored_links_ends_in_one_turn_on_a_slow_network(step, 
 @pytest.mark.slow
 def test_a_turn_without_a_result_keeps_a_limited_number_of_new_keys():
     reads = " ".join(f"{4 * number + 1001} BALANCE POP" for number in range(2 * KEPT_KEYS_MAX))
-    shards = Neighbours({TABLE: VISITING, CALLER: assemble(reads) + walking(2 * FETCHES)})
+    shards = FourShards({TABLE: VISITING, CALLER: assemble(reads) + walking(2 * FETCHES)})
     call = sign(ALICE, 0, CALLER, gas_limit=FULL_GAS)
     (waiting,) = shards.run(in_turn(shards, call), turn=0, **SLOW).learned
     assert len(waiting.needs) == KEPT_KEYS_MAX
@@ -105,7 +105,7 @@ def test_a_turn_without_a_result_keeps_a_limited_number_of_new_keys():
 def test_a_turn_waits_for_no_absent_shard_that_only_a_stand_in_has_led_to():
     ask = f"32 0 32 32 0 {word_of(TABLE)} GAS CALL POP"
     code = labelled(f"{2**255} 32 MSTORE {ask} 0 MLOAD 1 EQ @done JUMPI 1003 BALANCE :done")
-    in_one_turn(Neighbours({TABLE: VISITING, CALLER: code}), present=(0, 1, 2))
+    in_one_turn(FourShards({TABLE: VISITING, CALLER: code}), present=(0, 1, 2))
 
 
 @pytest.mark.parametrize("turn", [None, 0])
@@ -113,21 +113,21 @@ def test_the_code_of_an_empty_contract_is_read_after_its_creation_at_a_foreign_a
     creator = next(
         each for each in map(contract_at, range(0, 99, 4)) if home_of(create_address(each, 1))
     )
-    shards = Neighbours({creator: assemble("0 0 0 CREATE EXTCODESIZE")})
+    shards = FourShards({creator: assemble("0 0 0 CREATE EXTCODESIZE")})
     call = sign(ALICE, 0, creator)
     settled = shards.run(call if turn is None else in_turn(shards, call), turn=turn)
     studies = turn is None  # a batch looks for a pattern after the miss
     assert (settled.done(call).receipt.status, runs.total()) == (1, 2 + studies)
 
 
-def fanning_out(count: int) -> Neighbours:
+def fanning_out(count: int) -> FourShards:
     """CALLER calls so many contracts of shard 1, with different codes of about 100 bytes."""
     codes = {
         contract_at(1, each): assemble(f"1 {each} SSTORE STOP") + bytes(95)
         for each in range(count)
     }
     calls = " ".join(f"0 0 0 0 0 {word_of(each)} GAS CALL POP" for each in codes)
-    return Neighbours({**codes, CALLER: assemble(calls)})
+    return FourShards({**codes, CALLER: assemble(calls)})
 
 
 def test_codes_that_do_not_fit_in_one_answer_come_with_later_ones(monkeypatch):

@@ -6,7 +6,7 @@ from msgspec.structs import replace
 
 from quarkparsec.shard.candidate import Stage
 from tests.runners.assembler import assemble
-from tests.shard.neighbours import PEOPLE, Neighbours, contract_at
+from tests.shard.four_shards import PEOPLE, FourShards, contract_at
 from tests.shard.programs import word_of
 
 ALICE = PEOPLE[0][0]
@@ -28,5 +28,5 @@ def walking(links: int, start: str = "0", slots: int = 2**256) -> bytes:
     return assemble(f"{start} 0 MSTORE " + visit * links + "0 MLOAD ORIGIN SSTORE")
 
 
-def in_turn(shards: Neighbours, transaction):
+def in_turn(shards: FourShards, transaction):
     return replace(shards.candidate(transaction), stage=Stage.NEEDS_TURN)

@@ -6,7 +6,7 @@ from typing import Final
 
 from quarkparsec.chain.transaction import Transaction
 from tests.runners.python_token import balance_of, order, token
-from tests.shard.neighbours import Neighbours, contract_at, home_of, sign
+from tests.shard.four_shards import FourShards, contract_at, home_of, sign
 from tests.shard.rounds import RoundResult
 from tests.simulation.wallet import Wallet
 
@@ -14,11 +14,11 @@ AT: Final = contract_at(1)
 """The contract lives on shard 1."""
 
 
-class Market:
+class TokenShards:
     """Shards on which everybody uses one contract."""
 
     def __init__(self, code: bytes = token, *, any_key: bool = True) -> None:
-        self.shards = Neighbours({AT: code}, any_key=any_key)
+        self.shards = FourShards({AT: code}, any_key=any_key)
 
     def send(self, sender: Wallet, what: int, who: Wallet, amount: int) -> RoundResult:
         """Execute an order, in one round or several."""

@@ -22,8 +22,8 @@ from quarkparsec.types import home_key
 from quarkparsec.wire.load import LegPlan
 from quarkparsec.wire.sums import Promise
 from tests.serializability.violation import require
+from tests.shard.four_shards import SHARD_COUNT, SHARDS, FourShards, sign
 from tests.shard.lanes.sums.dapps import ACCOUNTS
-from tests.shard.neighbours import SHARD_COUNT, SHARDS, Neighbours, sign
 from tests.shard.rounds import RoundResult, genesis_store
 
 _ALL_GAS = 10**9
@@ -84,8 +84,8 @@ class Played(NamedTuple):
         return [self.settled.done(each).receipt.status for each in self.calls]
 
 
-class Town(Neighbours):
-    """Neighbours with the accounts of `dapps`. `rules`: other fields of the blocks' context."""
+class SummingShards(FourShards):
+    """Four shards with the accounts of `dapps`. `rules`: other fields of the blocks' context."""
 
     def __init__(self, **rules):
         super().__init__()
@@ -108,17 +108,17 @@ class Town(Neighbours):
             return replace(usual, frame_key=transaction.origin_key)
         return usual
 
-    def signed(self, *wishes):
-        """A wish is a sender, (recipient, data), and perhaps further fields."""
+    def signed(self, *intents):
+        """An intent is a sender, (recipient, data), and perhaps further fields."""
         calls, earlier = [], Counter()
-        for sender, (to, data), *more in wishes:
+        for sender, (to, data), *more in intents:
             nonce = self.nonce(sender.recipient) + earlier[sender]
             calls.append(sign(sender, nonce, to, data=data, **dict(*more)))
             earlier[sender] += 1
         return calls
 
-    def play(self, *wishes, **options):
-        return self.play_signed(self.signed(*wishes), **options)
+    def play(self, *intents, **options):
+        return self.play_signed(self.signed(*intents), **options)
 
     def play_signed(self, calls, plan=AT_HOME, **options):
         """Run a round. Raises InvalidBlock if a follower refuses it, and Violation if a plain EVM differs."""

@@ -25,7 +25,7 @@ _DECODER: Final = msgspec.msgpack.Decoder(
 )
 
 
-class Wires(Network):
+class ReplicaNetwork(Network):
     """Carries all messages of one run."""
 
     _world: ReplicatedWorld

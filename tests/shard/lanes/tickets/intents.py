@@ -9,11 +9,11 @@ import pytest
 from hypothesis import strategies as st
 
 from quarkparsec.shard.candidate import Candidate
-from tests.shard.neighbours import (
+from tests.shard.four_shards import (
     DEPLOYER,
     PEOPLE,
     SHARD_COUNT,
-    Neighbours,
+    FourShards,
     contract_at,
     requesting,
     salt_for_home,
@@ -70,15 +70,15 @@ TURNS: Final = pytest.mark.parametrize("turn", [None, 1], ids=["batches", "a tur
 Wish = tuple[str, int, int]
 
 
-def fresh() -> Neighbours:
-    return Neighbours(CONTRACTS, deployer=CREATE2_DEPLOYER)
+def fresh() -> FourShards:
+    return FourShards(CONTRACTS, deployer=CREATE2_DEPLOYER)
 
 
-def signed(shards: Neighbours, wishes: Sequence[Wish]) -> list[Candidate]:
-    """The wishes as transactions, with increasing nonces for each sender."""
+def signed(shards: FourShards, intents: Sequence[Wish]) -> list[Candidate]:
+    """The intents as transactions, with increasing nonces for each sender."""
     nonces = {wallet.recipient: shards.nonce(wallet.recipient) for wallet in WALLETS}
     made = []
-    for kind, sender, choice in wishes:
+    for kind, sender, choice in intents:
         wallet = WALLETS[sender]
         nonce = nonces[wallet.recipient]
         nonces[wallet.recipient] += 1

@@ -33,7 +33,7 @@ FORGOTTEN = 3
 """The states up to this epoch can't be read any more."""
 
 
-class Books:
+class ChainDatabases:
     """Copies of all databases. Changes don't affect the originals."""
 
     def __init__(
@@ -51,10 +51,10 @@ class Books:
         self.secondaries: dict[ShardId, dict[str, MemoryStore]] = {}
         """Further replicas, by slave."""
 
-    def copy(self) -> Books:
+    def copy(self) -> ChainDatabases:
         """A copy that can be changed on its own."""
         shards = {shard_id: store.snapshot() for shard_id, store in self.shards.items()}
-        return Books(self.genesis, self.master.snapshot(), shards, self.piece)
+        return ChainDatabases(self.genesis, self.master.snapshot(), shards, self.piece)
 
     @property
     def head(self) -> Epoch:
@@ -89,19 +89,19 @@ class Books:
             shard_id: {"leader": store, **self.secondaries.get(shard_id, {})}
             for shard_id, store in self.shards.items()
         }
-        databases = Databases(
+        audited = Databases(
             self.genesis, self.master, replicas, (), at_rest, lambda _: MemoryStore()
         )
-        return Auditor(databases, lambda _, epochs: epochs)
+        return Auditor(audited, lambda _, epochs: epochs)
 
     def findings(self, *epochs: int, replay: bool = False) -> list[Finding]:
         return self.audit(*epochs, replay=replay).findings.noted
 
 
-def books(*, after_power_cut: bool = False) -> Books:
+def sample_databases(*, after_power_cut: bool = False) -> ChainDatabases:
     """A new copy of the same databases each time. Unsynced writes may be lost."""
     world = _quiet_run()
-    return books_of(world, after_power_cut=after_power_cut)
+    return databases_of(world, after_power_cut=after_power_cut)
 
 
 def early_shards() -> dict[ShardId, MemoryStore]:
@@ -132,19 +132,19 @@ def _quiet_run() -> _Run:
         if world.genesis.shard_count == 2:
             world.early = {}
             world.run()
-            if _is_telling(books_of(world)):
+            if _is_telling(databases_of(world)):
                 return world
     raise AssertionError("there is always one more seed")
 
 
-def _is_telling(made: Books) -> bool:
-    """Whether the books have legs of every kind, pruned history, and a last epoch in which only one shard made a
+def _is_telling(databases: ChainDatabases) -> bool:
+    """Whether the databases have legs of every kind, pruned history, and a last epoch in which only one shard made a
     block."""
-    head = RootStore(made.master).head()
-    legs = [block.legs for store in made.shards.values() for block in blocks_of(store)]
+    head = RootStore(databases.master).head()
+    legs = [block.legs for store in databases.shards.values() for block in blocks_of(store)]
     kinds = {type(leg) for each in legs for leg in each.tickets}
     return (
-        max(map(read_oldest, made.shards.values())) > FORGOTTEN
+        max(map(read_oldest, databases.shards.values())) > FORGOTTEN
         and len(head.participants) == 1
         and head.summaries[head.participants[0]].transaction_count > 0
         and kinds == {ExecutionLeg, WriteSet}
@@ -152,14 +152,14 @@ def _is_telling(made: Books) -> bool:
     )
 
 
-def books_of(world: World, *, after_power_cut: bool = False) -> Books:
+def databases_of(world: World, *, after_power_cut: bool = False) -> ChainDatabases:
     """The contents of a simulated cluster's disks."""
 
     def kept(disk: Disk) -> MemoryStore:
         return disk.safe.snapshot() if after_power_cut else disk.snapshot()
 
     shards = {shard_id: kept(process.disk) for shard_id, process in world.shards.items()}
-    return Books(world.genesis, kept(world.master.disk), shards, world.piece)
+    return ChainDatabases(world.genesis, kept(world.master.disk), shards, world.piece)
 
 
 def rows(store: MemoryStore, table: bytes) -> list[tuple[bytes, bytes]]:

@@ -33,7 +33,7 @@ from tests.shard.rounds import (
     genesis_context,
     genesis_store,
 )
-from tests.shard.shuffling import Shuffling
+from tests.shard.shuffling import ShufflingNetwork
 from tests.simulation.wallet import CHAIN_ID, Wallet, wallets
 
 SHARD_COUNT: Final = 4
@@ -97,7 +97,7 @@ def salt_for_home(initcode: bytes, home: int) -> int:
     return salt
 
 
-class Neighbours(RoundHarness):
+class FourShards(RoundHarness):
     """The shards, and what a user sees of them."""
 
     def __init__(
@@ -200,7 +200,7 @@ class Neighbours(RoundHarness):
         candidates = [self._as_candidate(transaction, turn) for transaction in transactions]
         if turn is None and self.wanting_turns:
             turn = self.wanting_turns.pop(0)
-        network = Shuffling(random or Random(0), lost, repeated, delay_ms)
+        network = ShufflingNetwork(random or Random(0), lost, repeated, delay_ms)
         result = self.run_round(candidates, network, turn=turn, **options)
         self.tallies = {}
         for shard_id, work in self.worklists.items():
