@@ -160,7 +160,7 @@ class RoundHarness:
         self.plans: Mapping[ShardId, LegPlan] = {}
         """The legs of the last round, if it has run calls by sums."""
         self.worklists: dict[ShardId, Worklist] = {}
-        """Those of the last round."""
+        """The worklists of the last round, with the drafts of its blocks."""
 
     @property
     def count(self) -> int:
