@@ -19,8 +19,8 @@ from quarkparsec.root.signers.role import NetworkSettings
 from quarkparsec.root.states import ClockRead, EpochCommitted, Refuted
 from quarkparsec.root.store import RootStore, block_batch, topology_batch, upgrade_batch
 from quarkparsec.root.topology import first_topology
-from tests.simulation.clusters.cluster import SLAVES
 from tests.simulation.clusters.node import address_of, key_of
+from tests.simulation.scenery import SLAVES
 
 NOW_MS = 100_000
 SOURCE = "source"
