@@ -31,9 +31,9 @@ from tests.reshard.scenery import (
     creation_of,
     delegate_of,
 )
-from tests.reshard.shards import COINBASE
 from tests.reshard.signing import Wish
 from tests.runners.assembler import assemble
+from tests.shard.rounds import COINBASE
 from tests.simulation.contracts import DEPLOYER
 
 RECIPIENTS: Final = (
@@ -121,7 +121,7 @@ def programs(draw: st.DrawFn, contract: Recipient | None = None) -> bytes:
 
 
 @st.composite
-def wishes(draw: st.DrawFn, has_abroad: bool) -> Wish:
+def intents(draw: st.DrawFn, has_abroad: bool) -> Wish:
     """One transaction. `has_abroad`: whether some accounts have keys other than their homes'."""
     kinds = ["call", "call", "call", "vault", "pay", "create", "deploy", "own key", "authorize"]
     kind = draw(st.sampled_from([*kinds, "abroad", "native"] if has_abroad else kinds))

@@ -16,12 +16,12 @@ from quarkparsec.wire.traces import REPLAY_PARTS, TraceOptions
 from tests.plants import Symptom, expect
 from tests.reshard import programs
 from tests.reshard.scenery import AUTHORITIES, CONTRACTS, DELEGATED, KEYS, RICH, VAULT, entries
-from tests.reshard.shards import COINBASE
 from tests.reshard.signing import Wish
 from tests.runners.assembler import assemble
 from tests.settings import amount
 from tests.shard.calls.traced_chain import DIFFERENCE, PRESTATE, TracedChain
 from tests.shard.programs import calling, word_of
+from tests.shard.rounds import COINBASE
 from tests.simulation.contracts import labelled
 
 ROUNDS = amount("TRACED_CHAINS", 40, quick=4)
@@ -49,15 +49,17 @@ def chains(codes, coinbases=(COINBASE,)):
     def build(case):
         blocks, *terms = case
         chain = chain_with(*terms)
-        for wishes, splits in blocks:
-            chain.send(wishes)
+        for intents, splits in blocks:
+            chain.send(intents)
             if splits and chain.shards.count < 8:
                 chain.shards.split()
         return chain
 
-    wishes = st.lists(programs.wishes(has_abroad=False), min_size=4, max_size=12)
+    intents = st.lists(programs.intents(has_abroad=False), min_size=4, max_size=12)
     return st.tuples(
-        st.lists(st.tuples(wishes, st.sampled_from([False, False, True])), min_size=2, max_size=3),
+        st.lists(
+            st.tuples(intents, st.sampled_from([False, False, True])), min_size=2, max_size=3
+        ),
         codes,
         programs.programs(),
         st.sets(st.sampled_from(SPREADABLE)) | st.just(set(SPREADABLE)),

@@ -15,6 +15,7 @@ from quarkparsec.state.spreading import part_of
 from quarkparsec.types import LockType, Recipient, Slot
 from quarkparsec.wire import lanes
 from tests.runners.assembler import deploying
+from tests.shard.four_shards import PEOPLE, SHARDS, FourShards, home_of
 from tests.shard.lanes.tickets.scenes import (
     CROWD,
     call,
@@ -23,7 +24,7 @@ from tests.shard.lanes.tickets.scenes import (
     spread,
     statuses,
 )
-from tests.shard.neighbours import PEOPLE, SHARDS, Neighbours, Settled, home_of
+from tests.shard.rounds import RoundResult
 from tests.simulation.contracts import TALLY_CODE, words
 from tests.simulation.spread_tokens import MINT, NEW_TOKEN, PAUSE, PAUSED, TRANSFER
 from tests.simulation.tokens import order
@@ -32,8 +33,8 @@ from tests.simulation.tokens import order
 
 
 def keep_counting(
-    shards: Neighbours, counter: Recipient, epochs: int, **network: int
-) -> list[Settled]:
+    shards: FourShards, counter: Recipient, epochs: int, **network: int
+) -> list[RoundResult]:
     """Five senders of each shard always have a call waiting."""
     senders = [wallet for group in CROWD.values() for wallet in group[-5:]]
     waiting: dict[Recipient, Candidate] = {}
@@ -49,7 +50,7 @@ def keep_counting(
     return rounds
 
 
-def senders_in(rounds: Iterable[Settled]) -> list[Recipient]:
+def senders_in(rounds: Iterable[RoundResult]) -> list[Recipient]:
     blocks = [built.block for each in rounds for built in each.blocks.values()]
     return [entry.sender for block in blocks for entry in block.entries]
 
@@ -76,7 +77,7 @@ def test_a_counter_is_exact_and_starves_nobody(deadline_ms: int, ticket_lead: in
 # --- a slot that every call reads
 
 
-def known_token() -> tuple[Neighbours, Recipient]:
+def known_token() -> tuple[FourShards, Recipient]:
     """Every shard has called the token a few times, so it has the code and the formulas of `transfer`."""
     shards = crowded({})
     token = spread(shards, NEW_TOKEN)
@@ -89,7 +90,7 @@ def known_token() -> tuple[Neighbours, Recipient]:
     return shards, token
 
 
-def transfers(shards: Neighbours, token: Recipient, each: int) -> list[Transaction]:
+def transfers(shards: FourShards, token: Recipient, each: int) -> list[Transaction]:
     """Transfers of nothing from `each` senders of every shard to themselves. They share only the pause's slot."""
     senders = [wallet for group in CROWD.values() for wallet in group[-each:]]
     return [call(shards, one, token, order(TRANSFER, one.recipient, 0, 0)) for one in senders]
@@ -129,7 +130,7 @@ def test_exactly_the_calls_after_a_pause_in_the_serial_order_fail() -> None:
     assert amid
 
 
-def serial_place(settled: Settled, transaction: Transaction) -> tuple[int, ...]:
+def serial_place(settled: RoundResult, transaction: Transaction) -> tuple[int, ...]:
     """The lane, and the place within it."""
     shard_id = settled.done(transaction).shard_id
     block = settled.block(shard_id)
