@@ -6,7 +6,7 @@ from msgspec.structs import replace
 from cluster.configuration.genesis_file import DEVNET, load_genesis
 from quarkparsec.chain.contract_keys import ContractKeys
 from quarkparsec.chain.creation import PLACEMENT
-from tests.reshard.signing import Wish
+from tests.reshard.signing import Intent
 
 FACTORY = b"\xfa" * 20
 CREATE_X = bytes.fromhex("ba5ed099633d3b313e4d5f7bdc1305d3c28ba5ed")
@@ -25,7 +25,7 @@ CASES = {
 
 
 def call_with(**fields):
-    return replace(Wish(b"\x11" * 20, FACTORY).sign(0), **fields)
+    return replace(Intent(b"\x11" * 20, FACTORY).sign(0), **fields)
 
 
 @pytest.mark.parametrize("name", CASES)

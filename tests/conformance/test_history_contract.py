@@ -15,7 +15,7 @@ from tests.conformance.block_case import AccountContents, BlockCase, block_hash
 from tests.conformance.random_blocks import SYSTEM_CONTRACTS, Wallet
 from tests.conformance.specification import Specification, needed
 from tests.reshard.shards import CHAIN, Shards
-from tests.reshard.signing import GAS, Wish
+from tests.reshard.signing import GAS, Intent
 from tests.runners.assembler import assemble
 from tests.runners.scene import CHAIN_ID, ETHER
 
@@ -96,7 +96,7 @@ def test_programs_see_the_specified_contract(
         contract, code = Recipient(b"\xca" * 19 + bytes([number % 4 + index])), assemble(program)
         shards = cluster(contract, code, since, balance, any_key)
         shards.epoch = number - 1
-        intent = Wish(SENDER, contract)
+        intent = Intent(SENDER, contract)
         ours = shards.send(shards.sign(intent), intent)
         assert ours is not None
         monkeypatch.setattr(block_case, "NUMBER", shards.epoch)

@@ -5,7 +5,7 @@ import pytest
 from quarkparsec.chain.creation import PLACEMENT, create2_address
 from tests.development.audited import audited_chain
 from tests.runners.assembler import assemble
-from tests.shard.neighbours import contract_at
+from tests.shard.four_shards import contract_at
 from tests.simulation.contracts import CHILD, FACTORY, ROUTER, words
 
 ENTRANCE, TARGET = contract_at(0), contract_at(1)

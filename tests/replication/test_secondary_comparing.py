@@ -7,7 +7,7 @@ from quarkparsec.state.tables import account_key
 from tests.replication.comparing import compare_replicas
 from tests.reshard.scenery import CONTRACTS, OLD, POOR, RICH, entries
 from tests.reshard.shards import Shards
-from tests.reshard.signing import Wish
+from tests.reshard.signing import Intent
 from tests.serializability.violation import Violation
 
 
@@ -15,8 +15,8 @@ def replicas_at(*heads):
     shards = Shards(1, entries(dict.fromkeys(CONTRACTS, b"\0"), b"\0", has_abroad=False))
     stores = {}
     for head in range(1, max(heads) + 1):
-        wish = Wish(RICH[0], POOR[head], 1)
-        shards.send(shards.sign(wish), wish)
+        intent = Intent(RICH[0], POOR[head], 1)
+        shards.send(shards.sign(intent), intent)
         stores[head] = shards.stores[0].snapshot()
     return [(head, stores[head].snapshot()) for head in heads]
 

@@ -31,7 +31,7 @@ from tests.reshard.scenery import (
     creation_of,
     delegate_of,
 )
-from tests.reshard.signing import Wish
+from tests.reshard.signing import Intent
 from tests.runners.assembler import assemble
 from tests.shard.rounds import COINBASE
 from tests.simulation.contracts import DEPLOYER
@@ -121,7 +121,7 @@ def programs(draw: st.DrawFn, contract: Recipient | None = None) -> bytes:
 
 
 @st.composite
-def intents(draw: st.DrawFn, has_abroad: bool) -> Wish:
+def intents(draw: st.DrawFn, has_abroad: bool) -> Intent:
     """One transaction. `has_abroad`: whether some accounts have keys other than their homes'."""
     kinds = ["call", "call", "call", "vault", "pay", "create", "deploy", "own key", "authorize"]
     kind = draw(st.sampled_from([*kinds, "abroad", "native"] if has_abroad else kinds))
@@ -131,29 +131,29 @@ def intents(draw: st.DrawFn, has_abroad: bool) -> Wish:
     key = draw(st.sampled_from([None, *KEYS]))
     match kind:
         case "vault":
-            return Wish(sender, VAULT, value, frame_key=key)
+            return Intent(sender, VAULT, value, frame_key=key)
         case "pay":
             users = [each for each in RECIPIENTS if each not in (VAULT, DEPLOYER)]
-            return Wish(sender, draw(st.sampled_from(users)), value)
+            return Intent(sender, draw(st.sampled_from(users)), value)
         case "create":
-            return Wish(sender, None, value, creation_of(draw(programs())), frame_key=key)
+            return Intent(sender, None, value, creation_of(draw(programs())), frame_key=key)
         case "deploy":
             salt = draw(st.sampled_from(SALTS)).to_bytes(32, "big")
             data = salt + draw(st.sampled_from(CHILDREN))
-            return Wish(sender, DEPLOYER, value, data, frame_key=key)
+            return Intent(sender, DEPLOYER, value, data, frame_key=key)
         case "own key":
-            return Wish(sender, draw(_of_key(home_key(sender))), value, key=home_key(sender))
+            return Intent(sender, draw(_of_key(home_key(sender))), value, key=home_key(sender))
         case "abroad":
             address = draw(st.sampled_from(ABROAD))
             to = draw(_of_key(address.shard_key))
-            return Wish(address.recipient, to, value, key=address.shard_key)
+            return Intent(address.recipient, to, value, key=address.shard_key)
         case "native":
             address = draw(st.sampled_from(ABROAD))
             to_key = home_key(contract)
-            return Wish(address.recipient, contract, value, key=address.shard_key, to_key=to_key)
+            return Intent(address.recipient, contract, value, key=address.shard_key, to_key=to_key)
         case "authorize":
             return draw(_authorizations(sender, value))
-    return Wish(sender, contract, value)
+    return Intent(sender, contract, value)
 
 
 def _of_key(key: ShardKey) -> st.SearchStrategy[Recipient]:
@@ -161,14 +161,14 @@ def _of_key(key: ShardKey) -> st.SearchStrategy[Recipient]:
 
 
 @st.composite
-def _authorizations(draw: st.DrawFn, sender: Recipient, value: int) -> Wish:
+def _authorizations(draw: st.DrawFn, sender: Recipient, value: int) -> Intent:
     signer = draw(st.sampled_from(AUTHORITIES))
     nonce = draw(st.integers(0, 2))
     delegate = draw(
         st.sampled_from([delegate_of(signer), CONTRACTS[0], CONTRACTS[3], VAULT, bytes(20)])
     )
     to = draw(st.sampled_from([signer.recipient, CONTRACTS[1], CONTRACTS[2], RICH[3]]))
-    return Wish(sender, to, value, authorizations=(signer.authorize(delegate, nonce),))
+    return Intent(sender, to, value, authorizations=(signer.authorize(delegate, nonce),))
 
 
 def codes() -> st.SearchStrategy[dict[Recipient, bytes]]:

@@ -41,7 +41,7 @@ from quarkparsec.types import (
     home_key,
     shard_of,
 )
-from tests.reshard.signing import CHAIN_ID, Wish
+from tests.reshard.signing import CHAIN_ID, Intent
 from tests.shard.rounds import RoundHarness, genesis_context, genesis_store
 from tests.shard.shuffling import ShufflingNetwork
 
@@ -178,7 +178,7 @@ class Shards(RoundHarness):
 
     # --- one transaction
 
-    def sign(self, intent: Wish) -> Transaction:
+    def sign(self, intent: Intent) -> Transaction:
         """Sign with the sender's next nonce."""
         origin = home_key(intent.sender) if intent.key is None else intent.key
         return intent.sign(self.nonce(intent.sender, origin))
@@ -194,7 +194,7 @@ class Shards(RoundHarness):
         key = self._key_of_contract(to)
         return Candidate(transaction, home_key(to) if key is None else key, key is not None)
 
-    def send(self, transaction: Transaction, intent: Wish) -> Ending | None:
+    def send(self, transaction: Transaction, intent: Intent) -> Ending | None:
         """Run rounds until a transaction is executed. Returns None if it is invalid or dropped."""
         candidate: Candidate | None = self.candidate(transaction, intent.frame_key)
         if self.takes_turns:

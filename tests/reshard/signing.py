@@ -40,7 +40,7 @@ class Signer:
         return [*fields, rlp.scalar_bytes(signature[64]), r, s]
 
 
-class Wish(NamedTuple):
+class Intent(NamedTuple):
     """A transaction without a nonce, which is set when it is sent."""
 
     sender: Recipient

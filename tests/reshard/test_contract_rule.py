@@ -11,7 +11,7 @@ from quarkparsec.state import visibility
 from quarkparsec.types import Recipient
 from tests.reshard.scenery import CONTRACTS, RICH, entries
 from tests.reshard.shards import CHAIN, Ending, Shards
-from tests.reshard.signing import Wish
+from tests.reshard.signing import Intent
 from tests.runners.assembler import assemble, returning
 
 HERE, GONE = CONTRACTS[0], CONTRACTS[2]
@@ -44,7 +44,7 @@ def world(look: str, gas: int, target: Recipient) -> Shards:
 
 def call(shards: Shards) -> Ending:
     """Call the caller, from an account that the split doesn't move."""
-    intent = Wish(RICH[0], HERE)
+    intent = Intent(RICH[0], HERE)
     ending = shards.copy().send(shards.sign(intent), intent)
     assert ending is not None
     return ending

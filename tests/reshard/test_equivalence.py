@@ -15,7 +15,7 @@ from quarkparsec.types import Recipient
 from tests.reshard import programs
 from tests.reshard.scenery import entries
 from tests.reshard.shards import Ending, Shards
-from tests.reshard.signing import Wish
+from tests.reshard.signing import Intent
 from tests.settings import amount
 
 pytestmark = pytest.mark.quick(promise="shards double while the cluster runs")
@@ -27,7 +27,7 @@ class Run(NamedTuple):
     """The transactions that an unsplit cluster executed, and their results."""
 
     shards: Shards
-    executed: list[tuple[Wish, Transaction, Ending]]
+    executed: list[tuple[Intent, Transaction, Ending]]
 
 
 class Split(NamedTuple):
@@ -40,7 +40,7 @@ class Split(NamedTuple):
     times: int
 
 
-def run_whole(shards: Shards, wanted: list[Wish]) -> Run:
+def run_whole(shards: Shards, wanted: list[Intent]) -> Run:
     """Execute all transactions that can be executed."""
     executed = []
     for intent in wanted:

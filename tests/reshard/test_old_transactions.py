@@ -24,7 +24,7 @@ from tests.reshard.scenery import (
     entries,
 )
 from tests.reshard.shards import Shards
-from tests.reshard.signing import Wish
+from tests.reshard.signing import Intent
 from tests.runners.assembler import assemble
 from tests.state.opening import working_on
 
@@ -36,21 +36,21 @@ def world() -> Shards:
     return Shards(2, entries(dict.fromkeys(CONTRACTS, COUNTS), COUNTS, has_abroad=True))
 
 
-def intents() -> Iterator[Wish]:
+def intents() -> Iterator[Intent]:
     """One transaction of each kind."""
     for key in KEYS:
         home, there = RICH[key], ABROAD[key]
-        yield Wish(home, POOR[key - 1], 1)
-        yield Wish(home, CONTRACTS[2 * key], 1)
-        yield Wish(home, CONTRACTS[2 * key - 1], 1)
-        yield Wish(home, None, 1, COUNTS)
-        yield Wish(home, CONTRACTS[2 * key + 1], 1, key=key)
-        yield Wish(there.recipient, CONTRACTS[2 * key], 1, key=key)
-        yield Wish(there.recipient, CONTRACTS[2 * key - 1], 1, key=key, to_key=KEYS[key - 1])
-        yield Wish(DELEGATED[key], DELEGATED[key], 1)
+        yield Intent(home, POOR[key - 1], 1)
+        yield Intent(home, CONTRACTS[2 * key], 1)
+        yield Intent(home, CONTRACTS[2 * key - 1], 1)
+        yield Intent(home, None, 1, COUNTS)
+        yield Intent(home, CONTRACTS[2 * key + 1], 1, key=key)
+        yield Intent(there.recipient, CONTRACTS[2 * key], 1, key=key)
+        yield Intent(there.recipient, CONTRACTS[2 * key - 1], 1, key=key, to_key=KEYS[key - 1])
+        yield Intent(DELEGATED[key], DELEGATED[key], 1)
     for signer in AUTHORITIES:
         allowed = signer.authorize(delegate_of(signer), 0)
-        yield Wish(RICH[0], signer.recipient, 1, authorizations=(allowed,))
+        yield Intent(RICH[0], signer.recipient, 1, authorizations=(allowed,))
 
 
 def executed(shards: Shards) -> list[Transaction]:
@@ -104,7 +104,7 @@ def test_an_old_authorization_has_no_effect_on_any_shard(most: int) -> None:
             old = signer.authorize(Recipient(bytes(20)), 0)
             for key in (*KEYS, home_key(signer.recipient)):
                 for to in (signer.recipient, CONTRACTS[2 * (key % 4)]):
-                    intent = Wish(RICH[key % 4], to, authorizations=(old,))
+                    intent = Intent(RICH[key % 4], to, authorizations=(old,))
                     assert shards.send(shards.sign(intent), intent) is not None
     assert before == {each: authority(shards, each) for each in before}
     for state in shards.states.values():
@@ -121,7 +121,7 @@ def authority(shards: Shards, who: Recipient) -> tuple[int, bool]:
 
 def test_only_one_half_can_execute_a_waiting_transaction() -> None:
     shards = world()
-    transaction = Wish(RICH[1], POOR[1], 0).sign(0)
+    transaction = Intent(RICH[1], POOR[1], 0).sign(0)
     shards.split()
     free = shards.context()._replace(base_fee=Wei(0))
     able = [

@@ -14,7 +14,7 @@ from tests.plants import Symptom, expect
 from tests.reshard import programs
 from tests.reshard.scenery import CONTRACTS, KEYS, RICH, VAULT, entries
 from tests.reshard.shards import CHAIN, Shards
-from tests.reshard.signing import Wish
+from tests.reshard.signing import Intent
 from tests.runners.assembler import assemble
 from tests.serializability.violation import require
 from tests.settings import amount
@@ -26,7 +26,7 @@ ROUNDS = amount("RESHARD_ROUNDS", 60)
 SPREADABLE = (*CONTRACTS, VAULT, *RICH)
 
 FAR_CALL = (
-    [Wish(RICH[0], CONTRACTS[0])],
+    [Intent(RICH[0], CONTRACTS[0])],
     4,
     None,
     dict.fromkeys(CONTRACTS, calling(VAULT)),
@@ -39,7 +39,7 @@ FAR_CALL = (
 
 
 def compare(
-    wanted: list[Wish],
+    wanted: list[Intent],
     count: int,
     split: int | None,
     codes: dict[Recipient, bytes],
@@ -92,7 +92,7 @@ def compare(
 def test_random_programs_have_the_same_results_on_one_shard_and_on_many(
     at_home: bool,
     case: tuple[
-        list[Wish], int, int | None, dict[Recipient, bytes], bytes, int, bool, set[Recipient]
+        list[Intent], int, int | None, dict[Recipient, bytes], bytes, int, bool, set[Recipient]
     ],
 ) -> None:
     compare(*case, at_home)
@@ -110,4 +110,4 @@ def test_a_transaction_in_a_turn_reads_the_row_that_it_has_credited():
     caller, callee = CONTRACTS[2], CONTRACTS[0]
     codes = dict.fromkeys(CONTRACTS, assemble("STOP"))
     codes |= {caller: calling(callee), callee: credits_then_reads}
-    compare([Wish(RICH[0], caller)], 4, None, codes, assemble("STOP"), 0, True, set(SPREADABLE))
+    compare([Intent(RICH[0], caller)], 4, None, codes, assemble("STOP"), 0, True, set(SPREADABLE))

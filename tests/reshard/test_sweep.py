@@ -31,7 +31,7 @@ from quarkparsec.state.tables import (
 from quarkparsec.types import Address, Epoch, Recipient, ShardId, ShardKey, Slot
 from tests.reshard.scenery import CONTRACTS, RICH, at, entries
 from tests.reshard.shards import Shards
-from tests.reshard.signing import Wish
+from tests.reshard.signing import Intent
 from tests.runners.assembler import assemble
 from tests.shard.rounds import GENESIS_HASH
 from tests.state.opening import working_on
@@ -48,7 +48,7 @@ def world(count: int = 1) -> Shards:
     shards = Shards(count, entries(codes, STORES, has_abroad=count > 1))
     for number, contract in enumerate(CONTRACTS):
         for word in range(1, 3 + number):
-            intent = Wish(RICH[number % 4], contract, data=word.to_bytes(32, "big"))
+            intent = Intent(RICH[number % 4], contract, data=word.to_bytes(32, "big"))
             ending = shards.send(shards.sign(intent), intent)
             assert ending is not None
             assert ending.status == 1
@@ -186,7 +186,7 @@ def test_new_storage_is_not_mixed_with_garbage_at_the_same_address() -> None:
         for who, account in shards.entries(ShardId(0)).items()
         if account.has_code and account.nonce == 5 and account.shard_key == 1
     )
-    intent = Wish(RICH[1], who, data=(3).to_bytes(32, "big"))
+    intent = Intent(RICH[1], who, data=(3).to_bytes(32, "big"))
     ending = shards.send(shards.sign(intent), intent)
     assert ending is not None
     shards.split()

@@ -11,7 +11,7 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.runners.prediction import predictor
 from quarkparsec.types import Recipient, home_key
-from tests.shard.neighbours import contract_at
+from tests.shard.four_shards import contract_at
 
 ALICE, BOB, CAROL, DORA, EVE, FRED = (Recipient(bytes((each,)) * 20) for each in range(1, 7))
 TOKEN = contract_at(1)

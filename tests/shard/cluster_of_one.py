@@ -43,7 +43,7 @@ def admit_one(now_ms: int, candidate: Candidate, machine: ShardMachine) -> list[
     return effects
 
 
-class Driven:
+class DrivenShard:
     """The machine, its store and its messages."""
 
     def __init__(self, store: MemoryStore | None = None, genesis: Genesis = GENESIS) -> None:
@@ -173,7 +173,7 @@ def summary_of(sealed: Said) -> ShardSummary:
     return ShardSummary.from_item(rlp.decode_list(sealed.summary))
 
 
-def joined() -> Driven:
-    driven = Driven()
+def joined() -> DrivenShard:
+    driven = DrivenShard()
     driven.welcome()
     return driven

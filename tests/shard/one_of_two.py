@@ -5,7 +5,7 @@ from __future__ import annotations
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire import epoch as wire
 from quarkparsec.wire import lanes
-from tests.shard.cluster_of_one import TERM, Driven, Said
+from tests.shard.cluster_of_one import TERM, DrivenShard, Said
 from tests.simulation.scenery import genesis_of
 from tests.simulation.wallet import wallets
 
@@ -19,7 +19,9 @@ HERE, THERE = ShardId(0), ShardId(1)
 TAKEN = lanes.CreditsResponse(1, ())
 
 
-def hear(driven: Driven, *items: lanes.LaneItem, lane: int = 2, attempt: int = 0) -> list[Said]:
+def hear(
+    driven: DrivenShard, *items: lanes.LaneItem, lane: int = 2, attempt: int = 0
+) -> list[Said]:
     """Receive messages from shard 1."""
     said_in = wire.Round(Epoch(1), TERM, attempt)
     return driven.give(lanes.LaneMessages(THERE, HERE, said_in, lane, items))

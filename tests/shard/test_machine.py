@@ -25,7 +25,7 @@ from tests.shard.cluster_of_one import (
     GENESIS,
     ROOT_0,
     TERM,
-    Driven,
+    DrivenShard,
     joined,
     summary_of,
 )
@@ -72,10 +72,10 @@ def test_each_message_only_has_an_effect_in_its_states(message: type) -> None:
 
 
 def test_a_shard_sends_nothing_before_its_incarnation_is_durable() -> None:
-    driven = Driven.__new__(Driven)
+    driven = DrivenShard.__new__(DrivenShard)
     driven.hold, driven.held, driven.said, driven.announced = Persist, [], [], []
     driven.now_ms = 0
-    fresh = Driven()
+    fresh = DrivenShard()
     driven.store, driven.machine = fresh.store, fresh.machine
     driven.carry_out(driven.machine.start(0))
     assert driven.said == []
@@ -85,8 +85,8 @@ def test_a_shard_sends_nothing_before_its_incarnation_is_durable() -> None:
 
 
 def test_each_start_has_a_new_incarnation() -> None:
-    first = Driven()
-    second = Driven(first.store)
+    first = DrivenShard()
+    second = DrivenShard(first.store)
     incarnations = [each.join_attempt.incarnation for d in (first, second) for each in d.said]  # type: ignore[union-attr]
     assert incarnations == [1, 2]
 
@@ -196,7 +196,7 @@ def test_a_shard_that_replays_a_missed_commit_reports_working() -> None:
     driven = joined()
     driven.open()
     (sealed,) = driven.seal()
-    again = Driven(driven.store)
+    again = DrivenShard(driven.store)
     again.hold = Run
     block_hash = summary_of(sealed).block_hash
     assert again.welcome(1, block_hash) == []
@@ -242,7 +242,7 @@ def test_a_committed_block_is_replayed_after_a_crash() -> None:
     transaction_hash = driven.admit(ALICE, 0)
     driven.open()
     (sealed,) = driven.seal()
-    again = Driven(driven.store)
+    again = DrivenShard(driven.store)
     (join,) = again.said
     assert isinstance(join, wire.Join)
     assert join.sealed == sealed
@@ -256,7 +256,7 @@ def test_a_replay_without_faults_reports_no_undone_runs() -> None:
     driven.admit(ALICE, 0)
     driven.open()
     (sealed,) = driven.seal()
-    again = Driven(driven.store)
+    again = DrivenShard(driven.store)
     again.hold = RunsUndone
     again.welcome(1, summary_of(sealed).block_hash)
     assert (len(again.announced), again.held) == (1, [])
@@ -268,7 +268,7 @@ def test_a_crash_loses_admitted_transactions_but_no_sealed_ones() -> None:
     driven.open()
     (sealed,) = driven.seal()
     admitted_hash = driven.admit(BOB, 0)
-    again = Driven(driven.store)
+    again = DrivenShard(driven.store)
     again.welcome(1, summary_of(sealed).block_hash)
     assert again.machine.blocks.place(sealed_hash) == (1, 0)
     assert again.machine.pool.find(admitted_hash) is None
@@ -280,14 +280,14 @@ def test_an_uncommitted_sealed_block_is_dropped_after_a_crash() -> None:
     driven.admit(ALICE, 0)
     driven.open()
     driven.seal()
-    again = Driven(driven.store)
+    again = DrivenShard(driven.store)
     again.welcome()
     assert again.machine.shard_state.head == 0
     assert again.state_name() == "Idle"
 
 
 def test_a_welcome_for_another_join_attempt_is_ignored() -> None:
-    driven = Driven()
+    driven = DrivenShard()
     (join,) = driven.said
     assert isinstance(join, wire.Join)
     driven.give(wire.Invite(ShardId(0), 2, wire.JoinAttempt(0, 0)))

@@ -16,7 +16,7 @@ from quarkparsec.wire import lanes
 from quarkparsec.wire.amounts import from_amount, to_amount
 from quarkparsec.wire.borrowing import EntryCopy
 from tests.broker.lock_keys import read, write
-from tests.shard.cluster_of_one import TERM, Driven, Said, summary_of
+from tests.shard.cluster_of_one import TERM, DrivenShard, Said, summary_of
 from tests.shard.one_of_two import BOB, GENESIS, HERE, TAKEN, THERE, hear
 from tests.simulation.wallet import GWEI, wallets
 
@@ -28,8 +28,8 @@ LOCK = lanes.TryLock(7, 1, write(NEW))
 LOCKED = lanes.Locked(7, 1, (EntryCopy(NEW, b""),))
 
 
-def opened(*candidates: Candidate) -> Driven:
-    driven = Driven(genesis=GENESIS)
+def opened(*candidates: Candidate) -> DrivenShard:
+    driven = DrivenShard(genesis=GENESIS)
     driven.welcome()
     for candidate in candidates:
         driven.take(candidate)
@@ -162,7 +162,7 @@ def test_a_sealed_block_with_legs_is_restored_after_a_crash() -> None:
         lane=3,
     )
     (sealed,) = driven.seal()
-    again = Driven(driven.store, GENESIS)
+    again = DrivenShard(driven.store, GENESIS)
     again.welcome(1, summary_of(sealed).block_hash)
     account = again.machine.shard_state.account(NEW)
     assert account is not None

@@ -6,12 +6,12 @@ from msgspec.structs import replace
 from quarkparsec.chain.rules import Permissions
 from quarkparsec.errors import Rejected
 from quarkparsec.shard.candidate import Candidate
-from tests.shard.cluster_of_one import ALICE, ANY_KEY, BOB, CAROL, GENESIS, Driven, summary_of
+from tests.shard.cluster_of_one import ALICE, ANY_KEY, BOB, CAROL, GENESIS, DrivenShard, summary_of
 from tests.simulation.wallet import FEE_CAP, TIP
 
 
 def shard(**fields):
-    driven = Driven(genesis=replace(GENESIS, **fields))
+    driven = DrivenShard(genesis=replace(GENESIS, **fields))
     driven.welcome()
     return driven
 

@@ -12,7 +12,7 @@ from quarkparsec.shard.blocks.rows import root_batch
 from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.wire import epoch as wire
 from quarkparsec.wire.amounts import to_amount
-from tests.shard.cluster_of_one import GENESIS, TERM, Driven
+from tests.shard.cluster_of_one import GENESIS, TERM, DrivenShard
 
 HEAD = 20_000
 OLDEST = HEAD + 1 - 8191
@@ -59,7 +59,7 @@ def test_a_shard_asks_for_the_hashes_that_it_lacks(
     open_shard(store, GENESIS, ShardId(0))
     if held:
         store.write(root_batch(store, Epoch(held[-1]), hashes(held, salt)), sync=False)
-    driven = Driven(store)
+    driven = DrivenShard(store)
     (said,), joins = driven.said, []
     while isinstance(said, wire.Join):
         joins.append(said.hashes_since)

@@ -15,7 +15,7 @@ from quarkparsec.shard.machine import ShardMachine
 from quarkparsec.state.stored import read_place
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire import epoch as wire
-from tests.shard.cluster_of_one import TERM, Driven, summary_of
+from tests.shard.cluster_of_one import TERM, DrivenShard, summary_of
 from tests.simulation.scenery import WALLETS_PER_SHARD, genesis_of
 from tests.simulation.wallet import wallets
 
@@ -25,20 +25,20 @@ STAYS, GOES = (group[0] for group in wallets(2, WALLETS_PER_SHARD).values())
 """The first wallet of each half."""
 
 
-def joined() -> Driven:
-    driven = Driven(genesis=GENESIS)
+def joined() -> DrivenShard:
+    driven = DrivenShard(genesis=GENESIS)
     driven.welcome()
     return driven
 
 
-def sealed_block(driven: Driven) -> bytes:
+def sealed_block(driven: DrivenShard) -> bytes:
     """Seal an epoch. Returns the block's hash."""
     driven.open()
     (sealed,) = driven.seal()
     return summary_of(sealed).block_hash
 
 
-def dividing() -> Driven:
+def dividing() -> DrivenShard:
     """A shard whose block 1 was committed by a root block that splits it. Each half has a waiting transaction."""
     driven = joined()
     driven.admit(STAYS, 0)
@@ -51,13 +51,13 @@ def dividing() -> Driven:
     return driven
 
 
-def divided() -> Driven:
+def divided() -> DrivenShard:
     driven = dividing()
     driven.give(DatabaseSplit(CHILD))
     return driven
 
 
-def child_of(driven: Driven) -> MemoryStore:
+def child_of(driven: DrivenShard) -> MemoryStore:
     """The new half's database, as the driver makes it."""
     store = driven.store.snapshot()
     (divide,) = driven.divides
@@ -138,7 +138,7 @@ def test_the_next_block_sweeps_and_the_work_ends_when_the_garbage_is_gone() -> N
 
 def test_a_shard_that_crashed_before_it_was_one_half_divides_again() -> None:
     driven = dividing()
-    again = Driven(driven.store, GENESIS)
+    again = DrivenShard(driven.store, GENESIS)
     again.shard_count = 2
     again.welcome(1)
     assert again.divides == [SplitDatabase(CHILD, Epoch(1))]
@@ -148,7 +148,7 @@ def test_a_shard_that_crashed_before_it_was_one_half_divides_again() -> None:
 
 def test_a_shard_that_crashed_afterwards_only_joins() -> None:
     driven = divided()
-    again = Driven(driven.store, GENESIS)
+    again = DrivenShard(driven.store, GENESIS)
     again.shard_count = 2
     again.welcome(1)
     assert again.divides == []
@@ -168,7 +168,7 @@ def test_the_splitting_block_is_replayed_before_the_shard_divides() -> None:
     driven = joined()
     driven.admit(GOES, 0)
     block_hash = sealed_block(driven)
-    again = Driven(driven.store, GENESIS)
+    again = DrivenShard(driven.store, GENESIS)
     again.shard_count = 2
     again.welcome(1, block_hash)
     assert [each.block.hash for each in again.announced] == [block_hash]
@@ -183,7 +183,7 @@ def test_a_commit_with_another_shard_count_stops_the_shard(shard_count: int) -> 
         driven.commit(sealed_block_of_genesis(driven))
 
 
-def sealed_block_of_genesis(driven: Driven) -> bytes:
+def sealed_block_of_genesis(driven: DrivenShard) -> bytes:
     header = driven.machine.blocks.header(Epoch(0))
     assert header is not None
     return header.hash

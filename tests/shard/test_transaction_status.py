@@ -28,7 +28,7 @@ from quarkparsec.types import (
 from quarkparsec.wire import lanes
 from quarkparsec.wire.borrowing import EntryCopy, Need
 from quarkparsec.wire.queries import FoundStatus, TransactionAck
-from tests.shard.cluster_of_one import Driven, summary_of
+from tests.shard.cluster_of_one import DrivenShard, summary_of
 from tests.shard.one_of_two import BOB, GENESIS, HERE, TAKEN, hear
 from tests.simulation.scenery import ledger_of
 from tests.simulation.wallet import GWEI, Wallet, wallets
@@ -41,8 +41,8 @@ NEEDS = (Need(EVE.recipient, ACCOUNT.shard_key, LockType.WRITE),)
 LENT = (EntryCopy(EVE.recipient, ACCOUNT.encode()),)
 
 
-def joined() -> Driven:
-    driven = Driven(genesis=GENESIS)
+def joined() -> DrivenShard:
+    driven = DrivenShard(genesis=GENESIS)
     driven.welcome()
     return driven
 
@@ -57,23 +57,23 @@ def leaving(sender: Wallet, nonce: int = 0) -> Candidate:
     return Candidate(sender.sign(nonce, BOB, 1), home_key(BOB))
 
 
-def take(driven: Driven, *candidates: Candidate) -> list[Hash32]:
+def take(driven: DrivenShard, *candidates: Candidate) -> list[Hash32]:
     for each in candidates:
         driven.take(each)
     return [each.transaction.hash for each in candidates]
 
 
-def status(driven: Driven, transaction_hash: Hash32) -> FoundStatus | None:
+def status(driven: DrivenShard, transaction_hash: Hash32) -> FoundStatus | None:
     return status_of(driven.machine, driven.machine.blocks, transaction_hash)
 
 
-def seen(driven: Driven, transaction_hash: Hash32) -> tuple[Stage, Fingerprint | None]:
+def seen(driven: DrivenShard, transaction_hash: Hash32) -> tuple[Stage, Fingerprint | None]:
     found = status(driven, transaction_hash)
     assert found is not None
     return found.stage, found.fingerprint
 
 
-def release(driven: Driven) -> None:
+def release(driven: DrivenShard) -> None:
     """Carry out the only effect that was held back."""
     held, driven.held = driven.held, []
     (effect,) = held
@@ -138,7 +138,7 @@ def test_a_transaction_goes_through_all_stages_with_one_fingerprint() -> None:
     )
 
 
-def stages(driven: Driven) -> Iterator[None]:
+def stages(driven: DrivenShard) -> Iterator[None]:
     """Run an epoch, and stop whenever the machine waits for something."""
     driven.hold = Run
     driven.open()
@@ -158,7 +158,7 @@ def stages(driven: Driven) -> Iterator[None]:
     yield
 
 
-def commit(driven: Driven, epoch: int) -> None:
+def commit(driven: DrivenShard, epoch: int) -> None:
     driven.open(epoch)
     (sealed,) = driven.seal(epoch)
     driven.commit(summary_of(sealed).block_hash, epoch)
@@ -179,7 +179,7 @@ def test_a_committed_transaction_is_still_committed_after_a_restart() -> None:
     driven = joined()
     first, second = take(driven, payment(ALICE), payment(CAROL))
     commit(driven, 1)
-    again = Driven(driven.store, GENESIS)
+    again = DrivenShard(driven.store, GENESIS)
     for n, each in enumerate((first, second)):
         assert seen(again, each) == (Stage.COMMITTED, (1, 1, n))
 
@@ -198,7 +198,7 @@ def test_refusing_a_repeated_transaction_does_not_change_its_status() -> None:
 
 def test_an_ordered_transaction_keeps_its_position_if_all_are_included() -> None:
     for shuffle in ("none", "seeded"):
-        driven = Driven(genesis=replace(GENESIS, shuffle=shuffle))
+        driven = DrivenShard(genesis=replace(GENESIS, shuffle=shuffle))
         driven.welcome()
         hashes = take(
             driven,

@@ -15,7 +15,7 @@ from quarkparsec.wire.amounts import to_amount
 from quarkparsec.wire.borrowing import EntryCopy, Need
 from quarkparsec.wire.envelope import Envelope, decode_envelope, encode_envelope
 from quarkparsec.wire.epoch import Round
-from tests.shard.neighbours import PEOPLE, sign
+from tests.shard.four_shards import PEOPLE, sign
 
 ROUND = Round(Epoch(7), 2, 1)
 WHO = Recipient(b"\xaa" * 20)

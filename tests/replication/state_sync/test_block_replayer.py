@@ -15,13 +15,13 @@ from quarkparsec.shard.blocks.splitting import half_batch
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.tables import ACCOUNT, HEAD_KEY
 from quarkparsec.types import Epoch, Hash32, ShardId
-from tests.shard.cluster_of_one import ALICE, GENESIS, Driven, summary_of
+from tests.shard.cluster_of_one import ALICE, GENESIS, DrivenShard, summary_of
 from tests.simulation.disk import Disk
 
 BLOCKS = 3
 
 
-def make_blocks(driven: Driven, first: int) -> list[ShardBlock]:
+def make_blocks(driven: DrivenShard, first: int) -> list[ShardBlock]:
     """Make some epochs with one transaction each."""
     blocks = []
     for epoch in range(first, first + BLOCKS):
@@ -35,21 +35,21 @@ def make_blocks(driven: Driven, first: int) -> list[ShardBlock]:
     return blocks
 
 
-def root_hashes(driven: Driven, first: int, last: int) -> list[Hash32]:
+def root_hashes(driven: DrivenShard, first: int, last: int) -> list[Hash32]:
     hashes = [driven.machine.blocks.root_hash(epoch) for epoch in range(first, last + 1)]
     return [each for each in hashes if each is not None]
 
 
 @pytest.fixture
-def shard() -> Driven:
+def shard() -> DrivenShard:
     """A shard with some blocks."""
-    driven = Driven()
+    driven = DrivenShard()
     driven.welcome()
     make_blocks(driven, 1)
     return driven
 
 
-def test_a_copy_that_has_replayed_all_blocks_equals_the_shard(shard: Driven) -> None:
+def test_a_copy_that_has_replayed_all_blocks_equals_the_shard(shard: DrivenShard) -> None:
     copy = shard.store.snapshot()
     replayer = BlockReplayer(GENESIS, ShardId(0), copy)
     for block in make_blocks(shard, BLOCKS + 1):
@@ -63,7 +63,7 @@ def test_a_copy_that_has_replayed_all_blocks_equals_the_shard(shard: Driven) -> 
     assert replayer.header.hash == shard.machine.blocks.head_header(shard.machine.shard_state).hash
 
 
-def test_a_settled_copy_survives_a_power_cut(shard: Driven) -> None:
+def test_a_settled_copy_survives_a_power_cut(shard: DrivenShard) -> None:
     disk = Disk(shard.store.snapshot())
     replayer = BlockReplayer(GENESIS, ShardId(0), disk)
     blocks = make_blocks(shard, BLOCKS + 1)
@@ -74,7 +74,7 @@ def test_a_settled_copy_survives_a_power_cut(shard: Driven) -> None:
     assert (reopened.header.hash, reopened.root) == (blocks[-1].hash, replayer.root)
 
 
-def test_a_copy_follows_to_a_block_and_reads_no_later_one(shard: Driven) -> None:
+def test_a_copy_follows_to_a_block_and_reads_no_later_one(shard: DrivenShard) -> None:
     replayer = BlockReplayer(GENESIS, ShardId(0), shard.store.snapshot())
     _, second, third, *_ = blocks = make_blocks(shard, BLOCKS + 1)
     remaining = iter(blocks)
@@ -82,7 +82,7 @@ def test_a_copy_follows_to_a_block_and_reads_no_later_one(shard: Driven) -> None
     assert (replayer.header.hash, next(remaining)) == (second.hash, third)
 
 
-def test_a_copy_also_knows_root_blocks_without_a_block_of_the_shard(shard: Driven) -> None:
+def test_a_copy_also_knows_root_blocks_without_a_block_of_the_shard(shard: DrivenShard) -> None:
     copy = shard.store.snapshot()
     replayer = BlockReplayer(GENESIS, ShardId(0), copy)
     shard.commit(replayer.header.hash, BLOCKS + 1)
@@ -93,7 +93,7 @@ def test_a_copy_also_knows_root_blocks_without_a_block_of_the_shard(shard: Drive
     assert known == [shard.machine.blocks.root_hash(epoch) for epoch in range(BLOCKS + 3)]
 
 
-def test_a_block_in_the_wrong_order_is_refused(shard: Driven) -> None:
+def test_a_block_in_the_wrong_order_is_refused(shard: DrivenShard) -> None:
     copy = shard.store.snapshot()
     replayer = BlockReplayer(GENESIS, ShardId(0), copy)
     *_, last = make_blocks(shard, BLOCKS + 1)
@@ -102,7 +102,7 @@ def test_a_block_in_the_wrong_order_is_refused(shard: Driven) -> None:
         replayer.follow(last, hashes)
 
 
-def test_a_block_that_is_not_in_the_root_chain_is_refused(shard: Driven) -> None:
+def test_a_block_that_is_not_in_the_root_chain_is_refused(shard: DrivenShard) -> None:
     copy = shard.store.snapshot()
     replayer = BlockReplayer(GENESIS, ShardId(0), copy)
     block, *_ = make_blocks(shard, BLOCKS + 1)
@@ -113,7 +113,7 @@ def test_a_block_that_is_not_in_the_root_chain_is_refused(shard: Driven) -> None
         )
 
 
-def test_a_copy_does_not_follow_a_shard_that_was_split_meanwhile(shard: Driven) -> None:
+def test_a_copy_does_not_follow_a_shard_that_was_split_meanwhile(shard: DrivenShard) -> None:
     """Not even if there is no block since, which would show it."""
     replayer = BlockReplayer(GENESIS, ShardId(0), shard.store.snapshot())
     replayer.check_place(GENESIS.shard_count)
@@ -126,7 +126,7 @@ def test_a_database_that_never_followed_the_root_chain_is_refused() -> None:
         BlockReplayer(GENESIS, ShardId(0), MemoryStore())
 
 
-def test_a_new_half_is_followed_from_its_first_block(shard: Driven) -> None:
+def test_a_new_half_is_followed_from_its_first_block(shard: DrivenShard) -> None:
     half = shard.store.snapshot()
     half.write(half_batch(half, Epoch(3)), sync=True)
     replayer = BlockReplayer(GENESIS, ShardId(1), half)

@@ -12,41 +12,49 @@ from quarkparsec.root.store import RootStore, head_batch
 from quarkparsec.shard.blocks.rows import FOLLOWED, ROOT, epoch_key
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.types import Epoch, ShardId
-from tests.maintenance.audit.books import Books, blocks_of, books, early_shards, put
+from tests.maintenance.audit.chain_databases import (
+    ChainDatabases,
+    blocks_of,
+    early_shards,
+    put,
+    sample_databases,
+)
 
 pytestmark = pytest.mark.slow
 
 
-def bring(made: Books, shard_id: ShardId, copy: MemoryStore) -> None:
+def bring(databases: ChainDatabases, shard_id: ShardId, copy: MemoryStore) -> None:
     def after(epoch: Epoch) -> list[ShardBlock]:
-        return [each for each in blocks_of(made.shards[shard_id]) if each.header.number > epoch]
+        return [
+            each for each in blocks_of(databases.shards[shard_id]) if each.header.number > epoch
+        ]
 
-    advance(made.genesis, RootStore(made.master), shard_id, copy, after)
+    advance(databases.genesis, RootStore(databases.master), shard_id, copy, after)
 
 
 def test_early_copies_stop_at_the_head_although_the_shards_have_gone_on() -> None:
-    made, copies = books(), early_shards()
-    made.master.write(head_batch(Epoch(made.head - 1)), sync=False)
+    databases, copies = sample_databases(), early_shards()
+    databases.master.write(head_batch(Epoch(databases.head - 1)), sync=False)
     for shard_id, copy in copies.items():
-        bring(made, shard_id, copy)
-    made.shards = early_shards()
-    assert made.findings() != []
-    made.shards = copies
-    assert made.findings() == []
+        bring(databases, shard_id, copy)
+    databases.shards = early_shards()
+    assert databases.findings() != []
+    databases.shards = copies
+    assert databases.findings() == []
 
 
 def test_a_copy_that_is_ahead_is_refused() -> None:
-    made, shard_id = books(), books().busy
-    made.master.write(head_batch(Epoch(made.head - 1)), sync=False)
+    databases, shard_id = sample_databases(), sample_databases().busy
+    databases.master.write(head_batch(Epoch(databases.head - 1)), sync=False)
     with pytest.raises(Corrupt, match="isn't the one on the root chain"):
-        bring(made, shard_id, made.shards[shard_id])
+        bring(databases, shard_id, databases.shards[shard_id])
 
 
 def test_a_detached_copy_knows_the_root_chain_and_nothing_of_its_replica() -> None:
-    made = books()
-    chain, blocks = RootStore(made.master), BlockStore(made.shard)
-    for key in (FOLLOWED, epoch_key(ROOT, made.head), epoch_key(ROOT, made.head + 1)):
-        put(made.shard, key, bytes(32))
-    detach(made.shard, chain, made.head)
-    assert blocks.last_root() == (made.head, chain.head().hash)
-    assert (blocks.sealed_record(), made.shard.get(FOLLOWED)) == (None, None)
+    databases = sample_databases()
+    chain, blocks = RootStore(databases.master), BlockStore(databases.shard)
+    for key in (FOLLOWED, epoch_key(ROOT, databases.head), epoch_key(ROOT, databases.head + 1)):
+        put(databases.shard, key, bytes(32))
+    detach(databases.shard, chain, databases.head)
+    assert blocks.last_root() == (databases.head, chain.head().hash)
+    assert (blocks.sealed_record(), databases.shard.get(FOLLOWED)) == (None, None)

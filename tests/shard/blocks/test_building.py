@@ -4,14 +4,14 @@ import pytest
 from msgspec.structs import replace
 
 from quarkparsec.state.shard_state import ShardState
-from tests.shard.cluster_of_one import ALICE, GENESIS, Driven
+from tests.shard.cluster_of_one import ALICE, GENESIS, DrivenShard
 
 
 @pytest.mark.parametrize(("revision", "makes_deltas"), [(5, False), (6, True)])
 def test_saved_tries_get_deltas_only_once_no_earlier_release_can_open_them(
     revision, makes_deltas, monkeypatch
 ):
-    shard, seal, asked = Driven(), ShardState.seal, []
+    shard, seal, asked = DrivenShard(), ShardState.seal, []
     shard.welcome()
     shard.admit(ALICE, 0)
     give, rules = shard.give, GENESIS.rules.made_true(1).revised(1, revision).encode()

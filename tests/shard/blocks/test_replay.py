@@ -19,11 +19,11 @@ from quarkparsec.shard.blocks.replay import replay
 from quarkparsec.shard.lanes.opening import Opening, open_block_again
 from quarkparsec.state.shard_state import ShardState
 from quarkparsec.types import Epoch, Hash32, ShardId, Wei
-from tests.shard.cluster_of_one import ALICE, BOB, GENESIS, Driven, summary_of
+from tests.shard.cluster_of_one import ALICE, BOB, GENESIS, DrivenShard, summary_of
 
 
 def committed_block() -> ShardBlock:
-    driven = Driven()
+    driven = DrivenShard()
     driven.welcome()
     for nonce in range(3):
         driven.admit(ALICE, nonce)
@@ -84,7 +84,7 @@ def test_a_replay_with_more_time_than_the_proposer_had_gives_the_same_block(
     in_time: int,
 ) -> None:
     """Time decides which transactions are in a block, but not their results. The others stay in the pool."""
-    driven = Driven()
+    driven = DrivenShard()
     driven.welcome()
     for nonce in range(4):
         driven.admit(ALICE, nonce)

@@ -15,7 +15,7 @@ from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.wire.queries import ReadLogs
 from tests.reshard.scenery import CONTRACTS, RICH, entries
 from tests.reshard.shards import Shards
-from tests.reshard.signing import Wish
+from tests.reshard.signing import Intent
 from tests.runners.assembler import assemble
 
 LOGS = assemble("0 0 LOG0 STOP")
@@ -26,7 +26,7 @@ def split() -> tuple[Shards, Hash32]:
     """Shards that were split after three blocks, and the hash of a transaction in the second block."""
     shards = Shards(1, entries(dict.fromkeys(CONTRACTS, LOGS), LOGS, has_abroad=False))
     shards.round(None)
-    intent = Wish(RICH[1], CONTRACTS[3])
+    intent = Intent(RICH[1], CONTRACTS[3])
     transaction = shards.sign(intent)
     assert shards.send(transaction, intent) is not None
     shards.round(None)

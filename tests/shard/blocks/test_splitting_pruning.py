@@ -15,7 +15,7 @@ from quarkparsec.state.tables import code_key
 from quarkparsec.types import Epoch, Hash32, ShardId
 from tests.reshard.scenery import CONTRACTS, RICH, entries
 from tests.reshard.shards import Shards
-from tests.reshard.signing import Wish
+from tests.reshard.signing import Intent
 from tests.runners.assembler import assemble
 
 LOGS = assemble("0 0 LOG0 STOP")
@@ -26,7 +26,7 @@ PARENT, CHILD = ShardId(0), ShardId(1)
 def world() -> Shards:
     shards = Shards(1, entries(CODES, LOGS, has_abroad=False))
     for number in range(8):
-        intent = Wish(RICH[number % 4], CONTRACTS[number])
+        intent = Intent(RICH[number % 4], CONTRACTS[number])
         assert shards.send(shards.sign(intent), intent) is not None
     return shards
 

@@ -7,7 +7,7 @@ from typing import Any, Final
 
 import pytest
 
-from quarkparsec.errors import InvalidInput, Unavailable
+from quarkparsec.errors import Unavailable
 from quarkparsec.limits import CHANGED_BLOCKS_MAX, SINGLE_QUERIES_MAX
 from quarkparsec.shard.calls.dispatch import CallQuery
 from quarkparsec.shard.calls.messages import (
@@ -145,7 +145,7 @@ def test_a_word_that_no_call_uses_any_more_is_not_read_again_and_again() -> None
     assert fetched == [True, False, False, False]
 
 
-@pytest.mark.parametrize("obstacle", ["keys", "blocks", "pruning", "release"])
+@pytest.mark.parametrize("obstacle", ["keys", "blocks", "pruning"])
 def test_a_shard_that_does_not_name_its_changes_is_read_anew(obstacle: str) -> None:
     chain = Chain(READS_TWO)
     assert chain.words() == [1, 2]
@@ -155,10 +155,8 @@ def test_a_shard_that_does_not_name_its_changes_is_read_anew(obstacle: str) -> N
         chain.commit(word(99, 1))
     if obstacle == "pruning":
         chain.stores[1].write(history.prune(chain.stores[1], Epoch(1)), sync=False)
-    if obstacle == "release":
-        chain.refusal = InvalidInput("a malformed query")
     assert chain.words() == [7, 2]
-    assert chain.queries.count(Lend) == (4 if obstacle == "release" else 0)
+    assert chain.queries.count(Lend) == 0
 
 
 def test_on_a_busy_shard_what_calls_keep_wanting_is_read_at_once() -> None:

@@ -16,7 +16,7 @@ from quarkparsec.wire.traces import REPLAY_PARTS, TraceOptions
 from tests.plants import Symptom, expect
 from tests.reshard import programs
 from tests.reshard.scenery import AUTHORITIES, CONTRACTS, DELEGATED, KEYS, RICH, VAULT, entries
-from tests.reshard.signing import Wish
+from tests.reshard.signing import Intent
 from tests.runners.assembler import assemble
 from tests.settings import amount
 from tests.shard.calls.traced_chain import DIFFERENCE, PRESTATE, TracedChain
@@ -115,8 +115,8 @@ def test_the_differences_of_random_blocks_add_up_to_the_balance_of_the_coinbase(
 @pytest.mark.parametrize("coinbase", RICH, ids=bytes.hex)
 def test_a_coinbase_that_pays_and_is_paid_in_a_block_is_shown_in_order(coinbase):
     chain = chain_with({CONTRACTS[0]: calling(CONTRACTS[2])}, coinbase=coinbase)
-    payments = [Wish(payer, payee, 1_000) for payer in RICH for payee in RICH]
-    chain.send([*(Wish(each, CONTRACTS[0]) for each in RICH), *payments])
+    payments = [Intent(payer, payee, 1_000) for payer in RICH for payee in RICH]
+    chain.send([*(Intent(each, CONTRACTS[0]) for each in RICH), *payments])
     chain.check_coinbase()
 
 
@@ -132,7 +132,7 @@ def name_of(recipient):
 def test_a_look_at_the_balance_of_a_contract_in_another_shard_can_be_traced():
     near, far, code = CONTRACTS[0], CONTRACTS[2], assemble("7 POP")
     chain = chain_with({near: assemble(f"{word_of(far)} BALANCE"), far: code})
-    chain.send([Wish(RICH[0], near)])
+    chain.send([Intent(RICH[0], near)])
     assert "error" not in only_trace(chain, TraceOptions("callTracer"))
     assert only_trace(chain, PRESTATE)[name_of(far)]["code"] == name_of(code)
 
@@ -142,7 +142,7 @@ def test_a_call_that_only_computes_is_traced_in_machine_code(options, monkeypatc
     chain = chain_with(
         {CONTRACTS[0]: calling(CONTRACTS[1]), CONTRACTS[1]: assemble("JUMPDEST 0 JUMP")}
     )
-    chain.send([Wish(RICH[0], CONTRACTS[0])])
+    chain.send([Intent(RICH[0], CONTRACTS[0])])
     monkeypatch.delattr(interpreter, "run")
     assert CONTRACTS[1].hex() in str(only_trace(chain, options))
 
@@ -150,12 +150,12 @@ def test_a_call_that_only_computes_is_traced_in_machine_code(options, monkeypatc
 def test_a_prestate_has_the_code_to_which_the_target_delegates():
     code = assemble("1 0 SSTORE")
     chain = chain_with({CONTRACTS[2]: code})
-    chain.send([Wish(RICH[0], DELEGATED[1])])
+    chain.send([Intent(RICH[0], DELEGATED[1])])
     assert only_trace(chain, PRESTATE)[name_of(CONTRACTS[2])]["code"] == name_of(code)
 
 
 def authorizing(delegate, nonce):
-    return Wish(RICH[0], RICH[0], authorizations=(AUTHORITIES[0].authorize(delegate, nonce),))
+    return Intent(RICH[0], RICH[0], authorizations=(AUTHORITIES[0].authorize(delegate, nonce),))
 
 
 def test_a_prestate_has_the_authority_of_a_skipped_authorization():
@@ -180,12 +180,12 @@ ROLES = list(permutations(RICH, 3))
 def chain_with_a_balance_that_returns(payer, caller, taker):
     """In one block, a spread purse gets money, is called without money, and pays the money out again."""
     chain = chain_with(dict.fromkeys(CONTRACTS, calling(VAULT)), PURSE, {VAULT})
-    chain.send([Wish(each, VAULT, data=b"x") for each in RICH])
+    chain.send([Intent(each, VAULT, data=b"x") for each in RICH])
     chain.send(
         [
-            Wish(payer, VAULT, 5, b"x"),
-            *2 * [Wish(caller, VAULT, 0, b"x")],
-            Wish(taker, VAULT, 0, b"xx"),
+            Intent(payer, VAULT, 5, b"x"),
+            *2 * [Intent(caller, VAULT, 0, b"x")],
+            Intent(taker, VAULT, 0, b"xx"),
         ]
     )
     return chain

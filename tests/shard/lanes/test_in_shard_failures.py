@@ -16,7 +16,7 @@ from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.types import Recipient, ShardKey, Slot
 from tests.runners.assembler import assemble
 from tests.serializability.plain_chain import PlainChain
-from tests.shard.cluster_of_one import ALICE, BOB, GENESIS, Driven, summary_of
+from tests.shard.cluster_of_one import ALICE, BOB, GENESIS, DrivenShard, summary_of
 from tests.shard.programs import COUNTER, word_of
 
 KEY = ShardKey(0)
@@ -44,7 +44,7 @@ CALLED: Final = {
 class Ran(NamedTuple):
     """The result of one transaction in its own block, and on a plain chain."""
 
-    driven: Driven
+    driven: DrivenShard
     receipt: Receipt
     plain: PlainChain
 
@@ -58,7 +58,7 @@ def genesis(code: bytes) -> Genesis:
 
 
 def run(chain: Genesis, transaction: Transaction) -> Ran:
-    driven = Driven(genesis=chain)
+    driven = DrivenShard(genesis=chain)
     driven.welcome()
     driven.take(Candidate(transaction, KEY, runs_code=True))
     driven.open()
@@ -86,7 +86,7 @@ def check_only_the_senders_nonce_and_fee_are_written(ran: Ran) -> None:
         ran.plain.nonce(ALICE.recipient),
         ran.plain.balance(ALICE.recipient),
     )
-    untouched = Driven(genesis=ran.driven.genesis)
+    untouched = DrivenShard(genesis=ran.driven.genesis)
     for other in (FAILING, COUNTING, PAYEE, create_address(ALICE.recipient, 0)):
         assert state.account(other) == untouched.machine.shard_state.account(other)
         assert ran.plain.word(other, FIRST) == 0

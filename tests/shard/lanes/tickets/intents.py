@@ -67,14 +67,14 @@ NETWORKS: Final = st.tuples(
 
 TURNS: Final = pytest.mark.parametrize("turn", [None, 1], ids=["batches", "a turn beside batches"])
 
-Wish = tuple[str, int, int]
+Intent = tuple[str, int, int]
 
 
 def fresh() -> FourShards:
     return FourShards(CONTRACTS, deployer=CREATE2_DEPLOYER)
 
 
-def signed(shards: FourShards, intents: Sequence[Wish]) -> list[Candidate]:
+def signed(shards: FourShards, intents: Sequence[Intent]) -> list[Candidate]:
     """The intents as transactions, with increasing nonces for each sender."""
     nonces = {wallet.recipient: shards.nonce(wallet.recipient) for wallet in WALLETS}
     made = []

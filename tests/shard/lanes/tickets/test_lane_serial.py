@@ -24,7 +24,7 @@ from tests.shard.lanes.tickets.intents import (
     TURNS,
     WALLETS,
     WISHES,
-    Wish,
+    Intent,
     fresh,
     signed,
 )
@@ -70,7 +70,7 @@ def home_of_state(shards: FourShards, who: Recipient) -> int:
 @TURNS
 @given(WISHES, NETWORKS)
 def test_several_shards_do_the_same_as_one(
-    turn: int | None, intents: Sequence[Wish], network: tuple[int, float, float]
+    turn: int | None, intents: Sequence[Intent], network: tuple[int, float, float]
 ) -> None:
     """The second round has the predictions and the stale copies of the first."""
     shards, one = fresh(), alone()

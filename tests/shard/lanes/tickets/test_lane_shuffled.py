@@ -21,7 +21,7 @@ from tests.shard.lanes.tickets.intents import (
     TURNS,
     WALLETS,
     WISHES,
-    Wish,
+    Intent,
     fresh,
     signed,
 )
@@ -53,7 +53,7 @@ def check_legs(settled: RoundResult) -> None:
 @TURNS
 @given(WISHES, NETWORKS)
 def test_every_transaction_is_executed_at_most_once_on_a_faulty_network(
-    turn: int | None, intents: Sequence[Wish], network: tuple[int, float, float]
+    turn: int | None, intents: Sequence[Intent], network: tuple[int, float, float]
 ) -> None:
     shards = fresh()
     seed, lost, repeated = network
@@ -72,7 +72,7 @@ def test_every_transaction_is_executed_at_most_once_on_a_faulty_network(
 @given(WISHES, NETWORKS, st.integers(0, 4_000))
 def test_no_transaction_is_half_done_when_a_lane_runs_out_of_time(
     turn: int | None,
-    intents: Sequence[Wish],
+    intents: Sequence[Intent],
     network: tuple[int, float, float],
     deadline_ms: int,
 ) -> None:
