@@ -40,7 +40,6 @@ from quarkparsec.shard.machine import ShardMachine
 from quarkparsec.shard.queries.shard import Shard
 from quarkparsec.shard.states import (
     Absent,
-    Committing,
     Crossing,
     Idle,
     InRound,
@@ -48,7 +47,7 @@ from quarkparsec.shard.states import (
     Replaying,
 )
 from quarkparsec.shard.txpool.starvation import StarvationDetector
-from quarkparsec.types import Epoch, Hash32, ShardId
+from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire.epoch import FromShard
 from quarkparsec.wire.health import ReplicaReport, ReplicaStage
 from quarkparsec.wire.lanes import LaneMessages
@@ -125,8 +124,6 @@ class LeaderShard(OpenShard):
             stepped=self.serve_waiting,
             is_quick=store.is_quick,
         )
-        self.is_shut = False
-        """Whether the pool is closed because the shard is about to move."""
 
     @property
     def epoch(self) -> int:
@@ -203,7 +200,7 @@ class LeaderShard(OpenShard):
     @property
     def complete_until(self) -> Epoch:
         """The last root block up to which all blocks of the shard are here. It may not have been applied yet."""
-        if self.leader is not None or self.is_shut:
+        if self.leader is not None:
             return self.machine.root_head.epoch
         return self._siblings.head_log.epoch_of(self.machine)
 
@@ -231,25 +228,6 @@ class LeaderShard(OpenShard):
         self._wake()
         if self._waiting:
             self.catch_up()
-
-    # --- a move
-
-    def shut(self, block_hash: Hash32) -> bool:
-        """Close the pool if the shard is idle or catching up, and this is its last block. Returns whether it did."""
-        last = self.blocks().head_header(self.state)
-        now = self.machine.state
-        is_idle = isinstance(now, Idle) or (isinstance(now, Committing) and now.built is None)
-        self.is_shut = is_idle and last.hash == block_hash
-        return self.is_shut
-
-    def reopen(self) -> None:
-        """Open the pool again."""
-        self.is_shut = False
-        self.serve_waiting()
-
-    async def takes_transactions(self) -> None:
-        """Wait until the pool is open. Raises Elsewhere if the shard has moved, Unavailable."""
-        await self._until(lambda: not self.is_shut)
 
     # --- a split
 

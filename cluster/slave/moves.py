@@ -1,7 +1,7 @@
-"""A slave's part in moves: copies of shards that are coming here, and closed pools of shards that are leaving.
+"""A slave's part in moves: it copies the shards that are coming here, and serves copies of those that are leaving.
 
-The state machines in quarkparsec/replication/moves/arrival.py and departure.py decide what to do. This module does
-it, and reports the results to them.
+The state machine in quarkparsec/replication/moves/arrival.py decides what to do. This module does it, and reports the
+results to that machine.
 """
 
 from __future__ import annotations
@@ -20,7 +20,6 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import QuarkparsecError
 from quarkparsec.limits import RESEND_MS
 from quarkparsec.replication.moves import arrival as coming
-from quarkparsec.replication.moves import departure as going
 from quarkparsec.replication.moves.arrival import (
     Arrival,
     Given,
@@ -31,11 +30,10 @@ from quarkparsec.replication.moves.arrival import (
     MasterUp,
     Say,
 )
-from quarkparsec.replication.moves.departure import Departure, IsClosed
 from quarkparsec.types import ShardId
 from quarkparsec.wire.copies import CopyQuery
 from quarkparsec.wire.envelope import Message
-from quarkparsec.wire.moves import ClosePool, EndMove, MoveId, MoveOrder
+from quarkparsec.wire.moves import ClosePool, EndMove, MoveId, MoveOrder, PoolClosed
 
 log = logging.getLogger("moves")
 
@@ -64,7 +62,6 @@ class SlaveMoves:
         self._work: Final[dict[MoveId, asyncio.Task[None]]] = {}
         """The current task of each copy."""
         self._endings: Final[set[asyncio.Task[None]]] = set()
-        self._departure: Final = Departure()
         self._arrival: Final = Arrival(self._decide_on_whole(frozenset(given)))
         self._ticker: Final = asyncio.get_running_loop().create_task(self._report())
 
@@ -73,18 +70,15 @@ class SlaveMoves:
     def take(self, order: MoveOrder) -> None:
         """Carry out an order of the master."""
         if isinstance(order, ClosePool):
-            self._depart(order)
-        elif isinstance(order, EndMove):
+            self._tell_master(PoolClosed(order.shard_id, order.move))
+            return
+        if isinstance(order, EndMove):
             self._snapshots.drop(order.shard_id, order.move)
-            self._depart(order)
-            self._arrive(order)
-        else:
-            self._arrive(order)
+        self._arrive(order)
 
     def meet_master(self) -> None:
         """The master has connected."""
         self._arrive(MasterUp())
-        self._depart(MasterUp())
 
     def lose_master(self) -> None:
         """The connection to the master was lost."""
@@ -92,9 +86,7 @@ class SlaveMoves:
 
     def follow(self, shards: Iterable[ShardId]) -> None:
         """The topology gives this slave these shards. The copies of newly arrived ones become their databases."""
-        given = Given(frozenset(shards))
-        self._arrive(given)
-        self._depart(given)
+        self._arrive(Given(frozenset(shards)))
 
     async def handle(self, shard: LeaderShard, query: CopyQuery) -> Message:
         """Answer a slave that copies one of the shards here. Raises Unavailable."""
@@ -107,17 +99,13 @@ class SlaveMoves:
             task.cancel()
         self._snapshots.close()
 
-    # --- the state machines
+    # --- the state machine
 
     def _arrive(self, event: coming.Event) -> None:
         for effect in self._arrival.step(event):
             self._carry_out(effect)
 
-    def _depart(self, event: going.Event) -> None:
-        for effect in self._departure.step(event):
-            self._carry_out(effect)
-
-    def _carry_out(self, effect: coming.Effect | going.Effect) -> None:
+    def _carry_out(self, effect: coming.Effect) -> None:
         match effect:
             case Say():
                 self._tell_master(effect.report)
@@ -129,10 +117,6 @@ class SlaveMoves:
                 self._end(self._discard(effect))
             case coming.Adopt():
                 self._adopt(effect)
-            case going.Shut():
-                self._shut(effect)
-            case going.Reopen():
-                self._reopen(effect.shard_id)
 
     # --- a shard arrives
 
@@ -194,20 +178,6 @@ class SlaveMoves:
             else:
                 undecided = whole
         return undecided
-
-    # --- a shard leaves
-
-    def _shut(self, effect: going.Shut) -> None:
-        shard = self._registry.led.get(effect.shard_id)
-        if shard is None or not shard.shut(effect.block_hash):
-            self._depart(HasFailed(effect.move, "the shard isn't idle at the expected block"))
-        else:
-            self._depart(IsClosed(effect.move))
-
-    def _reopen(self, shard_id: ShardId) -> None:
-        shard = self._registry.led.get(shard_id)
-        if shard is not None:
-            shard.reopen()
 
     # --- tasks
 

@@ -150,8 +150,6 @@ class PoolKeeper:
         """Drop transactions from this slave's pools, and the other slaves' copies of them. Raises Unavailable."""
         busy = f"{self._name} is exchanging waiting transactions with another slave"
         await self._until(lambda: self.machine.is_settled, busy)
-        if any(shard.is_shut for shard in self._led.values()):
-            raise Unavailable(f"{busy}, try again in a moment")
         count = self.machine.clear(order.sender)
         self._go_on()
         await self._until(lambda: self.machine.is_settled, busy)

@@ -427,7 +427,6 @@ class Slave:
         with contextlib.suppress(Elsewhere):
             shard = await self.registry.led_shard(shard_id)
             await shard.split_into(shard_count)
-            await shard.takes_transactions()
             return shard
         return None
 
@@ -436,7 +435,6 @@ class Slave:
             self.registry.led.get(shard.shard_id) is shard
             and self.registry.pools.machine.is_complete(shard.shard_id)
             and shard.shard_count == shard_count
-            and not shard.is_shut
         )
 
     def _hear_lane(self, message: LaneMessages) -> None:

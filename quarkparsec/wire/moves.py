@@ -6,8 +6,6 @@
       │ ◀── CopyProgress ─── │ ─ ReadBlocksAfter ─────────────▶ │   the blocks since then are executed again
       │ ◀── CopyCaughtUp ─── │                                  │
       │   the shard is held: it takes part in no epoch
-      │ ─── ClosePool ───────────────────────────────────────▶ │   it accepts no more transactions
-      │ ◀── PoolClosed ──────────────────────────────────────── │
       │ ─── CompleteCopy ──▶ │ ─ ReadBlocksAfter ─────────────▶ │
       │ ◀── Arrived ──────── │                                  │
       │   the topology is written: this write is the move
@@ -17,9 +15,12 @@
 Before it writes the topology, the master can send EndMove at any time, and the shard stays where it is.
 
 Messages are lost only when a connection breaks. Before the write, a broken connection or a stopped process ends the
-move, except that a new leading master resumes a copy. A slave that has begun the cutover can't know whether the
-master has written the topology. So it sends PoolClosed or Arrived again to each master that it connects to, and gets
-EndMove or the topology as the answer.
+move, except that a new leading master resumes a copy. A target with a complete copy can't know whether the
+master has written the topology. So it sends Arrived again to each master that it connects to, and gets EndMove or the
+topology as the answer.
+
+The source's txpool stays open throughout, because the next leader collects it. ClosePool and PoolClosed only serve a
+rolling upgrade from release 0.10.0, and can go when PROTOCOL_MIN reaches 13.
 """
 
 from __future__ import annotations
@@ -62,7 +63,7 @@ class FetchShard(Struct, frozen=True, tag=True):
 
 
 class ClosePool(Struct, frozen=True, tag=True):
-    """To the source: the shard is held; accept no more transactions for it."""
+    """From a master of release 0.10.0 to the source: the shard is held. That master waits for PoolClosed."""
 
     shard_id: ShardId
     move: MoveId
@@ -71,7 +72,7 @@ class ClosePool(Struct, frozen=True, tag=True):
 
 
 class CompleteCopy(Struct, frozen=True, tag=True):
-    """To the target: the source's shard has stopped. Copy the last blocks and the pool, and make the copy durable."""
+    """To the target: the source's shard has stopped. Copy the last blocks, and make the copy durable."""
 
     shard_id: ShardId
     move: MoveId
@@ -110,7 +111,8 @@ class CopyCaughtUp(Struct, frozen=True, tag=True):
 
 
 class PoolClosed(Struct, frozen=True, tag=True):
-    """From the source: the shard doesn't change any more until the move is decided."""
+    """The answer to ClosePool. A slave of release 0.10.0 repeats it, and keeps its pool closed, until the move
+    ends."""
 
     shard_id: ShardId
     move: MoveId

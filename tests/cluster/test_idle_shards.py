@@ -59,12 +59,11 @@ async def dormant(node, shards):
     return shards[IDLE], last
 
 
-def test_a_shard_that_is_catching_up_reports_no_lag_and_can_move(tmp_path, shards):
+def test_a_shard_that_is_catching_up_reports_no_lag(tmp_path, shards):
     async def scene(node):
         idle, last = await dormant(node, shards)
         idle.catch_up()
         assert idle.epoch < last <= idle.report().epoch
-        assert idle.shut(idle.machine.block_hash)
 
     ask(tmp_path, scene)
 

@@ -9,12 +9,12 @@ from quarkparsec.replication import leader
 from quarkparsec.replication.leader import Leader
 from quarkparsec.replication.lifecycle import Lifecycle
 from quarkparsec.replication.moves import mover
-from quarkparsec.replication.moves.states import AwaitingClosedPool
+from quarkparsec.replication.moves.states import AwaitingHold
 from quarkparsec.replication.secondary import FellBehind, Secondary
 from quarkparsec.root import machine
 from quarkparsec.root.failover import shard_failover
 from quarkparsec.root.rearrangement import Rearrangement
-from quarkparsec.wire.moves import PoolClosed
+from quarkparsec.root.states import Held
 from tests.plants import Symptom, expect
 from tests.simulation.exploring.cluster import Cluster
 from tests.simulation.exploring.scopes import LARGE, SMALL, after_block, empty, pay
@@ -84,7 +84,7 @@ def a_promotion_ignores_the_round(patch):
 
 
 def a_group_changes_before_the_copy_is_whole(patch):
-    patch.setitem(mover.REPORTS[PoolClosed], AwaitingClosedPool, mover.Mover._store)
+    patch.setitem(mover.TRANSITIONS[Held], AwaitingHold, mover.Mover._store)
 
 
 def a_round_overtakes_the_topology(patch):

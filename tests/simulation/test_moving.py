@@ -9,7 +9,7 @@ from typing import Any, Final
 
 import pytest
 
-from quarkparsec.replication.moves import arrival, departure, mover
+from quarkparsec.replication.moves import arrival, mover
 from quarkparsec.replication.moves.mover import Mover
 from quarkparsec.replication.moves.states import SlaveDown, WritingTopology
 from quarkparsec.root.topology import Move
@@ -109,13 +109,15 @@ def test_a_target_that_discards_a_complete_copy_is_found(
     assert is_found()
 
 
-def test_a_source_that_reports_its_closed_pool_only_once_is_found(
+def test_a_target_that_reports_its_arrival_only_once_is_found(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    class Unheard:
-        """An event that never occurs."""
+    usual = arrival.Arrival._next
 
-    monkeypatch.setattr(departure, "MasterUp", Unheard)
+    def silent(self, now, event):
+        return now if isinstance(event, arrival.MasterUp) else usual(self, now, event)
+
+    monkeypatch.setattr(arrival.Arrival, "_next", silent)
     assert is_found()
 
 

@@ -1,1 +1,1 @@
-"""Moves shards from one slave to another while they work: the master's decisions, and both slaves' parts."""
+"""Moves shards from one slave to another while they work: the master's decisions, and the target slave's part."""

@@ -8,8 +8,8 @@ The states are in `states`, the messages in `wire.moves`. Rules:
 3. While the topology is being written, the master tells the slaves nothing: either answer could turn out wrong.
 4. A slave that reports on a move that isn't under way is told that the move has ended. If the topology says that the
    move took place, the slave learns the topology, and that is its answer.
-5. Reports on the current move count only from its two slaves: from the source on the pool that it closes, from the
-   target on the copy that it has. If `Arrived` counted from any other slave, the source would delete the only copy.
+5. Reports on the current move's copy count only from its target.
+   If `Arrived` counted from any other slave, the source would delete the only copy.
 6. The master changes leaders by itself, so that is no failure. A move waits while the root machine refuses its hold.
    If its own shard gets another leader, it begins again with a copy from that one.
 
@@ -35,7 +35,6 @@ from quarkparsec.replication.moves.plan import (
 )
 from quarkparsec.replication.moves.states import (
     AwaitingArrival,
-    AwaitingClosedPool,
     AwaitingCopy,
     AwaitingHold,
     AwaitingLeader,
@@ -65,7 +64,6 @@ from quarkparsec.root.topology import Move, Topology
 from quarkparsec.types import ShardId
 from quarkparsec.wire.moves import (
     Arrived,
-    ClosePool,
     CompleteCopy,
     CopyCaughtUp,
     CopyProgress,
@@ -287,16 +285,11 @@ class Mover:
         self._effects.append(HoldShard(move.shard_id))
         return AwaitingHold(move)
 
-    def _close_pool(self, now: AwaitingHold, event: Held) -> State:
+    def _complete(self, now: AwaitingHold, event: Held) -> State:
         move = now.move
         if event.shard_id != move.shard_id:
             return now
-        self._tell(move.source, ClosePool(move.shard_id, move.id, event.block_hash))
-        return AwaitingClosedPool(move, event.block_hash)
-
-    def _complete(self, now: AwaitingClosedPool, _: PoolClosed) -> State:
-        move = now.move
-        self._tell(move.target, CompleteCopy(move.shard_id, move.id, now.block_hash))
+        self._tell(move.target, CompleteCopy(move.shard_id, move.id, event.block_hash))
         return AwaitingArrival(move)
 
     def _store(self, now: AwaitingArrival, _: Arrived) -> State:
@@ -309,7 +302,9 @@ class Mover:
         group = event.topology.groups[move.shard_id]
         if move.target not in group.replicas:
             return now
-        if group.leader == move.source:  # it still leads, and may take transactions again
+        if (
+            group.leader == move.source
+        ):  # it still leads; a slave of 0.10.0 may have closed its pool
             self._tell(move.source, EndMove(move.shard_id, move.id))
         self._end(MoveStage.DONE, "")
         if self._drain is None or self._drain.is_over:
@@ -394,11 +389,10 @@ class Mover:
             return now
         if isinstance(now, Deferred | AwaitingLeader):
             return self._try_again(now)
-        slave = now.move.source if isinstance(now, AwaitingClosedPool) else now.move.target
         reason = (
             "the shard didn't leave the epochs in time"
             if isinstance(now, AwaitingHold)
-            else f"{slave} didn't report in time"
+            else f"{now.move.target} didn't report in time"
         )
         return self._fail(now, reason)
 
@@ -475,7 +469,7 @@ def _before_the_write(transition: _Transition) -> dict[type, _Transition]:
 TRANSITIONS: Final[Mapping[type, Mapping[type, _Transition]]] = {
     SlaveUp: _before_the_write(Mover._lose_slave),
     SlaveDown: _before_the_write(Mover._lose_slave),
-    Held: {AwaitingHold: Mover._close_pool},
+    Held: {AwaitingHold: Mover._complete},
     RejectedByRoot: {
         AwaitingHold: Mover._defer,
         WritingTopology: Mover._fail_as_told,
@@ -492,13 +486,11 @@ TRANSITIONS: Final[Mapping[type, Mapping[type, _Transition]]] = {
 REPORTS: Final[Mapping[type, Mapping[type, _Transition]]] = {
     CopyProgress: {AwaitingCopy: Mover._note_progress},
     CopyCaughtUp: {AwaitingCopy: Mover._hold},
-    PoolClosed: {AwaitingClosedPool: Mover._complete, AwaitingCopy: Mover._fail_resumed},
+    PoolClosed: {AwaitingCopy: Mover._fail_resumed},
     Arrived: {AwaitingArrival: Mover._store, AwaitingCopy: Mover._fail_resumed},
     MoveFailed: {
         AwaitingCopy: Mover._fail_unless_opening,
-        **dict.fromkeys(
-            (AwaitingHold, Deferred, AwaitingClosedPool, AwaitingArrival), Mover._fail_as_told
-        ),
+        **dict.fromkeys((AwaitingHold, Deferred, AwaitingArrival), Mover._fail_as_told),
     },
 }
 """What each report does in the states that wait for it."""

@@ -1,14 +1,13 @@
 """The states of a move as the master sees it, the events that it handles, and its effects.
 
-    Resting ──> AwaitingCopy ──> AwaitingHold ──> AwaitingClosedPool ──> AwaitingArrival ──> WritingTopology
-     ^   ^           │                │                    │                    │                   │
-     │   └─ failed ──┴────────────────┴────────────────────┴────────────────────┘                   │
-     └──────────────────────────────────────── moved ───────────────────────────────────────────────┘
+    Resting ──> AwaitingCopy ──> AwaitingHold ──> AwaitingArrival ──> WritingTopology
+     ^   ^           │                │                  │                   │
+     │   └─ failed ──┴────────────────┴──────────────────┘                   │
+     └──────────────────────────────── moved ────────────────────────────────┘
 
 - *AwaitingCopy*: the target copies the shard, which keeps working.
 - *AwaitingHold*: the copy has caught up; the shard is to leave the epochs.
-- *AwaitingClosedPool*: it has left them; the source stops taking transactions for it.
-- *AwaitingArrival*: nothing changes any more; the target completes its copy and makes it durable.
+- *AwaitingArrival*: the shard makes no more blocks; the target completes its copy and makes it durable.
 - *WritingTopology*: the new topology may be durable already, so the move can't be cancelled.
 - *Deferred*: a detour from AwaitingHold, and back. Another shard is held, or this one is away.
 - *AwaitingLeader*: a detour from any state before the write, back to AwaitingCopy. The shard has got another leader.
@@ -23,7 +22,7 @@ from typing import NamedTuple, Union
 from quarkparsec.primitives.effects import Tick, WakeAt
 from quarkparsec.root.states import Held, Rearranged
 from quarkparsec.root.topology import Move
-from quarkparsec.types import Hash32, ShardId
+from quarkparsec.types import ShardId
 from quarkparsec.wire.moves import MoveId, MoveOrder, MoveReport, MoveStage
 from quarkparsec.wire.operations import MoveView
 
@@ -61,12 +60,6 @@ class AwaitingLeader(NamedTuple):
     """The next attempt, with the id of the one that has ended."""
 
 
-class AwaitingClosedPool(NamedTuple):
-    move: Underway
-    block_hash: Hash32
-    """The hash of the shard's last block."""
-
-
 class AwaitingArrival(NamedTuple):
     move: Underway
 
@@ -75,9 +68,7 @@ class WritingTopology(NamedTuple):
     move: Underway
 
 
-BeforeTheWrite = (
-    AwaitingCopy | AwaitingHold | Deferred | AwaitingLeader | AwaitingClosedPool | AwaitingArrival
-)
+BeforeTheWrite = AwaitingCopy | AwaitingHold | Deferred | AwaitingLeader | AwaitingArrival
 State = Resting | BeforeTheWrite | WritingTopology
 
 

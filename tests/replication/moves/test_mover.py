@@ -20,7 +20,6 @@ from quarkparsec.replication.moves.mover import (
 from quarkparsec.replication.moves.plan import SHARDS_PER_SLAVE_MAX
 from quarkparsec.replication.moves.states import (
     AwaitingArrival,
-    AwaitingClosedPool,
     AwaitingCopy,
     AwaitingHold,
     Dismiss,
@@ -42,7 +41,6 @@ from quarkparsec.root.topology import Move, SlavePlace, Topology, alone, first_t
 from quarkparsec.types import Hash32, ShardId
 from quarkparsec.wire.moves import (
     Arrived,
-    ClosePool,
     CompleteCopy,
     CopyCaughtUp,
     CopyProgress,
@@ -85,7 +83,6 @@ class Scene:
         ways = (
             lambda: self.hear(C, CopyCaughtUp(SHARD, ID)),
             lambda: self.mover.step(0, Held(SHARD, LAST)),
-            lambda: self.hear(A, PoolClosed(SHARD, ID)),
             lambda: self.hear(C, Arrived(SHARD, ID)),
         )
         for way in ways:
@@ -106,8 +103,7 @@ def test_a_move_ends_when_the_topology_is_written() -> None:
     scene = Scene()
     assert Tell(C, FetchShard(SHARD, ID, A)) in scene.begin()
     assert HoldShard(SHARD) in scene.hear(C, CopyCaughtUp(SHARD, ID))
-    assert scene.mover.step(0, Held(SHARD, LAST)) == [Tell(A, ClosePool(SHARD, ID, LAST))]
-    assert scene.hear(A, PoolClosed(SHARD, ID)) == [Tell(C, CompleteCopy(SHARD, ID, LAST))]
+    assert scene.mover.step(0, Held(SHARD, LAST)) == [Tell(C, CompleteCopy(SHARD, ID, LAST))]
     assert scene.hear(C, Arrived(SHARD, ID)) == [Rearrange(TO_C)]
     assert scene.mover.under_way == "shard 2 is moving to slave-2"
     assert scene.write(TOPOLOGY.moved(TO_C)) == []
@@ -120,7 +116,7 @@ def test_a_move_ends_when_the_topology_is_written() -> None:
     [
         (AwaitingCopy, A, CopyCaughtUp(SHARD, ID)),
         (AwaitingCopy, B, MoveFailed(SHARD, ID, "no")),
-        (AwaitingClosedPool, C, PoolClosed(SHARD, ID)),
+        (AwaitingCopy, C, PoolClosed(SHARD, ID)),
         (AwaitingArrival, A, Arrived(SHARD, ID)),
         (AwaitingArrival, "slave-7", Arrived(SHARD, ID)),
     ],
@@ -298,7 +294,6 @@ def test_a_drained_slaves_shards_go_to_the_slaves_with_the_fewest() -> None:
         shard, move_id = ShardId(shard_id), MoveId(7, number)
         scene.hear(target, CopyCaughtUp(shard, move_id))
         scene.mover.step(0, Held(shard, LAST))
-        scene.hear(A, PoolClosed(shard, move_id))
         scene.hear(target, Arrived(shard, move_id))
         topology = topology.moved(Move(shard, target))
         effects = scene.write(topology)
@@ -349,7 +344,7 @@ def test_a_move_waits_for_a_hold_that_is_refused_at_first() -> None:
     assert scene.mover.step(0, RejectedByRoot("shard 1 is being moved")) == [WakeAt(MOVE_RETRY_MS)]
     assert scene.mover.step(0, Held(SHARD, LAST)) == [], "that hold is a leader transfer's"
     assert scene.mover.step(MOVE_RETRY_MS, Tick())[-1] == HoldShard(SHARD)
-    assert told(scene.mover.step(MOVE_RETRY_MS, Held(SHARD, LAST))) == [(A, ClosePool)]
+    assert told(scene.mover.step(MOVE_RETRY_MS, Held(SHARD, LAST))) == [(C, CompleteCopy)]
 
 
 def test_a_move_that_never_gets_its_hold_fails_and_releases_nobody_elses() -> None:
@@ -360,9 +355,7 @@ def test_a_move_that_never_gets_its_hold_fails_and_releases_nobody_elses() -> No
     assert scene.mover.statuses[-1].reason == "shard 2 is being moved"
 
 
-@pytest.mark.parametrize(
-    "state", [AwaitingCopy, AwaitingHold, AwaitingClosedPool, AwaitingArrival]
-)
+@pytest.mark.parametrize("state", [AwaitingCopy, AwaitingHold, AwaitingArrival])
 def test_a_move_begins_again_with_a_new_leader_and_replaces_the_same_replica(state: type) -> None:
     scene, second = Scene(REPLICATED), MoveId(7, 2)
     scene.bring_to(state)
@@ -373,7 +366,6 @@ def test_a_move_begins_again_with_a_new_leader_and_replaces_the_same_replica(sta
     assert Tell(C, FetchShard(SHARD, second, B)) in scene.mover.step(MOVE_RETRY_MS, Tick())
     scene.hear(C, CopyCaughtUp(SHARD, second))
     scene.mover.step(0, Held(SHARD, LAST))
-    scene.hear(B, PoolClosed(SHARD, second))
     (write,) = scene.hear(C, Arrived(SHARD, second))
     assert write == Rearrange(Move(SHARD, C, instead_of=A))
     assert told(scene.write(LED_BY_B.moved(write.move))) == [(B, EndMove)]

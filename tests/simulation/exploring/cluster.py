@@ -12,7 +12,7 @@ from quarkparsec.replication.moves import states as moving
 from quarkparsec.replication.secondary import Secondary
 from quarkparsec.root.failover.promotions import AskReplica
 from quarkparsec.shard.states import Absent, Joining
-from quarkparsec.wire.moves import Arrived, CopyCaughtUp, EndMove, MoveFailed, PoolClosed
+from quarkparsec.wire.moves import Arrived, CopyCaughtUp, EndMove
 from quarkparsec.wire.replication import Write
 from tests.serializability.violation import require
 from tests.simulation.exploring.shard import SHARD
@@ -158,13 +158,6 @@ class Cluster:
         source = self[move.source]
         if isinstance(now, moving.AwaitingCopy):
             event = moving.Reported(move.target, CopyCaughtUp(SHARD, move.id))
-        elif isinstance(now, moving.AwaitingClosedPool):
-            report = (
-                PoolClosed(SHARD, move.id)
-                if source.is_idle
-                else MoveFailed(SHARD, move.id, "busy")
-            )
-            event = moving.Reported(move.source, report)
         elif isinstance(now, moving.AwaitingArrival):
             self.learn(move.target)
             self.do(move.target, "keep_whole", source.rows)

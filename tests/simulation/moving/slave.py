@@ -1,4 +1,4 @@
-"""A slave in the moving simulation: its two machines, its shards and its copies."""
+"""A slave in the moving simulation: its machine, its shards and its copies."""
 
 from __future__ import annotations
 
@@ -8,7 +8,6 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from quarkparsec.replication.moves import arrival as target_side
-from quarkparsec.replication.moves import departure as source_side
 from quarkparsec.replication.moves.arrival import (
     Arrival,
     Given,
@@ -19,7 +18,6 @@ from quarkparsec.replication.moves.arrival import (
     MasterUp,
     Whole,
 )
-from quarkparsec.replication.moves.departure import Departure, IsClosed
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import ShardId
 from quarkparsec.wire.moves import MoveId
@@ -46,7 +44,7 @@ class SlaveDisk:
 
 
 class Slave:
-    """A slave's two machines, its shards and its copies."""
+    """A slave's machine, its shards and its copies."""
 
     def __init__(self, world: World, name: str, disk: SlaveDisk) -> None:
         self.name: Final = name
@@ -54,16 +52,13 @@ class Slave:
         self.life = 0
         self.is_up = False
         self.open: set[ShardId] = set()
-        self.closed: set[ShardId] = set()
-        """Shards with a closed pool."""
         self.copies: dict[MoveId, Copied] = {}
         self._world: Final = world
 
     def start(self) -> None:
         self.is_up = True
-        self.open, self.closed, self.copies = set(), set(), {}
+        self.open, self.copies = set(), {}
         self.arrival = Arrival(self._decide_on_whole())
-        self.departure = Departure()
         self._later(self._follow)
         self._later(partial(self._world.connect, self.name))
 
@@ -103,7 +98,6 @@ class Slave:
         self.open &= mine
         for shard_id in list(self.disk.shards):
             if shard_id not in mine:
-                self.closed.discard(shard_id)
                 self._later(partial(self._delete, shard_id))
 
     def _open(self) -> None:
@@ -114,9 +108,8 @@ class Slave:
             self.disk.shards.pop(shard_id, None)
 
     def _step(self, event: Any) -> None:
-        for machine in (self.arrival, self.departure):
-            for effect in machine.step(event):
-                self._carry_out(effect)
+        for effect in self.arrival.step(event):
+            self._carry_out(effect)
 
     def _carry_out(self, effect: Any) -> None:
         match effect:
@@ -132,10 +125,6 @@ class Slave:
                 self._later(partial(self._delete_whole, effect))
             case target_side.Adopt():
                 self._later(partial(self._adopt, effect))
-            case source_side.Shut():
-                self._later(partial(self._shut, effect))
-            case source_side.Reopen():
-                self.closed.discard(effect.shard_id)
 
     def _delete_whole(self, effect: target_side.Discard) -> None:
         self.disk.whole.pop((effect.shard_id, effect.move), None)
@@ -161,7 +150,7 @@ class Slave:
         if copied is None:
             return
         source = self._world.slaves[copied.source]
-        if not source.is_up or effect.shard_id not in source.closed:
+        if not source.is_up or effect.shard_id not in source.open:
             self._step(HasFailed(effect.move, "nobody is there"))
             return
         blocks = source.disk.shards[effect.shard_id]
@@ -176,16 +165,6 @@ class Slave:
         if copied is not None:
             self.disk.whole[effect.shard_id, effect.move] = copied.blocks
             self._later(partial(self._step, IsWhole(effect.move)))
-
-    def _shut(self, effect: source_side.Shut) -> None:
-        if self.departure.state != source_side.Closing(effect.shard_id, effect.move):
-            return
-        last = self.disk.shards.get(effect.shard_id, 0)
-        if effect.shard_id not in self.open or block_hash(last) != effect.block_hash:
-            self._step(HasFailed(effect.move, "it isn't at rest"))
-            return
-        self.closed.add(effect.shard_id)
-        self._later(partial(self._step, IsClosed(effect.move)))
 
     def _later(self, act: Callable[[], None]) -> None:
         self._world.do(self.name, self.life, act)

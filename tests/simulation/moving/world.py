@@ -181,7 +181,6 @@ class World:
             mine = set(topology.shards_of(name))
             require(set(slave.disk.shards) == mine == slave.open, f"{name} has other shards")
             require(not slave.disk.whole and not slave.copies, f"{name} keeps a copy")
-            require(not slave.closed, f"{name} keeps a pool closed")
             for shard_id in mine:
                 blocks = slave.disk.shards[shard_id]
                 require(blocks == self.master.disk.blocks[shard_id], "a block is lost")

@@ -237,8 +237,6 @@ class World:
                     self.rearrange(self.topology.left(name))
                 case states.HoldShard(shard_id):
                     self._tell(Held(shard_id, bytes(32)))
-                case states.Tell(name, moves.ClosePool(shard_id, move)):
-                    self._tell(states.Reported(name, moves.PoolClosed(shard_id, move)))
                 case states.Tell(name, moves.CompleteCopy(shard_id, move)):
                     del self.copies[name]
                     self._tell(states.Reported(name, moves.Arrived(shard_id, move)))
