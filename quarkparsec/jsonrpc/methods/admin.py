@@ -6,12 +6,27 @@ from collections.abc import Mapping
 from types import MappingProxyType
 from typing import Any, Final
 
+from msgspec import UNSET
+from msgspec.structs import asdict
+
 from quarkparsec.chain.live_spreading import why_unspreadable
 from quarkparsec.chain.rules import ChainRules, RuleChange
 from quarkparsec.codec import rlp
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
 from quarkparsec.errors import Rejected, answer_of
+from quarkparsec.jsonrpc.answers.admin import (
+    AdminStatus,
+    BlockSize,
+    ChangedRules,
+    Clock,
+    LastSigned,
+    NamedBlock,
+    Pause,
+    Place,
+    Resharded,
+    ShardUsage,
+)
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.network import parse_number
 from quarkparsec.jsonrpc.arguments.rule_change import (
@@ -33,12 +48,10 @@ from quarkparsec.jsonrpc.arguments.scalars import (
 from quarkparsec.jsonrpc.method import Cost, Method
 from quarkparsec.jsonrpc.node import Operator
 from quarkparsec.jsonrpc.views.cluster import (
-    autopilot_view,
-    clock_view,
-    cluster_view,
-    moves_view,
-    places_view,
-    spreading_view,
+    autopilot_state,
+    cluster_state,
+    last_moves,
+    spreadings,
 )
 from quarkparsec.jsonrpc.views.marks import transaction_count
 from quarkparsec.jsonrpc.views.rules import values_view
@@ -56,6 +69,7 @@ from quarkparsec.wire.members import BeginAttesting
 from quarkparsec.wire.network import Appoint, HandOverTo, PauseFollowing, PauseStatus, Resume
 from quarkparsec.wire.operations import (
     AddSlave,
+    ClockStatus,
     ConfirmClock,
     ExemptContract,
     MoveShard,
@@ -75,16 +89,21 @@ LISTED_BLOCKS_MAX: Final = 256
 async def status(operator: Operator) -> dict[str, Any]:
     """The answer of qp_getCluster, the running version, where each process runs, and the shards that are moving."""
     seen = operator.cluster_view()
-    view = cluster_view(operator.chain_id, operator.last_seen_head(), seen, operator.first_rules)
-    places = places_view(seen.cluster_health.processes)
-    moves = moves_view(await operator.operate(ReadMoves()))
-    return {"version": operator.client_version, **view, "places": places, **moves}
+    state = cluster_state(operator.chain_id, operator.last_seen_head(), seen, operator.first_rules)
+    places = {
+        process.name: Place(process.host or None, process.zone or None, process.upkeep.free_bytes)
+        for process in seen.cluster_health.processes
+    }
+    moves = last_moves(await operator.operate(ReadMoves()))
+    return AdminStatus(
+        **asdict(state), **asdict(moves), version=operator.client_version, places=places
+    ).view()
 
 
 async def reshard(operator: Operator, shard_count: int) -> dict[str, str]:
     """Split every shard in two while the cluster is running. Answers once a root block has done it."""
     epoch = await operator.reshard(shard_count)
-    return {"epoch": quantity(epoch), "shardCount": quantity(shard_count)}
+    return Resharded(epoch, shard_count).view()
 
 
 async def change_rules(operator: Operator, wanted: WantedChange) -> dict[str, Any]:
@@ -133,34 +152,32 @@ async def pause(operator: Operator, is_paused: bool) -> dict[str, Any]:
     done = answer_of(
         "the master", await operator.change_producer(PauseFollowing(is_paused)), PauseStatus
     )
-    return {
-        "settled": done.is_settled,
-        "head": {"number": quantity(done.head), "hash": data(done.head_hash)},
-        "signed": [
-            {"address": data(address), "number": quantity(number), "hash": data(block_hash)}
-            for address, number, block_hash in done.signed
-        ],
-    }
+    signed = [
+        LastSigned(number, data(block_hash), data(address))
+        for address, number, block_hash in done.signed
+    ]
+    return Pause(done.is_settled, NamedBlock(done.head, data(done.head_hash)), signed).view()
 
 
 async def get_clock(operator: Operator) -> dict[str, Any]:
     """The master's clock, the chain's time, and a warning if they disagree."""
-    return clock_view(await operator.ask_clock(ReadClock()))
+    return _clock_view(await operator.ask_clock(ReadClock()))
 
 
 async def confirm_clock(operator: Operator, seen_s: int) -> dict[str, Any]:
     """Believe the master's clock. With a time, that is refused unless the clock shows about that time."""
-    return clock_view(await operator.ask_clock(ConfirmClock(1_000 * seen_s or None)))
+    return _clock_view(await operator.ask_clock(ConfirmClock(1_000 * seen_s or None)))
 
 
 def _changed_view(done: RulesChanged) -> dict[str, Any]:
     before, after = (ChainRules.from_item(rlp.decode(each)) for each in (done.before, done.after))
-    return {
-        "atBlock": quantity(done.block),
-        "before": values_view(before),
-        "after": values_view(after),
-        **({"proposal": done.proposal} if done.proposal else {}),
-    }
+    return ChangedRules(
+        done.block, values_view(before), values_view(after), done.proposal or UNSET
+    ).view()
+
+
+def _clock_view(status: ClockStatus) -> dict[str, Any]:
+    return Clock(status.clock_ms // 1_000, status.chain_ms // 1_000, status.warning or None).view()
 
 
 async def move_shard(
@@ -169,7 +186,9 @@ async def move_shard(
     """Start moving a shard to another slave, while it keeps working. A second slave says which replica moves."""
     if instead_of and operator.cluster_view().cluster_health.autopilot is None:
         raise Rejected("this master can only move a shard's leader; leave out the second slave")
-    return moves_view(await operator.operate(MoveShard(ShardId(shard_id), slave, instead_of)))
+    return last_moves(
+        await operator.operate(MoveShard(ShardId(shard_id), slave, instead_of))
+    ).view()
 
 
 async def set_autopilot(
@@ -189,7 +208,8 @@ async def set_autopilot(
     if operator.cluster_view().cluster_health.autopilot is None:
         raise Rejected(NO_AUTOPILOT)
     await operator.operate(SetAutopilot(is_on, max_shards, replace_after_ms, copy_mb_per_s))
-    return autopilot_view(operator.cluster_view().cluster_health.autopilot)
+    autopilot = operator.cluster_view().cluster_health.autopilot
+    return autopilot and autopilot_state(autopilot).view()
 
 
 async def spread_contract(operator: Operator, contract: Recipient) -> dict[str, Any]:
@@ -206,7 +226,7 @@ async def spread_contract(operator: Operator, contract: Recipient) -> dict[str, 
                 f"{data(contract)} stores nothing; if it runs behind a proxy, name the proxy"
             )
         await operator.operate(SpreadContract(contract, account.shard_key))
-    return spreading_view(operator.head(), operator.cluster_view())
+    return spreadings(operator.head(), operator.cluster_view()).view()
 
 
 async def exempt_contract(
@@ -217,7 +237,7 @@ async def exempt_contract(
     if is_exempt and account is not None and account.spread is Spread.STORAGE:
         raise Rejected(f"{data(contract)} is spread already, which can't be undone")
     await operator.operate(ExemptContract(contract, is_exempt))
-    return spreading_view(operator.head(), operator.cluster_view())
+    return spreadings(operator.head(), operator.cluster_view()).view()
 
 
 async def _account_to_spread(operator: Operator, contract: Recipient) -> Account | None:
@@ -230,12 +250,12 @@ async def _account_to_spread(operator: Operator, contract: Recipient) -> Account
 
 async def add_slave(operator: Operator, name: str, host: str, port: int) -> dict[str, Any]:
     """Add a slave that is already running and listening at this host and port."""
-    return moves_view(await operator.operate(AddSlave(name, host, port)))
+    return last_moves(await operator.operate(AddSlave(name, host, port))).view()
 
 
 async def remove_slave(operator: Operator, name: str, host_leaves: bool) -> dict[str, Any]:
     """Start moving a slave's shards to the others, and then remove it. With true, none go to its own host."""
-    return moves_view(await operator.operate(RemoveSlave(name, host_leaves)))
+    return last_moves(await operator.operate(RemoveSlave(name, host_leaves))).view()
 
 
 async def clear_txpool(operator: Operator, sender: Recipient | None) -> str:
@@ -250,13 +270,13 @@ async def get_blocks(operator: Operator, after: int) -> list[dict[str, str | boo
     blocks = await operator.root_blocks([Epoch(each) for each in range(first, head + 1)])
     is_quiet = operator.is_development and not (await operator.settings()).is_logging
     return [
-        {
-            **({"quiet": True} if is_quiet else {}),
-            "number": quantity(block.number),
-            "timestamp": quantity(block.header.timestamp),
-            "transactions": quantity(transaction_count(block)),
-            "gasUsed": quantity(block.header.gas_used),
-        }
+        BlockSize(
+            number=block.number,
+            timestamp=block.header.timestamp,
+            transactions=transaction_count(block),
+            gas_used=block.header.gas_used,
+            quiet=is_quiet or UNSET,
+        ).view()
         for block in blocks
     ]
 
@@ -265,11 +285,7 @@ async def get_load(operator: Operator) -> list[dict[str, str]]:
     """The recent transactions of each shard, and the size of its database."""
     loads = await operator.loads()
     return [
-        {
-            "shardId": quantity(shard_id),
-            "transactions": quantity(load.transactions),
-            "bytes": quantity(load.size_bytes),
-        }
+        ShardUsage(shard_id, load.transactions, load.size_bytes).view()
         for shard_id, load in enumerate(loads)
     ]
 

@@ -6,8 +6,14 @@ from base64 import b64encode
 from typing import Any, Final
 
 from quarkparsec.chain.members.attestations import Certificate
-from quarkparsec.codec.quantities import data, quantity
+from quarkparsec.codec.quantities import data
 from quarkparsec.errors import answer_of
+from quarkparsec.jsonrpc.answers.network import (
+    BlockCertificate,
+    LandmarkSignatures,
+    LaterAttestations,
+    MemberChange,
+)
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.block import Height, Tag, find_block, number_at, parse_height
 from quarkparsec.jsonrpc.arguments.network import parse_attestations, parse_number
@@ -36,7 +42,11 @@ async def get_certificate(node: Node, height: Height) -> dict[str, Any] | None:
         return None
     query = ReadCertificate(0 if height is Tag.FINALIZED else max(1, number))
     found = await node.network.ask_master(query)
-    return _view(node.network.genesis.hash, found.value) if isinstance(found, Encoded) else None
+    return (
+        _certificate(node.network.genesis.hash, found.value).view()
+        if isinstance(found, Encoded)
+        else None
+    )
 
 
 async def get_member_changes(node: Node, skipped: int) -> list[dict[str, Any]]:
@@ -45,10 +55,12 @@ async def get_member_changes(node: Node, skipped: int) -> list[dict[str, Any]]:
         return []
     answer = await node.network.ask_master(ReadQuorumChanges(skipped))
     return [
-        {
-            "block": b64encode(block).decode(),
-            "certificate": _view(node.network.genesis.hash, certificate) if certificate else None,
-        }
+        MemberChange(
+            block=b64encode(block).decode(),
+            certificate=_certificate(node.network.genesis.hash, certificate)
+            if certificate
+            else None,
+        ).view()
         for block, certificate in answer_of("the master", answer, QuorumChanges).changes
     ]
 
@@ -75,7 +87,7 @@ async def exchange_attestations(
         )
         query = ShareAttestations(after, [(each.encode(), signer) for each, signer in signed])
         answer = answer_of("the master", await network.ask_master(query), Attestations)
-    return {"after": quantity(answer.after), "attestations": list(map(data, answer.attestations))}
+    return LaterAttestations(answer.after, list(map(data, answer.attestations))).view()
 
 
 async def exchange_landmark_signatures(
@@ -90,7 +102,7 @@ async def exchange_landmark_signatures(
         )
         query = ShareLandmarkSignatures([(each.encode(), signer) for each, signer in signed])
         answer = answer_of("the master", await network.ask_master(query), Attestations)
-    return {"wanted": quantity(answer.after), "signatures": list(map(data, answer.attestations))}
+    return LandmarkSignatures(answer.after, list(map(data, answer.attestations))).view()
 
 
 async def get_certified_landmarks(
@@ -103,17 +115,17 @@ async def get_certified_landmarks(
     return b64encode(answer_of("the master", found, Encoded).value).decode()
 
 
-def _view(genesis_hash: Hash32, encoded: bytes) -> dict[str, Any]:
+def _certificate(genesis_hash: Hash32, encoded: bytes) -> BlockCertificate:
     certificate = Certificate.decode(encoded)
     since, number, block_hash = certificate.statement
-    return {
-        "number": quantity(number),
-        "hash": data(block_hash),
-        "membersSince": quantity(since),
-        "message": certificate.statement.text(genesis_hash),
-        "signers": [data(each.signer(genesis_hash)) for each in certificate.attestations],
-        "signatures": list(map(data, certificate.signatures)),
-    }
+    return BlockCertificate(
+        number=number,
+        hash=data(block_hash),
+        members_since=since,
+        message=certificate.statement.text(genesis_hash),
+        signers=[data(each.signer(genesis_hash)) for each in certificate.attestations],
+        signatures=list(map(data, certificate.signatures)),
+    )
 
 
 METHODS: Final = (

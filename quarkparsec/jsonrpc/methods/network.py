@@ -10,8 +10,9 @@ from typing import Any, Final
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.rules import upgrade_advice
 from quarkparsec.chain.signed import BlockSignature
-from quarkparsec.codec.quantities import data, quantity
+from quarkparsec.codec.quantities import data
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable, answer_of
+from quarkparsec.jsonrpc.answers.network import SignedBlocks, StateRows
 from quarkparsec.jsonrpc.arguments.argument import REQUIRED, Argument
 from quarkparsec.jsonrpc.arguments.network import (
     parse_base64,
@@ -87,16 +88,16 @@ async def get_signed_blocks(
     if revision is not None and not is_other:
         await _check_knows(node, Epoch(first), revision)
     hops, tenure = _hops(node), node.network.status.tenure
-    return {
-        "genesisHash": data(node.network.genesis.hash),
-        "head": quantity(max(0, head)),
-        "hops": None if hops is None else quantity(hops),
-        "isOther": is_other,
-        "size": quantity(len(packed)),
-        "syncing": node.network.status.is_syncing,
-        "batch": _text(packed[offset : offset + BATCH_PART_BYTES]),
-        "tenure": tenure and data(tenure.last_hash),
-    }
+    return SignedBlocks(
+        genesis_hash=data(node.network.genesis.hash),
+        head=max(0, head),
+        hops=hops,
+        is_other=is_other,
+        size=len(packed),
+        syncing=node.network.status.is_syncing,
+        batch=_text(packed[offset : offset + BATCH_PART_BYTES]),
+        tenure=data(tenure.last_hash) if tenure else None,
+    ).view()
 
 
 async def get_tenure(node: Node, known: bytes) -> list[str]:
@@ -142,10 +143,8 @@ async def get_state(node: Node, number: int, shard_id: int, start: bytes) -> dic
     if shard_id >= block.shard_count:
         raise invalid_params(f"no such shard: there are {block.shard_count}")
     rows, rest = await _state_page(node, block, ShardId(shard_id), start)
-    return {
-        "rows": await node.render_view(len(rows), lambda: _text(pack_rows(rows))),
-        "next": data(rest),
-    }
+    packed = await node.render_view(len(rows), lambda: _text(pack_rows(rows)))
+    return StateRows(packed, data(rest)).view()
 
 
 async def get_arrivals(node: Node, after: Mapping[str, int]) -> dict[str, Any]:

@@ -9,7 +9,8 @@ from __future__ import annotations
 from typing import Any, Final
 
 from quarkparsec.chain.creation import KeyChoice, network_key, random_key
-from quarkparsec.codec.quantities import quantity
+from quarkparsec.codec.quantities import data, quantity
+from quarkparsec.jsonrpc.answers.qp import AddressPlace, IndexStatus, KeyPlace
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.block import (
     BLOCK,
@@ -30,12 +31,7 @@ from quarkparsec.jsonrpc.arguments.scalars import (
 from quarkparsec.jsonrpc.method import Client, Cost, Method
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.rpc_error import invalid_params
-from quarkparsec.jsonrpc.views.cluster import (
-    address_view,
-    cluster_view,
-    shard_block_view,
-    shard_key_view,
-)
+from quarkparsec.jsonrpc.views.cluster import cluster_state, shard_block_view
 from quarkparsec.jsonrpc.views.load import load_view
 from quarkparsec.jsonrpc.views.rules import rules_view
 from quarkparsec.jsonrpc.views.status import pending_view, ticket_view
@@ -43,15 +39,15 @@ from quarkparsec.root.load.advice import unknown
 from quarkparsec.shard.queries.accounts import ReadAccount, ReadPendingNonce
 from quarkparsec.shard.queries.blocks import MinedTransaction, ReadBlock, ReadIndexProgress
 from quarkparsec.state.account import Spread
-from quarkparsec.types import Address, Hash32, Recipient, ShardId, home_key
+from quarkparsec.types import Address, Hash32, Recipient, ShardId, home_key, shard_of
 from quarkparsec.wire.load import Limit, LoadReport
 
 
 async def get_cluster(node: Node) -> dict[str, Any]:
     """The shards and slaves, and the progress of each shard."""
-    return cluster_view(
+    return cluster_state(
         node.cluster_id, node.last_seen_head(), node.cluster_view(), node.first_rules
-    )
+    ).view()
 
 
 async def get_index_status(node: Node) -> dict[str, Any]:
@@ -60,12 +56,12 @@ async def get_index_status(node: Node) -> dict[str, Any]:
     found = await node.request_all([ReadIndexProgress(each) for each in shards])
     percent, untraced = min(each.percent for each in found), sum(each.untraced for each in found)
     is_enabled = not node.limits.is_index_disabled
-    return {
-        "enabled": is_enabled,
-        "complete": is_enabled and percent == 100 and not untraced,
-        "percent": quantity(percent if is_enabled else 0),
-        "untracedBlocks": quantity(untraced),
-    }
+    return IndexStatus(
+        enabled=is_enabled,
+        complete=is_enabled and percent == 100 and not untraced,
+        percent=percent if is_enabled else 0,
+        untraced_blocks=untraced,
+    ).view()
 
 
 async def get_load(node: Node) -> dict[str, Any]:
@@ -75,8 +71,8 @@ async def get_load(node: Node) -> dict[str, Any]:
     elif node.network.status.follows:
         reason = "it follows another cluster, so ask the producer, which measures the calls"
     else:
-        return load_view(await node.load_report())
-    return load_view(LoadReport(Limit.UNKNOWN, unknown(reason)))
+        return load_view(await node.load_report()).view()
+    return load_view(LoadReport(Limit.UNKNOWN, unknown(reason))).view()
 
 
 async def get_shard_block(node: Node, shard_id: int, height: Height) -> dict[str, Any] | None:
@@ -118,7 +114,9 @@ async def get_transaction_count(node: Node, address: Address, block: BlockRefere
 
 async def get_address(node: Node, recipient: Recipient) -> dict[str, str]:
     """The address where a recipient lives: a contract under its own key, a user at home."""
-    return address_view(await node.address(recipient), node.head().shard_count)
+    address = await node.address(recipient)
+    shard_id = shard_of(address.shard_key, node.head().shard_count)
+    return AddressPlace(address.shard_key, shard_id, data(address.encode())).view()
 
 
 async def get_spreading(node: Node, recipient: Recipient) -> str:
@@ -143,7 +141,7 @@ async def choose_key(
         )
     else:
         key = home_key(recipient)
-    return shard_key_view(key, node.head().shard_count)
+    return KeyPlace(key, shard_of(key, node.head().shard_count)).view()
 
 
 async def get_ticket(node: Node, transaction_hash: Hash32) -> dict[str, Any] | None:

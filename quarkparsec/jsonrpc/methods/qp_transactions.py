@@ -44,10 +44,10 @@ async def get_transaction_status(node: Node, wanted: Hash32) -> dict[str, Any] |
         return None
     block = await find_block(node, status.epoch) if status.stage is Stage.COMMITTED else None
     if block is None:
-        return status_view(status, None, None)
+        return status_view(status, None, None).view()
     return status_view(
         status, mark(block), index_of(block, status.shard_id, status.transaction_index)
-    )
+    ).view()
 
 
 async def get_logs_by_fingerprint(

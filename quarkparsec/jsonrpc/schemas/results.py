@@ -6,6 +6,15 @@ from collections.abc import Mapping
 from types import MappingProxyType
 from typing import Final
 
+from quarkparsec.jsonrpc.answers.network import (
+    BlockCertificate,
+    LandmarkSignatures,
+    LaterAttestations,
+    MemberChange,
+    SignedBlocks,
+    StateRows,
+)
+from quarkparsec.jsonrpc.answers.qp import AddressPlace, Course, IndexStatus, KeyPlace, Load
 from quarkparsec.jsonrpc.schemas.chain import (
     BLOCK,
     BLOCK_FIELDS,
@@ -18,19 +27,7 @@ from quarkparsec.jsonrpc.schemas.chain import (
     TRANSACTION,
     UNSIGNED_TRANSACTION,
 )
-from quarkparsec.jsonrpc.schemas.cluster import (
-    ACKNOWLEDGEMENT,
-    CERTIFICATE,
-    CLUSTER,
-    EXECUTION,
-    LOAD,
-    PLACE,
-    SHARD_BLOCK,
-    SHARD_KEY,
-    SIGNED_BLOCKS,
-    STATUS,
-    TICKET,
-)
+from quarkparsec.jsonrpc.schemas.cluster import ACKNOWLEDGEMENT, EXECUTION, SHARD_BLOCK, TICKET
 from quarkparsec.jsonrpc.schemas.notation import (
     ANYTHING,
     BOOLEAN,
@@ -43,6 +40,7 @@ from quarkparsec.jsonrpc.schemas.notation import (
     TEXT,
     Schema,
     any_of,
+    component,
     list_of,
     map_of,
     or_null,
@@ -126,10 +124,6 @@ ACCOUNT_PAGE: Final = record(
         "lastPage": BOOLEAN,
         "internalCalls": BOOLEAN,
     }
-)
-
-INDEX_STATUS: Final = record(
-    {"enabled": BOOLEAN, "complete": BOOLEAN, "percent": QUANTITY, "untracedBlocks": QUANTITY}
 )
 
 CREATOR: Final = record({"hash": HASH, "creator": RECIPIENT})
@@ -231,35 +225,33 @@ RESULTS: Final[Mapping[str, Schema]] = MappingProxyType(
         "erigon_getHeaderByNumber": or_null(record(HEADER)),
         "qp_subscribe": QUANTITY,
         "qp_unsubscribe": BOOLEAN,
-        "qp_getCluster": CLUSTER,
-        "qp_getIndexStatus": INDEX_STATUS,
-        "qp_getLoad": LOAD,
+        "qp_getCluster": component("Cluster"),
+        "qp_getIndexStatus": IndexStatus.schema(),
+        "qp_getLoad": Load.schema(),
         "qp_getShardBlock": or_null(SHARD_BLOCK),
         "qp_getRules": or_null(RULES),
         "qp_getBalance": QUANTITY,
         "qp_getTransactionCount": QUANTITY,
-        "qp_getAddress": PLACE,
+        "qp_getAddress": AddressPlace.schema(),
         "qp_getSpreading": word("nothing", "storage", "creations"),
         "qp_getTicket": or_null(TICKET),
-        "qp_chooseKey": SHARD_KEY,
+        "qp_chooseKey": KeyPlace.schema(),
         "qp_sendRawTransaction": ACKNOWLEDGEMENT,
-        "qp_getTransactionStatus": or_null(STATUS),
+        "qp_getTransactionStatus": or_null(Course.schema()),
         "qp_getLogsByFingerprint": or_null(EXECUTION),
-        "qp_getSignedBlocks": SIGNED_BLOCKS,
+        "qp_getSignedBlocks": SignedBlocks.schema(),
         "qp_getSignedRoot": or_null(TEXT),
         "qp_getProducers": list_of(TEXT),
         "qp_getTenure": list_of(TEXT),
         "qp_showSuccession": BOOLEAN,
-        "qp_getCertificate": or_null(CERTIFICATE),
-        "qp_getMemberChanges": list_of(
-            record({"block": TEXT, "certificate": or_null(CERTIFICATE)})
-        ),
+        "qp_getCertificate": or_null(BlockCertificate.schema()),
+        "qp_getMemberChanges": list_of(MemberChange.schema()),
         "qp_getRootBlock": or_null(TEXT),
-        "qp_exchangeAttestations": record({"after": QUANTITY, "attestations": list_of(DATA)}),
-        "qp_exchangeLandmarkSignatures": record({"wanted": QUANTITY, "signatures": list_of(DATA)}),
+        "qp_exchangeAttestations": LaterAttestations.schema(),
+        "qp_exchangeLandmarkSignatures": LandmarkSignatures.schema(),
         "qp_getCertifiedLandmarks": or_null(TEXT),
         "qp_getLandmarks": TEXT,
-        "qp_getState": record({"rows": TEXT, "next": DATA}),
+        "qp_getState": StateRows.schema(),
         "qp_getArrivals": record({"transactions": list_of(TEXT), "place": map_of(INTEGER)}),
     }
 )

@@ -6,12 +6,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any
+from typing import Any, Literal
 
 from quarkparsec.chain.block import RootBlock, ShardBlock
 from quarkparsec.chain.legs import ExecutionLeg, Legs, TicketLeg
 from quarkparsec.chain.serial_order import SerialPosition
 from quarkparsec.codec.quantities import data, quantity
+from quarkparsec.jsonrpc.answers.qp import Course, SerialPlace
 from quarkparsec.jsonrpc.node import Acknowledged, TransactionStatus
 from quarkparsec.jsonrpc.views.receipt import mined_receipt_view
 from quarkparsec.maintenance.migration.blocks import old_leg_views
@@ -31,21 +32,19 @@ def acknowledgement_view(acknowledged: Acknowledged) -> dict[str, str]:
     }
 
 
-def status_view(
-    status: TransactionStatus, block: BlockMark | None, index: int | None
-) -> dict[str, Any]:
+def status_view(status: TransactionStatus, block: BlockMark | None, index: int | None) -> Course:
     """A status. Once the transaction is committed, `block` and `index` are its position in the cluster's block."""
     fingerprint = status.fingerprint
-    return {
-        "stage": _stage(status.stage),
-        "shardId": quantity(status.shard_id),
-        "epoch": quantity(status.epoch),
-        "pool": _pool(status),
-        "reason": status.reason or None,
-        "fingerprint": None if fingerprint is None else fingerprint_view(fingerprint),
-        "blockHash": None if block is None else block.hash,
-        "transactionIndex": None if index is None else quantity(index),
-    }
+    return Course(
+        stage=_stage(status.stage),
+        shard_id=status.shard_id,
+        epoch=status.epoch,
+        pool=_pool(status),
+        reason=status.reason or None,
+        fingerprint=None if fingerprint is None else SerialPlace(*fingerprint),
+        block_hash=None if block is None else block.hash,
+        transaction_index=index,
+    )
 
 
 def _stage(stage: Stage) -> str:
@@ -53,7 +52,7 @@ def _stage(stage: Stage) -> str:
     return stage.name.lower()
 
 
-def _pool(status: TransactionStatus) -> str | None:
+def _pool(status: TransactionStatus) -> Literal["pending", "queued"] | None:
     """The part of the pool where the transaction waits, if it does."""
     if status.stage is not Stage.ADMITTED:
         return None
@@ -62,8 +61,7 @@ def _pool(status: TransactionStatus) -> str | None:
 
 def fingerprint_view(fingerprint: Fingerprint) -> dict[str, str]:
     """A fingerprint. arguments/fingerprint.py reads the same format."""
-    epoch, lane, n = fingerprint
-    return {"epoch": quantity(epoch), "lane": quantity(lane), "n": quantity(n)}
+    return SerialPlace(*fingerprint).view()
 
 
 def execution_view(
