@@ -12,6 +12,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Sequence
 from copy import copy
+from difflib import get_close_matches
 from textwrap import indent
 from typing import Any, Final
 
@@ -146,6 +147,17 @@ class Command(click.Command):
 
 class Group(Command, click.Group):
     """A command with subcommands, which end in the same way."""
+
+    def resolve_command(
+        self, ctx: click.Context, args: list[str]
+    ) -> tuple[str | None, click.Command | None, list[str]]:
+        name = args[0]
+        is_mistyped = not ctx.resilient_parsing and self.get_command(ctx, name) is None
+        if is_mistyped and (
+            similar := get_close_matches(name.lower(), self.list_commands(ctx), n=2, cutoff=0.7)
+        ):
+            ctx.fail(f"No such command {name!r}. Did you mean {' or '.join(map(repr, similar))}?")
+        return super().resolve_command(ctx, args)
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         self.format_commands(ctx, formatter)

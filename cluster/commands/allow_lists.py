@@ -17,6 +17,7 @@ from quarkparsec.codec.quantities import data
 from quarkparsec.codec.text import as_utf8
 from quarkparsec.crypto.checksum import with_checksum
 from quarkparsec.errors import InvalidInput
+from quarkparsec.jsonrpc.answers.admin import ChangedRules
 from quarkparsec.types import Epoch, Recipient
 
 EVERYBODY: Final = "everybody"
@@ -101,15 +102,15 @@ def deployer_notes(senders: Collection[str], deployers: Collection[str]) -> list
     ]
 
 
-def later_edits(plan: Mapping[str, Any], upcoming: Sequence[Mapping[str, Any]]) -> list[str]:
+def later_edits(plan: ChangedRules, upcoming: Sequence[Mapping[str, Any]]) -> list[str]:
     """A note for each scheduled list that a change edits, too. `plan` is the answer to its dry run."""
 
     def accounts(listed: Iterable[str]) -> frozenset[Recipient]:
         return frozenset(Recipient(bytes.fromhex(each[2:])) for each in listed)
 
-    block, notes = Epoch(int(plan["atBlock"], 16)), []
+    block, notes = Epoch(plan.at_block), []
     for field, name in zip(("senders", "deployers", "deniedSenders"), LISTS, strict=True):
-        old, new = (accounts(plan[each].get(field, ())) for each in ("before", "after"))
+        old, new = (accounts(rules.get(field, ())) for rules in (plan.before, plan.after))
         lists = {
             Epoch(int(it["atBlock"], 16)): accounts(it[field]) for it in upcoming if field in it
         }

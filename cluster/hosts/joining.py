@@ -28,13 +28,16 @@ from cluster.configuration.cluster_file import (
 from cluster.disk.durable import delete_file, write_file
 from cluster.etcd.certificates import certified_name
 from cluster.hosts.presence import (
-    check_releases,
+    check_master_is_heard,
     check_runs,
     host_of,
 )
 from cluster.hosts.roster_follower import RosterFollower
 from cluster.limits import HOST_CHANGE_MS, REPORT_MS
-from cluster.local.directory.admin_port import admin_client, ask_admin
+from cluster.local.directory.admin_port import (
+    admin_client,
+    ask_status,
+)
 from cluster.local.directory.hosts import address_of, address_towards, is_ours
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.ports import check_can_listen
@@ -94,13 +97,13 @@ async def add_slaves(directory: DataDirectory) -> bool:
 
 
 def _record(directory: DataDirectory, follower: RosterFollower, new: NewHost) -> None:
-    config, view = follower.config, ask_admin(directory.path, "admin_status")
-    check_releases(view)
+    config, view = follower.config, ask_status(directory.path)
+    check_master_is_heard(view)
     own = own_address(config, new.address)
-    if there := [each["name"] for each in view["processes"] if host_of(view, each) == own]:
+    if there := [each.name for each in view.processes if host_of(view, each) == own]:
         raise Rejected(f"{own} has {there[0]} already; run quarkparsec retire-host {own} first")
-    used = [process["name"] for process in view["processes"]] + follower.used_names
-    change = new_processes(config, own, new, len(view["shards"]), used)
+    used = [process.name for process in view.processes] + follower.used_names
+    change = new_processes(config, own, new, len(view.shards), used)
     for process in (*change.slaves, *change.gateways):
         check_can_listen(process)
     roster = follower.roster.changed(config, {}, change)

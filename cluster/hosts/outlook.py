@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from typing import Any, Final
+from typing import Final
 
 from cluster.configuration.cluster_file import ClusterConfig
-from cluster.hosts.presence import addressed_topology
+from cluster.hosts.survey import addressed_topology, survey_of
 from cluster.master.consensus.roster import Roster, is_placed_by_planner
+from quarkparsec.jsonrpc.answers.admin import AdminStatus, ShardUsage
 from quarkparsec.replication.placement.control_plane import Member
 from quarkparsec.replication.placement.forecast import Cluster, Forecast
-from quarkparsec.replication.placement.survey import Survey
 from quarkparsec.root.survival import survival_text
 from quarkparsec.types import ShardId
 
@@ -19,29 +19,22 @@ ATTACHED: Final = ("leading", "following")
 """The states of a replica that counts for its quorum."""
 
 
-def cluster_of(config: ClusterConfig, roster: Roster, view: Any, loads: Any) -> Cluster:
+def cluster_of(
+    config: ClusterConfig, roster: Roster, view: AdminStatus, loads: Sequence[ShardUsage]
+) -> Cluster:
     """The cluster in the answers to `admin_status` and `admin_getLoad`. `config` has `roster` applied."""
     topology, control = addressed_topology(view), roster.control_plane(config)
     working = {
-        process["name"]
-        for process in view["processes"]
-        if not (process["awaySince"] or process.get("fault"))
+        process.name for process in view.processes if not (process.away_since or process.fault)
     }
-    places = {name: view["places"][name] for name in working}
-    survey = Survey(
-        topology,
-        sizes_bytes={ShardId(index): int(load["bytes"], 16) for index, load in enumerate(loads)},
-        free_bytes={
-            slave.host: int(free, 16)
-            for slave in topology.slaves
-            if (free := places.get(slave.name, {}).get("freeBytes"))
-        },
-        away={slave.name for slave in topology.slaves} - working,
+    away = {slave.name for slave in topology.slaves} - working
+    survey = replace(
+        survey_of(view, loads, topology, away),
         detached={
-            (ShardId(index), replica["name"])
-            for index, shard in enumerate(view["shards"])
-            for replica in shard["replicas"]
-            if replica["state"] not in ATTACHED
+            (ShardId(index), replica.name)
+            for index, shard in enumerate(view.shards)
+            for replica in shard.replicas
+            if replica.state not in ATTACHED
         },
         leaving={slave.name for slave in topology.slaves if slave.host in roster.wishes.leaving},
     )

@@ -6,12 +6,15 @@ import asyncio
 import re
 import time
 from collections.abc import Awaitable, Callable
-from typing import Any, Final
+from typing import Final
 
 from cluster.access.rpc_client import RpcClient
 from cluster.limits import HOST_CHANGE_MS, REPORT_MS
+from cluster.local.directory.admin_port import read_status
 from cluster.runtime.driver import now_ms
 from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.jsonrpc.answers.admin import AdminStatus, ShardMove
+from quarkparsec.jsonrpc.answers.cluster import AutopilotAction
 from quarkparsec.wire.moves import MoveStage
 
 STANDSTILL_MS: Final = 2 * HOST_CHANGE_MS
@@ -33,25 +36,23 @@ class Progress:
         """What the planner waits for, if that is known."""
         self._say: Final = say
         self._began_s: Final = int(time.time())
-        self._shown: set[tuple[str, str, str | None]] | None = None
-        self._moves: Any = None
+        self._shown: list[AutopilotAction] | None = None
+        self._moves: list[ShardMove] = []
         self._next_copy_line_ms = now_ms() + COPY_LINE_MS
 
-    def show(self, view: Any) -> None:
+    def show(self, view: AdminStatus) -> None:
         """Say what is new in an answer to `admin_status`."""
-        autopilot = view.get("autopilot") or {"steps": [], "waiting": None}
-        steps = {
-            (step["time"], step["action"], step["error"]): step for step in autopilot["steps"]
-        }
+        steps = view.autopilot.steps if view.autopilot else []
         if self._shown is None:
-            self._shown = {key for key in steps if int(key[0], 16) < self._began_s}
-        for key in [key for key in steps if key not in self._shown]:
-            action, error = with_addresses(key[1], view), key[2]
-            self._say(f"Could not {action}: {error}" if error else f"Step: {action}")
-            self._shown.add(key)
-            self.advanced_ms = self.advanced_ms if error else now_ms()
-        self._show_copies(view["moves"])
-        self.wait_for(autopilot["waiting"] or "")
+            self._shown = [step for step in steps if step.time < self._began_s]
+        for step in steps:
+            if step not in self._shown:
+                action = with_addresses(step.action, view)
+                self._say(f"Could not {action}: {step.error}" if step.error else f"Step: {action}")
+                self._shown.append(step)
+                self.advanced_ms = self.advanced_ms if step.error else now_ms()
+        self._show_copies(view.moves)
+        self.wait_for((view.autopilot and view.autopilot.waiting) or "")
 
     def wait_for(self, reason: str) -> None:
         """Say what is waited for, unless only a countdown in it has changed."""
@@ -59,8 +60,8 @@ class Progress:
             self._say(f"Waiting: {reason}")
         self.waiting = reason
 
-    def _show_copies(self, moves: Any) -> None:
-        copies = [move for move in moves if move["stage"] not in OVER]
+    def _show_copies(self, moves: list[ShardMove]) -> None:
+        copies = [move for move in moves if move.stage not in OVER]
         if copies and moves != self._moves:
             self.advanced_ms = now_ms()
         self._moves = moves
@@ -68,15 +69,14 @@ class Progress:
             return
         self._next_copy_line_ms = now_ms() + COPY_LINE_MS
         for move in copies:
-            done, total = (int(move[field], 16) // 2**20 for field in ("bytes", "totalBytes"))
-            shard_id = int(move["shardId"], 16)
+            done, total = move.size_bytes // 2**20, move.total_bytes // 2**20
             self._say(
-                f"Shard {shard_id} to {move['to']}: {move['stage']}, {done:,} of about {total:,} MB"
+                f"Shard {move.shard_id} to {move.target}: {move.stage}, {done:,} of about {total:,} MB"
             )
 
 
 async def watch(
-    admin: RpcClient, progress: Progress, is_granted: Callable[[Any], Awaitable[bool]]
+    admin: RpcClient, progress: Progress, is_granted: Callable[[AdminStatus], Awaitable[bool]]
 ) -> None:
     """Show the `progress` until `is_granted` holds for an answer to `admin_status`.
 
@@ -84,7 +84,7 @@ async def watch(
     """
     while now_ms() < progress.advanced_ms + STANDSTILL_MS:
         try:
-            progress.show(view := await admin.call("admin_status"))
+            progress.show(view := await read_status(admin))
             if await is_granted(view):
                 return
         except Unavailable as error:
@@ -93,12 +93,12 @@ async def watch(
     raise Rejected(f"nothing moves: {progress.waiting or 'run quarkparsec status'}")
 
 
-def with_addresses(text: str, view: Any) -> str:
+def with_addresses(text: str, view: AdminStatus) -> str:
     """Add the addresses from `admin_status` to a text of the planner, which names hosts after their slaves."""
 
     def named(found: re.Match[str]) -> str:
-        host = view.get("places", {}).get(found[1], {}).get("host")
-        return f"{found[0]} ({host})" if host else found[0]
+        place = view.places.get(found[1])
+        return f"{found[0]} ({place.host})" if place and place.host else found[0]
 
     return re.sub(r"the host of ([^\s,]+)", named, text)
 

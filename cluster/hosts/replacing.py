@@ -35,13 +35,15 @@ from cluster.hosts.joining import NewHost, own_address, processes_here
 from cluster.hosts.outlook import cluster_of, warnings
 from cluster.hosts.roster_follower import RosterFollower
 from cluster.limits import HOST_CHANGE_MS, REPORT_MS, SILENCE_MS
-from cluster.local.directory.admin_port import ask_admin
+from cluster.local.directory.admin_port import ask_admin, ask_status
 from cluster.local.directory.hosts import answers, is_ours
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.own_urls import public_url
 from cluster.master.consensus.roster import Change, Roster, is_placed_by_planner
 from cluster.runtime.driver import now_ms
 from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected, Unavailable
+from quarkparsec.jsonrpc.answers.admin import ShardUsage
+from quarkparsec.jsonrpc.answers.cluster import ClusterState
 from quarkparsec.replication.placement.forecast import of_replacement
 
 NOTICED_MS: Final = 20_000
@@ -125,10 +127,8 @@ def _checked_address(folder: Path, config: ClusterConfig, lost: str, new: NewHos
 def _warnings(folder: Path, follower: RosterFollower, lost: str, zone: str | None) -> list[str]:
     """Return what this machine's disk and zone would cost. A cluster that can't tell must be mended all the same."""
     with suppress(QuarkparsecError):
-        view = ask_admin(folder, "admin_status")
-        if not view.get("autopilot"):  # release 0.9.0 doesn't say where its slaves are
-            return []
-        loads = ask_admin(folder, "admin_getLoad")
+        view = ask_status(folder)
+        loads = [*map(ShardUsage.read, ask_admin(folder, "admin_getLoad"))]
         cluster = cluster_of(follower.config, follower.roster, view, loads)
         forecast = of_replacement(cluster, lost, zone, free_bytes(folder))
         return [line.replace(lost, "this machine") for line in warnings(forecast)]
@@ -170,8 +170,8 @@ async def _heard(gateways: Iterable[RpcClient], names: Collection[str]) -> list[
     for gateway in gateways:
         with suppress(QuarkparsecError, TimeoutError):
             async with asyncio.timeout(SILENCE_MS / 1000):
-                view = await gateway.call("qp_getCluster")
-            if not view["trouble"]:
-                there = (each["name"] for each in view["processes"] if not each["awaySince"])
+                view = ClusterState.read(await gateway.call("qp_getCluster"))
+            if not view.trouble:
+                there = (each.name for each in view.processes if not each.away_since)
                 return [name for name in there if name in names]
     return []

@@ -29,7 +29,7 @@ from cluster.hosts.roster_follower import RosterFollower
 from cluster.hosts.stand_in import stand_in
 from cluster.limits import REPORT_MS
 from cluster.local.console.banner import banner
-from cluster.local.directory.admin_port import admin_client
+from cluster.local.directory.admin_port import admin_client, read_status
 from cluster.local.directory.hosts import is_ours, loopback_names, names_here
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.own_urls import public_url
@@ -267,7 +267,7 @@ async def _show_joining(console: Console, host: Host, admin: RpcClient) -> None:
     progress = Progress(partial(console.print, markup=False, highlight=False))
     while host.address in host.follower.roster.wishes.joining:
         with suppress(QuarkparsecError):
-            progress.show(await admin.call("admin_status"))
+            progress.show(await read_status(admin))
         await asyncio.sleep(REPORT_MS / 1000)
 
 
@@ -300,5 +300,6 @@ async def _tell(console: Console, host: Host, *, has_run: bool) -> None:
             said = missing
         tasks.create_task(watch(console, directory, has_others=True))
         await readiness.wait(math.inf)
-        for line in banner(host.config, directory, readiness.cluster or {}, {}):
+        status = readiness.cluster or await read_status(admin)
+        for line in banner(host.config, directory, status, {}):
             console.print(line, soft_wrap=True, highlight=False, markup=False)

@@ -9,7 +9,6 @@ import asyncio
 from collections.abc import Mapping
 from contextlib import closing, suppress
 from dataclasses import replace
-from typing import Any
 
 from cluster.access.rpc_client import RpcClient
 from cluster.bus.address_book import hosts_of
@@ -17,8 +16,10 @@ from cluster.bus.identity import Identity
 from cluster.configuration.cluster_file import ClusterConfig, Endpoint
 from cluster.hosts.presence import grants_wishes, has_earlier_release
 from cluster.limits import REPORT_MS
+from cluster.local.directory.admin_port import read_status
 from cluster.master.control_plane import MasterControlPlane
 from quarkparsec.errors import QuarkparsecError
+from quarkparsec.jsonrpc.answers.admin import AdminStatus
 from quarkparsec.replication.placement.control_plane import MembershipChange, RosterChange
 from quarkparsec.replication.placement.control_planner import Circumstances, next_change
 from quarkparsec.replication.placement.survey import Survey
@@ -50,8 +51,8 @@ async def stand_in(identity: Identity, admin: RpcClient, host: str) -> None:
     with closing(MasterControlPlane(identity, hearsay, lambda: REPORT_MS)) as control_plane:
         while True:
             with suppress(QuarkparsecError, OSError):  # the next look decides anew
-                view = await admin.call("admin_status")
-                is_known = view["processes"] and not view["trouble"]
+                view = await read_status(admin)
+                is_known = view.processes and not view.trouble
                 if is_known and not has_earlier_release(view):
                     return
                 if is_known and not grants_wishes(view):
@@ -60,15 +61,13 @@ async def stand_in(identity: Identity, admin: RpcClient, host: str) -> None:
 
 
 async def _look(
-    control_plane: MasterControlPlane, hearsay: _Hearsay, view: Any, host: str
+    control_plane: MasterControlPlane, hearsay: _Hearsay, view: AdminStatus, host: str
 ) -> None:
-    hearsay.working = {
-        process["name"] for process in view["processes"] if not process["awaySince"]
-    }
+    hearsay.working = {process.name for process in view.processes if not process.away_since}
     control = await control_plane.read()
     if host not in control.launchers or (control.learner and control.learner.host != host):
         return
-    reached = {slave["name"] for slave in view["slaves"] if slave["connected"]}
+    reached = {slave.name for slave in view.slaves if slave.connected}
     slaves = tuple(place for place in hearsay.config.places() if place.name in reached)
     control = replace(control, launchers={host: control.launchers[host]}, wishes=Wishes())
     idle = {*control.masters, *control.members} - hearsay.working

@@ -38,9 +38,9 @@ from cluster.disk.faults import shortage
 from cluster.disk.own_files import delete_all, process_paths
 from cluster.limits import REQUEST_TIMEOUT_MS
 from cluster.local.console.banner import banner, known_keys
-from cluster.local.console.block_lines import Block, follow_blocks
-from cluster.local.console.troubles import Troubles, View
-from cluster.local.directory.admin_port import admin_client
+from cluster.local.console.block_lines import follow_blocks
+from cluster.local.console.troubles import Troubles
+from cluster.local.directory.admin_port import admin_client, read_status
 from cluster.local.directory.etcd_member import check_installed, etcd_member_names
 from cluster.local.directory.layout import DataDirectory, Options, Plan, check_options
 from cluster.local.directory.own_urls import public_url
@@ -73,6 +73,7 @@ from cluster.runtime.logs import LogOptions
 from cluster.runtime.signals import stop_signal
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import Incompatible, InvalidInput, Rejected, Unavailable
+from quarkparsec.jsonrpc.answers.admin import AdminStatus, BlockSize
 
 
 @click.command(
@@ -357,7 +358,7 @@ async def _announce(
                 f"{missing} after {timeout_s:g} s. See the logs in {directory.logs}, "
                 f"or allow more time with --start-timeout-s"
             )
-        known = {slave["name"] for slave in readiness.cluster["slaves"]}
+        known = {slave.name for slave in readiness.cluster.slaves}
         for slave in config.slaves:
             if slave.name not in known:  # more replicas need more slaves
                 await add_slave(admin, slave, timeout_s, lambda: watchdog.progress.advanced_s)
@@ -369,7 +370,7 @@ async def _announce(
         if missing:
             warning = f"Warning: {missing}. See the logs in {directory.logs}"
             console.print(warning, style="yellow", markup=False, soft_wrap=True)
-        return int(readiness.cluster["epoch"], 16)
+        return readiness.cluster.epoch
 
 
 async def _announce_follower(
@@ -398,14 +399,12 @@ async def watch(
     """
     async with admin_client(directory.path) as admin:
 
-        async def look() -> View | None:
+        async def look() -> AdminStatus | str | None:
             try:
                 async with asyncio.timeout(REQUEST_TIMEOUT_MS / 1000):
-                    view: View = await admin.call("admin_status")
-                    return view
+                    return await read_status(admin)
             except (Rejected, Unavailable, TimeoutError) as error:
-                reason = shortage(directory.path) or (str(error) if has_others else "")
-                return {"trouble": reason, "shards": [], "processes": []} if reason else None
+                return shortage(directory.path) or (str(error) if has_others else None)
 
         await Troubles(console, directory.path, prefix).follow(look)
 
@@ -420,21 +419,20 @@ async def show_blocks(console: Console, directory: DataDirectory, head: int) -> 
         async def read_heads() -> tuple[int, int] | None:
             nonlocal head
             try:
-                view = await admin.call("admin_status")
+                view = await read_status(admin)
             except (Rejected, Unavailable):
                 return head, head
-            network = view["network"]
-            if network["role"] == "follower":
-                head = int(view["epoch"], 16)
-            is_unheard = all(each["trouble"] for each in network["sources"])
-            is_behind = network["role"] == "follower" and (network["syncing"] or is_unheard)
-            return (head, head + int(network["lag"], 16)) if is_behind else None
+            network = view.network
+            if network.role == "follower":
+                head = view.epoch
+            is_unheard = all(each.trouble for each in network.sources)
+            is_behind = network.role == "follower" and (network.syncing or is_unheard)
+            return (head, head + network.lag) if is_behind else None
 
-        async def read_blocks(after: int) -> Sequence[Block]:
+        async def read_blocks(after: int) -> Sequence[BlockSize]:
             try:
                 async with asyncio.timeout(REQUEST_TIMEOUT_MS / 1000):
-                    blocks: Sequence[Block] = await admin.call("admin_getBlocks", after)
-                    return blocks
+                    return [*map(BlockSize.read, await admin.call("admin_getBlocks", after))]
             except (Rejected, Unavailable, TimeoutError):  # `watch` says why
                 return ()
 

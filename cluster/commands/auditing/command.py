@@ -11,11 +11,13 @@ from typing import Any, Final
 import click
 import orjson
 from rich.console import Console, Group, RenderableType
-from rich.table import Table
+from rich.padding import Padding
+from rich.text import Text
 
 from cluster.command_line.command import Command
 from cluster.command_line.options import data_dir_option
 from cluster.command_line.progress import progress_bars
+from cluster.command_line.tables import number_lines
 from cluster.commands.auditing.opening import opened
 from cluster.runtime import exit_status
 from cluster.runtime.engine import start_engine
@@ -94,11 +96,11 @@ def _range(epochs: str | None, everything: bool, head: Epoch) -> tuple[Epoch, Ep
 def render(auditor: Auditor) -> RenderableType:
     """What was verified, the supply, and the errors found."""
     findings = auditor.findings
-    parts: list[RenderableType] = [_summary(auditor)]
+    parts: list[RenderableType] = [*map(Text, number_lines([*_summary(auditor)]))]
     parts += [f"[yellow]{text}[/yellow]" for text in _unchecked(auditor)]
     if not findings.count:
         return Group(*parts, "[green]no errors found[/green]")
-    parts.append(_table(findings.noted))
+    parts += map(_described, findings.noted)
     if findings.count > len(findings.noted):
         parts.append(f"and {findings.count - len(findings.noted):,} more")
     return Group(*parts, f"[red]{findings.count:,} errors found[/red]")
@@ -127,25 +129,19 @@ def _wei(money: Money) -> dict[str, str]:
     return {name: str(amount) for name, amount in money._asdict().items() if name != "epoch"}
 
 
-def _summary(auditor: Auditor) -> Table:
-    table = Table(show_header=False, box=None, padding=(0, 2, 0, 0))
-    table.add_column()
-    table.add_column(justify="right", no_wrap=True)  # a minter's reserve has 49 digits
+def _summary(auditor: Auditor) -> Iterator[tuple[str, str]]:
+    """List what the `auditor` has counted and summed, with labels."""
     for what, count in auditor.checked.items():
-        table.add_row(what, f"{count:,}")
-    money = auditor.money
-    if money is None:
-        table.add_row("supply", "[red]cannot be summed[/red]")
-        return table
-    table.add_section()
-    table.add_row(f"balances at epoch {money.epoch}, in wei", f"{money.balances:,}")
-    table.add_row("fees not yet paid out", f"{money.fees_pending:,}")
+        yield what, f"{count:,}"
+    if (money := auditor.money) is None:
+        yield "supply", "cannot be summed"
+        return
+    yield f"balances at epoch {money.epoch}, in wei", f"{money.balances:,}"
+    yield "fees not yet paid out", f"{money.fees_pending:,}"
     less = ", less what was created" * (money.supply > money.genesis_supply)
-    table.add_row(f"burned since genesis{less}", f"{money.genesis_supply - money.supply:,}")
-    total = money.balances + money.fees_pending + money.genesis_supply - money.supply
-    table.add_row("sum", f"{total:,}")
-    table.add_row("genesis supply", f"{money.genesis_supply:,}")
-    return table
+    yield f"burned since genesis{less}", f"{money.genesis_supply - money.supply:,}"
+    yield "sum", f"{money.balances + money.fees_pending + money.genesis_supply - money.supply:,}"
+    yield "genesis supply", f"{money.genesis_supply:,}"
 
 
 def _unchecked(auditor: Auditor) -> Iterator[str]:
@@ -171,10 +167,11 @@ def _unchecked(auditor: Auditor) -> Iterator[str]:
         yield f"{slave}'s replica of shard {shard_id} lags; it was checked up to epoch {epoch:,}"
 
 
-def _table(findings: list[Finding]) -> Table:
-    table = Table("epoch", "shard", "replica", "check")
-    table.add_column("error", overflow="fold")
-    for epoch, shard_id, check, text, slave in findings:
-        shard = "" if shard_id is None else str(shard_id)
-        table.add_row(f"{epoch:,}", shard, slave, check, text)
-    return table
+def _described(finding: Finding) -> RenderableType:
+    """Say where a `finding` is, and below that what is wrong. That needs the whole width for its hashes."""
+    epoch, shard_id, check, text, slave = finding
+    place = f"epoch {epoch:,}", "" if shard_id is None else f"shard {shard_id}", slave
+    return Group(
+        Text(f"{', '.join(filter(None, place))}: {check}", "bold"),
+        Padding(Text(text), (0, 0, 0, 2)),
+    )

@@ -7,8 +7,8 @@ from dataclasses import asdict, dataclass
 from typing import Any, NamedTuple
 
 from rich.console import Group, RenderableType
-from rich.table import Table
 
+from cluster.command_line.tables import LabelledRows
 from quarkparsec.types import ShardId
 
 
@@ -96,7 +96,7 @@ def measure_latency(elapsed_ms: Sequence[float]) -> Latency | None:
 
 def render(report: LoadReport) -> RenderableType:
     """The report for a terminal."""
-    table = Table(show_header=False, box=None, padding=(0, 2, 0, 0))
+    table = LabelledRows()
     how = "one per request" if report.batch == 1 else f"{report.batch} per request"
     shards = ", ".join(map(str, report.shards))
     table.add_row("node", f"{report.client} at {report.url}, chain id {report.chain_id}")

@@ -27,6 +27,7 @@ from cluster.network.keys import (
 from cluster.network.remote_signer import RemoteKey, SignerSettings
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.jsonrpc.answers.admin import AdminStatus
 from quarkparsec.network.urls import check_url
 from quarkparsec.types import Recipient
 
@@ -88,14 +89,14 @@ def main(role: str, yes: bool, data_dir: Path, **options: Any) -> None:
         asyncio.run(_try_signer(key))
     path, address = data_dir / (MEMBER_KEY_FILE if role == "member" else KEY_FILE), address_of(key)
     status = _caught_up(data_dir, options["accept"]) if role == "member" else None
-    every_rules = (status["rules"], *status["rules"]["upcoming"]) if status else ()
+    every_rules = (status.rules, *status.rules["upcoming"]) if status else ()
     members = [it for each in every_rules for it in each.get("members", ())]
     if label := {it.get("approver"): it["label"] for it in members}.get(data(address)):
         raise Rejected(
             f"that is {label}'s key for approvals, which must stay offline; name its key for blocks"
         )
     if status is not None and not options["new"]:
-        _confirm(int(status["epoch"], 16), yes=yes)
+        _confirm(status.epoch, yes=yes)
     with Rollback() as rollback:
         rollback.watch(path)
         add_key(path, key)
@@ -143,27 +144,23 @@ async def _try_signer(key: RemoteKey) -> None:
         await key.close()
 
 
-def _caught_up(data_dir: Path, accepted: int | None) -> Any:
+def _caught_up(data_dir: Path, accepted: int | None) -> AdminStatus:
     """The cluster's status, once it has caught up, waits at the accepted block, or gets no nearer. Raises
     Unavailable."""
     deadline_s, least_lag = time.monotonic() + CATCH_UP_WAIT_S, None
     while True:
         try:
-            status = ask_admin(data_dir, "admin_status")
+            status = AdminStatus.read(ask_admin(data_dir, "admin_status"))
         except Unavailable as error:
             raise Unavailable(
                 f"{error}; a member's key can only be added while its cluster runs"
             ) from error
-        network = status["network"]
-        is_behind = network["role"] == "follower" and (network["syncing"] or network["trouble"])
-        lag = int(network["lag"], 16) if is_behind else 0
+        network = status.network
+        is_behind = network.role == "follower" and (network.syncing or network.trouble)
+        lag = network.lag if is_behind else 0
         if lag and (least_lag is None or lag < least_lag):
             deadline_s, least_lag = time.monotonic() + CATCH_UP_WAIT_S, lag
-        if (
-            not is_behind
-            or int(status["epoch"], 16) + 1 == accepted
-            or time.monotonic() > deadline_s
-        ):
+        if not is_behind or status.epoch + 1 == accepted or time.monotonic() > deadline_s:
             return status
         time.sleep(_POLL_S)
 

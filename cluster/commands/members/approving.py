@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 import shlex
 import time
-from collections.abc import Mapping
 from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
@@ -25,6 +24,7 @@ from quarkparsec.codec.text import as_utf8
 from quarkparsec.codec.times import TIME_MAX_S
 from quarkparsec.crypto.signatures import SIGNATURE_BYTES
 from quarkparsec.errors import InvalidInput, Rejected
+from quarkparsec.jsonrpc.answers.cluster import ClusterState
 
 
 class Expiry(ValueType[int]):
@@ -109,19 +109,19 @@ def write_proposal(
         )
 
 
-def read_proposal(path: Path, status: Mapping[str, Any]) -> Proposal:
+def read_proposal(path: Path, status: ClusterState) -> Proposal:
     """The proposal in a file, if the chain with this `admin_status` can record it. Raises InvalidInput, Rejected."""
     text = _read(path)
     try:
         proposal = Proposal.read(text)
     except InvalidInput as error:
         raise InvalidInput(f"{path}: {error}") from error
-    ours = status["network"]["genesisHash"]
+    ours = status.network.genesis_hash
     if data(proposal.genesis_hash) != ours:
         raise Rejected(
             f"{path} is a proposal for another chain, {data(proposal.genesis_hash)}; this one is {ours}"
         )
-    due = int(status["rules"].get("nextProposal", "0x1"), 16)
+    due = int(status.rules["nextProposal"], 16)
     if proposal.number < due:
         raise Rejected(
             f"{path} is proposal {proposal.number}, and that number is used up: this or another change has been "

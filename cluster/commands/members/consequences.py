@@ -9,33 +9,34 @@ from cluster.commands.allow_lists import withdrawals
 from cluster.commands.members.options import same_member
 from quarkparsec.chain.revisions import APPROVED_SCHEDULES
 from quarkparsec.codec.plurals import counted
+from quarkparsec.jsonrpc.answers.cluster import ClusterState
 
 View = Mapping[str, Any]
 
 
-def scheduled_for(status: View, at_block: int | None) -> dict[str, Any]:
+def scheduled_for(status: ClusterState, at_block: int | None) -> dict[str, Any]:
     """The rules that a block is due to have; by default, the first one for which they can still change."""
-    rules, block = dict(status.get("rules", {})), at_block or int(status["epoch"], 16) + 2
-    for change in rules.get("upcoming", ()):
+    rules, block = dict(status.rules), at_block or status.epoch + 2
+    for change in rules["upcoming"]:
         rules |= change if int(change["atBlock"], 16) <= block else {}
     return rules
 
 
-def next_rules(status: View) -> dict[str, Any]:
+def next_rules(status: ClusterState) -> dict[str, Any]:
     """The rules of the block after the head."""
-    return scheduled_for(status, int(status["epoch"], 16) + 1)
+    return scheduled_for(status, status.epoch + 1)
 
 
-def unapproved(status: View) -> list[View]:
+def unapproved(status: ClusterState) -> list[View]:
     """The changes from before the members that are still scheduled. After their first approval, no block tells."""
     rules = next_rules(status)
     is_known = rules.get("members") and rules["nextProposal"] == "0x1"
-    return _after(status, int(status["epoch"], 16) + 1) if is_known else []
+    return _after(status, status.epoch + 1) if is_known else []
 
 
-def notes(status: View, change: View, at_block: int | None) -> Iterator[str]:
+def notes(status: ClusterState, change: View, at_block: int | None) -> Iterator[str]:
     """What a change withdraws, and what else its values don't show."""
-    block, rules = at_block or int(status["epoch"], 16) + 2, next_rules(status)
+    block, rules = at_block or status.epoch + 2, next_rules(status)
     later, members = _after(status, block), change.get("members", ())
     if members and not rules.get("members"):
         yield "Note: from then on, every change needs the members' signatures, also one that corrects an address"
@@ -62,16 +63,17 @@ def notes(status: View, change: View, at_block: int | None) -> Iterator[str]:
             yield f"Note: {each['label']} loses its approver, so the key that signs its blocks approves again"
 
 
-def threshold_warning(status: View, change: View, at_block: int | None) -> str:
+def threshold_warning(status: ClusterState, change: View, at_block: int | None) -> str:
     """A warning if the members that sign today couldn't reach the threshold after a change; otherwise ""."""
     if not (change.keys() & {"members", "threshold"} and next_rules(status).get("members")):
         return ""
     after = scheduled_for(status, at_block) | dict(change)
     threshold = int(str(after["threshold"]), 0)
+    certification = status.network.certification
     signing = {
-        each["address"]
-        for each in (status["network"].get("certification") or {}).get("members", ())
-        if int(each["signed"], 16) and not (each["missing"] or each["otherHistory"])
+        member.address
+        for member in (certification.members if certification else ())
+        if member.signed and not (member.missing or member.other_history)
     }
     silent = sorted(each["label"] for each in after["members"] if each["address"] not in signing)
     if (count := len(after["members"]) - len(silent)) >= threshold:
@@ -83,8 +85,8 @@ def threshold_warning(status: View, change: View, at_block: int | None) -> str:
     )
 
 
-def _after(status: View, block: int) -> list[View]:
-    upcoming = status.get("rules", {}).get("upcoming", ())
+def _after(status: ClusterState, block: int) -> list[View]:
+    upcoming = status.rules["upcoming"]
     return [each for each in upcoming if int(each["atBlock"], 16) > block]
 
 

@@ -13,7 +13,6 @@ from cluster.commands.rule_options import (
 )
 from quarkparsec.chain.genesis.values import read_checked_address
 from quarkparsec.chain.members.quorum import ChainMember, usual_threshold
-from quarkparsec.chain.revisions import APPROVERS
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.views.rules import member_view
 
@@ -94,11 +93,6 @@ def edited_members(rules: Mapping[str, Any], options: Mapping[str, Any]) -> dict
     added: Sequence[Listed] = options["add_member"]
     if not (added or options["remove_member"] or options["approver"] or options["threshold"]):
         return {}
-    # A gateway of release 0.9.0, which lacks this rule, would ignore an approver without a word.
-    if options["approver"] and "directMints" not in rules:
-        raise InvalidInput(
-            f"approvers need revision {APPROVERS} of the rules; upgrade every process first"
-        )
     members: list[Listed] = [*rules.get("members", ())]
     for name in options["remove_member"]:
         kept = [each for each in members if name.lower() not in map(str.lower, each.values())]

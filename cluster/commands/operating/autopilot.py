@@ -10,13 +10,14 @@ import click
 
 from cluster.command_line.command import Command, Option
 from cluster.command_line.options import data_dir_option
-from cluster.commands.operating.diagnosis import View, since
+from cluster.commands.operating.diagnosis import since
 from cluster.hosts.progress import with_addresses
-from cluster.local.directory.admin_port import ask_admin
+from cluster.local.directory.admin_port import ask_admin, ask_status
 from cluster.local.options.flags import flags
 from cluster.local.options.table import Lasts
 from quarkparsec.codec.durations import parse_duration_ms
 from quarkparsec.errors import InvalidInput, Rejected
+from quarkparsec.jsonrpc.answers.cluster import Autopilot
 from quarkparsec.wire.autopilot import (
     COPY_MB_PER_S,
     COPY_RATE_RANGE_MB_PER_S,
@@ -76,32 +77,32 @@ def main(
     host, and evens out leaders, replicas and disks. Its settings hold for the whole cluster, also after a restart.
     Without arguments, this command shows them, and the last steps with their reasons.
     """
-    status = ask_admin(data_dir, "admin_status")
-    if (view := status.get("autopilot")) is None:
+    status = ask_status(data_dir)
+    if (view := status.autopilot) is None:
         raise Rejected(NO_AUTOPILOT)
     change = [None if switch is None else switch == "on", max_shards, replace_after_s]
     if copy_mb_per_s is not None:  # a gateway of release 0.10.0 takes only three
         change.append(copy_mb_per_s)
     if change != [None, None, None]:
-        view = ask_admin(data_dir, "admin_setAutopilot", *change)
+        view = Autopilot.read(ask_admin(data_dir, "admin_setAutopilot", *change))
     first, *others = autopilot_lines(view, time.time())
     click.echo(with_addresses("\n".join([f"The autopilot is {first}", *others]), status))
-    if rate := view.get("copyMegabytesPerSecond"):
-        click.echo(f"A slave fetches copies with at most {int(rate, 16):,} MB/s.")
-    if max_shards and max_shards <= (count := len(status["shards"])):
+    if rate := view.copy_megabytes_per_second:
+        click.echo(f"A slave fetches copies with at most {rate:,} MB/s.")
+    if max_shards and max_shards <= (count := len(status.shards)):
         click.echo(f"The chain has {count} shards already, and they never become fewer.")
-    if not view["on"]:
+    if not view.on:
         click.echo("Turn it on with: quarkparsec autopilot on")
 
 
-def autopilot_lines(view: View, now_s: float, steps_max: int = 0) -> Iterator[str]:
+def autopilot_lines(view: Autopilot, now_s: float, steps_max: int = 0) -> Iterator[str]:
     """The settings, the last steps, and what the autopilot waits for. With 0, all known steps are shown."""
-    replace_after_ms = 1_000 * int(view["replaceAfterSeconds"], 16)
-    yield AutopilotSettings(view["on"], int(view["maxShards"], 16), replace_after_ms).text
-    for step in view["steps"][-steps_max:]:
-        failure = f". Not done: {step['error']}" if step["error"] else ""
-        yield f"{since(step['time'], now_s)} ago: {step['action']}, because {step['reason']}{failure}"
-    if leaving := view.get("leaving"):
+    replace_after_ms = 1_000 * view.replace_after_seconds
+    yield AutopilotSettings(view.on, view.max_shards, replace_after_ms).text
+    for step in view.steps[-steps_max:]:
+        failure = f". Not done: {step.error}" if step.error else ""
+        yield f"{since(step.time, now_s)} ago: {step.action}, because {step.reason}{failure}"
+    if leaving := view.leaving:
         yield f"retiring: {', '.join(leaving)}, with all else on the same hosts"
-    if view["waiting"]:
-        yield f"waiting: {view['waiting']}"
+    if view.waiting:
+        yield f"waiting: {view.waiting}"

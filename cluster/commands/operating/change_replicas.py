@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 import click
 
@@ -16,13 +17,14 @@ from cluster.commands.operating import wishing
 from cluster.commands.operating.wishing import Proposal
 from cluster.configuration.cluster_file import ClusterConfig, load_config
 from cluster.hosts.outlook import ATTACHED, cluster_of
-from cluster.hosts.presence import check_all_upgraded, check_releases, check_runs
+from cluster.hosts.presence import check_all_upgraded, check_master_is_heard, check_runs
 from cluster.hosts.roster_follower import RosterFollower
-from cluster.local.directory.admin_port import admin_client
+from cluster.local.directory.admin_port import admin_client, read_loads
 from cluster.local.directory.layout import DataDirectory
 from cluster.master.consensus.roster import Change, Roster, is_placed_by_planner
 from quarkparsec.codec.plurals import counted
 from quarkparsec.errors import Rejected
+from quarkparsec.jsonrpc.answers.admin import AdminStatus, ShardUsage
 from quarkparsec.replication.placement.forecast import of_growth
 
 FIVE: Final = 5
@@ -58,7 +60,7 @@ def main(count: int, yes: bool, dry_run: bool, data_dir: Path) -> None:
 async def _grow(directory: DataDirectory, *, yes: bool, dry_run: bool) -> None:
     follower = RosterFollower(directory)
 
-    async def is_granted(view: Any) -> bool:
+    async def is_granted(view: AdminStatus) -> bool:
         return _has_five(follower.config, view)
 
     async with admin_client(directory.path) as admin:
@@ -73,16 +75,18 @@ async def _grow(directory: DataDirectory, *, yes: bool, dry_run: bool) -> None:
 
 async def _make_proposal(admin: RpcClient, follower: RosterFollower) -> Proposal | None:
     view = await wishing.read_cluster(admin, follower)
-    check_releases(view)
+    check_master_is_heard(view)
     if _has_five(follower.config, view):
         return None
     check_all_upgraded(view, follower.roster.launchers)
     if leaving := follower.roster.wishes.leaving:
         raise Rejected(f"{', '.join(leaving)} is being retired; wait until that is done")
-    return proposal(follower.config, follower.roster, view, await admin.call("admin_getLoad"))
+    return proposal(follower.config, follower.roster, view, await read_loads(admin))
 
 
-def proposal(config: ClusterConfig, roster: Roster, view: Any, loads: Any) -> Proposal:
+def proposal(
+    config: ClusterConfig, roster: Roster, view: AdminStatus, loads: Sequence[ShardUsage]
+) -> Proposal:
     """The wish for five replicas, given the answers to `admin_status` and `admin_getLoad`. Raises Rejected."""
     if not any(change.replicas == FIVE for change in roster.changes):
         roster = roster.changed(config, {}, Change(replicas=FIVE))
@@ -95,10 +99,10 @@ def proposal(config: ClusterConfig, roster: Roster, view: Any, loads: Any) -> Pr
     return Proposal(headlines, forecast, roster)
 
 
-def _has_five(config: ClusterConfig, view: Any) -> bool:
+def _has_five(config: ClusterConfig, view: AdminStatus) -> bool:
     """Whether five replicas of each shard work, five masters, and five members unless etcd is the operator's own."""
-    kinds = [process["kind"] for process in view["processes"] if wishing.is_ready(process)]
+    kinds = [process.kind for process in view.processes if wishing.is_ready(process)]
     counts = [kinds.count("master"), *[kinds.count("etcd")] * is_placed_by_planner(config)]
-    for shard in view["shards"]:
-        counts.append(sum(replica["state"] in ATTACHED for replica in shard["replicas"]))
+    for shard in view.shards:
+        counts.append(sum(replica.state in ATTACHED for replica in shard.replicas))
     return min(counts) >= FIVE

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 import sys
 from collections.abc import Iterator, Mapping
 from pathlib import Path
@@ -54,6 +53,7 @@ from quarkparsec.codec.quantities import data
 from quarkparsec.codec.times import time_text
 from quarkparsec.crypto.checksum import with_checksum
 from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.jsonrpc.answers.admin import AdminStatus, ChangedRules
 from quarkparsec.jsonrpc.views.rules import values_view
 from quarkparsec.types import Recipient
 from quarkparsec.versions import RELEASE
@@ -243,7 +243,7 @@ def _change(
     yes: bool,
 ) -> None:
     """Show the change, and record it. Raises Rejected, Unavailable."""
-    status = _ask_running(data_dir, "admin_status")
+    status = _status(data_dir)
     seen = scheduled_for(status, at_block)
     wanted = _wanted(seen, at_block, options)
     plan, answer = _preview(data_dir, wanted, status)
@@ -252,12 +252,12 @@ def _change(
     if dry_run:
         click.echo("Nothing was changed.")
         return
-    if "proposal" in answer:
-        rules = next_rules(_ask_running(data_dir, "admin_status"))
+    if answer.proposal:
+        rules = next_rules(_status(data_dir))
         threshold, revision = (int(rules[name], 16) for name in ("threshold", "revision"))
         revision = revision or LATEST_REVISION  # block 0 names none
         write_proposal(
-            answer["proposal"],
+            answer.proposal,
             options["output"],
             threshold,
             "change-rules --proposal {}",
@@ -268,7 +268,7 @@ def _change(
     if sys.stdin.isatty() and not yes:
         if not click.confirm("Make this change?"):
             raise click.ClickException("nothing was changed")
-        status = _ask_running(data_dir, "admin_status")
+        status = _status(data_dir)
         seen = scheduled_for(status, at_block)
         wanted = _wanted(seen, at_block, options)
         if _preview(data_dir, wanted, status)[0] != plan:
@@ -284,7 +284,7 @@ def _submit(
     data_dir: Path, path: Path, signatures: list[str], *, dry_run: bool, yes: bool
 ) -> None:
     """Show a proposal, and record it if it has signatures. Raises InvalidInput, Rejected, Unavailable."""
-    status = _ask_running(data_dir, "admin_status")
+    status = _status(data_dir)
     change = read_proposal(path, status).change
     values, before = values_view(change), scheduled_for(status, change.block)
     lines = *_differences(before, before | values), *notes(status, values, change.block)
@@ -319,9 +319,9 @@ def _say_conditions(expires: int | None, warning: str) -> None:
         click.echo(warning)
 
 
-def _record(data_dir: Path, wanted: Mapping[str, Any]) -> Any:
+def _record(data_dir: Path, wanted: Mapping[str, Any]) -> ChangedRules:
     try:
-        return ask_admin(data_dir, "admin_changeRules", wanted)
+        return ChangedRules.read(ask_admin(data_dir, "admin_changeRules", wanted))
     except Unavailable as error:
         text = "the change may have been recorded all the same, which `quarkparsec status` shows"
         raise Unavailable(f"{error}; {text}") from error
@@ -331,17 +331,15 @@ def _heading(at_block: int | None) -> str:
     return f"From {f'block {at_block:,}' if at_block else 'the next block'} on:"
 
 
-def _say_recorded(made: Mapping[str, Any]) -> None:
-    click.echo(f"Recorded: the new rules hold from block {int(made['atBlock'], 16):,} on.")
+def _say_recorded(made: ChangedRules) -> None:
+    click.echo(f"Recorded: the new rules hold from block {made.at_block:,} on.")
 
 
-def _missed_edits(seen: Mapping[str, Any], made: Mapping[str, Any]) -> dict[str, Any]:
+def _missed_edits(seen: Mapping[str, Any], made: ChangedRules) -> dict[str, Any]:
     """The lists with the edits that a change has undone, because they took effect after the command had looked."""
     missed = {}
     for name in _LISTS:
-        read, before, after = (
-            {*each.get(name, ())} for each in (seen, made["before"], made["after"])
-        )
+        read, before, after = ({*each.get(name, ())} for each in (seen, made.before, made.after))
         due = (after | (before - read)) - (read - before)
         # An allow-list without accounts stands for everybody, so no account can be told to be added or removed.
         is_comparable = name == "deniedSenders" or (before and after and due)
@@ -354,9 +352,9 @@ def _producer(data_dir: Path, wanted: str, rollback: Rollback, *, is_dry_run: bo
     """The address that `--producer` names. A new key that an earlier attempt has left unused is taken again."""
     if wanted != "new":
         return read_checked_address(wanted)
-    status, path = _ask_running(data_dir, "admin_status"), data_dir / KEY_FILE
-    rules = status.get("rules", {})
-    named = {each.get("producer") for each in (rules, *rules.get("upcoming", ()))}
+    status, path = _status(data_dir), data_dir / KEY_FILE
+    rules = status.rules
+    named = {each.get("producer") for each in (rules, *rules["upcoming"])}
     unused = [
         each for each in list(read_keys(path))[-1:] if named == {None} and data(each) not in named
     ]
@@ -388,7 +386,7 @@ def _wanted(
         "spreadContracts": options["spread_contracts"],
         "atBlock": at_block,
     }
-    # A gateway of an earlier release refuses these names, even without a value.
+    # A gateway refuses a name that is newer than its release, even without a value.
     wanted |= {name: options[one] for name, one in _LATER.items() if options[one] is not None}
     if options["reserve_refills"]:  # a JSON number has at most 64 bits
         wanted["reserveRefills"] = hex(options["reserve_refills"])
@@ -407,30 +405,36 @@ def _wanted(
 
 
 def _preview(
-    data_dir: Path, change: Mapping[str, Any], status: Mapping[str, Any]
-) -> tuple[str, Any]:
+    data_dir: Path, change: Mapping[str, Any], status: AdminStatus
+) -> tuple[str, ChangedRules]:
     """What a change would do, in a line for each rule, and the answer to its dry run. Raises Rejected,
     Unavailable."""
     try:
-        plan = _ask_running(data_dir, "admin_changeRules", {**change, "dryRun": True})
+        plan = ChangedRules.read(
+            _ask_running(data_dir, "admin_changeRules", {**change, "dryRun": True})
+        )
     except Rejected as error:
         if "transaction_gas_limit must be" in str(error) and not change["transactionGasLimit"]:
             raise Rejected(f"{error}; lower that too, with --transaction-gas-limit") from error
-        if not re.search("admin_changeRules does not exist|unknown field", str(error)):
+        if "unknown field" not in str(error):
             raise
         raise Rejected(
             f"rules can change once every process runs release {RELEASE} or a later one, "
             "but the gateway is older; `quarkparsec status` shows who runs which"
         ) from error
-    before, after = plan["before"], plan["after"]
+    before, after = plan.before, plan.after
     lines = [*_differences(before, after)]
     if "revision" in change:
         lines.append(f"  the rules get revision {change['revision']}")
     if "senders" in change or "deployers" in change:
         lines += deployer_notes(after["senders"], after["deployers"])
-    lines += later_edits(plan, status.get("rules", {}).get("upcoming", ()))
+    lines += later_edits(plan, status.rules["upcoming"])
     lines += notes(status, change, change["atBlock"])
     return "\n".join(lines), plan
+
+
+def _status(data_dir: Path) -> AdminStatus:
+    return AdminStatus.read(_ask_running(data_dir, "admin_status"))
 
 
 def _ask_running(data_dir: Path, method: str, *params: object) -> Any:

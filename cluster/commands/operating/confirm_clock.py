@@ -11,6 +11,7 @@ import click
 from cluster.command_line.command import Command, confirm
 from cluster.command_line.options import data_dir_option
 from cluster.local.directory.admin_port import ask_admin
+from quarkparsec.jsonrpc.answers.admin import Clock
 
 _SHOWN_S_MAX: Final = 2**37
 """Later times have no date that every platform can print."""
@@ -27,19 +28,19 @@ def main(dry_run: bool, yes: bool, data_dir: Path) -> None:
     from the future accepts it. The chain's time can never go back, so look at the clock first. No block is pruned
     because of this.
     """
-    found = ask_admin(data_dir, "admin_getClock")
-    click.echo(f"the master's clock  {_moment(found['clock'])}")
-    click.echo(f"the chain's time    {_moment(found['chainTime'])}")
-    if not found["warning"]:
+    found = Clock.read(ask_admin(data_dir, "admin_getClock"))
+    click.echo(f"the master's clock  {_moment(found.clock)}")
+    click.echo(f"the chain's time    {_moment(found.chain_time)}")
+    if not found.warning:
         click.echo("There is nothing to confirm.")
         return
-    click.echo(f"Warning: {found['warning']}.")
+    click.echo(f"Warning: {found.warning}.")
     if dry_run:
         return
     confirm("Is the master's clock right?", yes=yes)
-    done = ask_admin(data_dir, "admin_confirmClock", found["clock"])
-    click.echo(f"Confirmed. The chain's time is {_moment(done['chainTime'])}.")
+    done = Clock.read(ask_admin(data_dir, "admin_confirmClock", found.clock))
+    click.echo(f"Confirmed. The chain's time is {_moment(done.chain_time)}.")
 
 
-def _moment(seconds: str) -> str:
-    return time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(min(int(seconds, 16), _SHOWN_S_MAX)))
+def _moment(seconds: int) -> str:
+    return time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(min(seconds, _SHOWN_S_MAX)))

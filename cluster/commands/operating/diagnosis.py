@@ -5,15 +5,18 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final
 
+from msgspec import field
+
 from cluster.commands.operating.backup_status import backup_warnings
-from cluster.commands.operating.surveying import topology_of
 from cluster.disk.faults import DISK_RESERVE_BYTES
+from cluster.hosts.survey import topology_of
+from quarkparsec.jsonrpc.answers.answer import Answer
+from quarkparsec.jsonrpc.answers.cluster import ClusterState, Process, Replica
+from quarkparsec.jsonrpc.answers.qp import IndexStatus, Load
 from quarkparsec.network.urls import shown_url
 from quarkparsec.replication.placement.planner import separations
 from quarkparsec.replication.placement.survey import Survey
 from quarkparsec.root.survival import REOPENING_S, majority
-
-View = Mapping[str, Any]
 
 LAG_MIN: Final = 20
 """Blocks that a replica lacks before that is worth a line: about a second's worth."""
@@ -36,24 +39,39 @@ _MAKE_ROOM: Final = "Make room there, enlarge the disk, or prune with --keep-blo
 _UNITS: Final = ((86_400, "d"), (3_600, "h"), (60, "min"))
 
 
-def weigh(views: Mapping[str, View]) -> tuple[str, dict[str, Any]]:
-    """The URL of the gateway that knows most, and its view. `cutOff` has those that lack what this one reaches."""
+class CutOff(Answer):
+    """A gateway that lacks what another one reaches."""
+
+    url: str
+    lacks: list[str]
+
+
+class Findings(ClusterState):
+    """The cluster as the gateway that knows most sees it, and what `status` finds out besides."""
+
+    cut_off: list[CutOff] = field(default_factory=list)
+    index: IndexStatus | None = None
+    load: Load | None = None
+
+
+def weigh(views: Mapping[str, ClusterState]) -> tuple[str, list[CutOff]]:
+    """Choose the URL of the gateway that knows most among `views`, and list those that lack what it reaches."""
 
     def knowledge(url: str) -> tuple[bool, int, int]:
         view = views[url]
-        return not view["trouble"], -len(_unreached_leaders(view)), int(view["epoch"], 16)
+        return not view.trouble, -len(_unreached_leaders(view)), view.epoch
 
     url = max(views, key=knowledge)
     best, cut_off = views[url], []
     for other, view in views.items():
-        lacks = ["the leading master"] if view["trouble"] and not best["trouble"] else []
+        lacks = ["the leading master"] if view.trouble and not best.trouble else []
         lacks += sorted(_unreached_leaders(view) - _unreached(best))
         if lacks:
-            cut_off.append({"url": shown_url(other), "lacks": lacks})
-    return url, {**best, "cutOff": cut_off}
+            cut_off.append(CutOff(shown_url(other), lacks))
+    return url, cut_off
 
 
-def diagnose(view: View, now_s: float) -> list[str]:
+def diagnose(view: Findings, now_s: float) -> list[str]:
     """One sentence or two for each problem, the worst first. Empty if everything works."""
     if isolation := _isolation(view):
         return [*_full_disks(view), isolation]
@@ -78,25 +96,25 @@ def diagnose(view: View, now_s: float) -> list[str]:
     ]
 
 
-def warnings(view: View, now_s: float) -> list[str]:
+def warnings(view: Findings, now_s: float) -> list[str]:
     """What works now, but needs an operator soon."""
     found = [
         f"The TLS certificate of {joined(names)} expires in {_duration(until_s - int(now_s))}. {_RENEW}"
-        for until_s, names in _by_value(view, "certificateExpires").items()
+        for until_s, names in _certificate_ends(view).items()
         if 0 < until_s - now_s < CERTIFICATE_NOTICE_S
     ]
     found += _expiring_issuers(view, now_s)
     if low := {it: free for it, free in _low_disks(view).items() if free >= DISK_FULL_BYTES}:
         found.append(f"{_room_left(low)}. {_MAKE_ROOM}")
-    if (backup := view.get("lastBackup")) and now_s - int(backup, 16) > BACKUP_AGE_S:
+    if (backup := view.last_backup) and now_s - backup > BACKUP_AGE_S:
         found.append(f"The last backup is {since(backup, now_s)} old. Run quarkparsec backup.")
-    found += backup_warnings(view)
+    found += backup_warnings(view.backup)
     return [*_unsigned(view, is_awaited=False), *found, *_unwritten_logs(view)]
 
 
-def since(moment: str | None, now_s: float) -> str:
+def since(moment: int | None, now_s: float) -> str:
     """How long ago a moment was, in one unit."""
-    return _duration(max(0, int(now_s) - int(moment or "0x0", 16)))
+    return _duration(max(0, int(now_s) - (moment or 0)))
 
 
 def _duration(seconds: int) -> str:
@@ -112,20 +130,24 @@ def joined(items: Iterable[Any]) -> str:
     return f"{', '.join(first)} and {last}" if first else last
 
 
-def _by_value(view: View, field: str) -> dict[int, list[str]]:
-    """The names of the processes that have a number in a field. A gateway of release 0.9.0 tells none."""
+def _certificate_ends(view: Findings) -> dict[int, list[str]]:
+    """Group the names of the processes in `view` by the moment at which their certificates expire."""
     found: dict[int, list[str]] = {}
-    for each in view["processes"]:
-        if each.get(field):
-            found.setdefault(int(each[field], 16), []).append(each["name"])
+    for process in view.processes:
+        if process.certificate_expires is not None:
+            found.setdefault(process.certificate_expires, []).append(process.name)
     return found
 
 
-def _low_disks(view: View) -> dict[str, int]:
-    return {it: free for free, names in _by_value(view, "lowDiskBytes").items() for it in names}
+def _low_disks(view: Findings) -> dict[str, int]:
+    return {
+        process.name: process.low_disk_bytes
+        for process in view.processes
+        if process.low_disk_bytes is not None
+    }
 
 
-def _without_room(view: View) -> dict[str, int]:
+def _without_room(view: Findings) -> dict[str, int]:
     return {it: free for it, free in _low_disks(view).items() if free < DISK_FULL_BYTES}
 
 
@@ -133,7 +155,7 @@ def _room_left(free_bytes: Mapping[str, int]) -> str:
     return f"The disk of {joined(free_bytes)} has {min(free_bytes.values()) // 2**20:,} MB left"
 
 
-def _full_disks(view: View) -> Iterator[str]:
+def _full_disks(view: Findings) -> Iterator[str]:
     if full := _without_room(view):
         yield (
             f"{_room_left(full)}. Under {DISK_RESERVE_BYTES // 2**20} MB it counts as full, "
@@ -141,158 +163,150 @@ def _full_disks(view: View) -> Iterator[str]:
         )
 
 
-def _faults(view: View) -> dict[str, str]:
+def _faults(view: Findings) -> dict[str, str]:
     """Return why processes make no progress, by their names. A gateway of release 0.10.0 tells none."""
-    return {
-        process["name"]: process["fault"] for process in view["processes"] if process.get("fault")
-    }
+    return {process.name: process.fault for process in view.processes if process.fault}
 
 
-def _stalled_processes(view: View) -> Iterator[str]:
+def _stalled_processes(view: Findings) -> Iterator[str]:
     for name, fault in _faults(view).items():
         yield f"{name} doesn't work: {fault}. Once that is mended, it goes on by itself."
 
 
-def _unwritten_logs(view: View) -> Iterator[str]:
+def _unwritten_logs(view: Findings) -> Iterator[str]:
     found: dict[str, list[str]] = {}
-    for process in view["processes"]:
-        if process.get("logFault") and not process["awaySince"]:
-            found.setdefault(process["logFault"], []).append(process["name"])
+    for process in view.processes:
+        if process.log_fault and not process.away_since:
+            found.setdefault(process.log_fault, []).append(process.name)
     for fault, names in found.items():
         yield f"The log of {joined(names)} isn't being written: {fault}. Check the log's disk."
 
 
-def _expiring_issuers(view: View, now_s: float) -> Iterator[str]:
-    for process in view["processes"]:
-        issuer = process.get("expiringIssuer")
-        if issuer and (left_s := int(issuer["expires"], 16) - int(now_s)) < CERTIFICATE_NOTICE_S:
+def _expiring_issuers(view: Findings, now_s: float) -> Iterator[str]:
+    for process in view.processes:
+        issuer = process.expiring_issuer
+        if issuer and (left_s := issuer.expires - int(now_s)) < CERTIFICATE_NOTICE_S:
             end = f"expires in {_duration(left_s)}" if left_s > 0 else "has expired"
             yield (
-                f"In the TLS chain of {process['name']}, the certificate of {issuer['subject']} {end}. "
+                f"In the TLS chain of {process.name}, the certificate of {issuer.subject} {end}. "
                 "Some wallets may need it: get a new chain from your authority."
             )
 
 
-def _expired_certificates(view: View, now_s: float) -> Iterator[str]:
-    for until_s, names in _by_value(view, "certificateExpires").items():
+def _expired_certificates(view: Findings, now_s: float) -> Iterator[str]:
+    for until_s, names in _certificate_ends(view).items():
         if until_s <= now_s:
             yield (
-                f"The TLS certificate of {joined(names)} expired {since(hex(until_s), now_s)} ago, "
+                f"The TLS certificate of {joined(names)} expired {since(until_s, now_s)} ago, "
                 f"so wallets can't connect. {_RENEW}"
             )
 
 
-def _unsigned(view: View, *, is_awaited: bool) -> Iterator[str]:
+def _unsigned(view: Findings, *, is_awaited: bool) -> Iterator[str]:
     """A producer that doesn't sign. That harms nobody until followers or members await its blocks."""
-    network = view.get("network", {})
-    has_others = bool(int(network.get("followers", "0x0"), 16) or network.get("certification"))
-    if network.get("role") == "producer" and network["trouble"] and has_others == is_awaited:
-        yield f"This producer signs no blocks, so no follower gets them: {network['trouble']}"
+    network = view.network
+    has_others = bool(network.followers or network.certification)
+    if network.role == "producer" and network.trouble and has_others == is_awaited:
+        yield f"This producer signs no blocks, so no follower gets them: {network.trouble}"
 
 
-def _signing(view: View) -> Iterator[str]:
+def _signing(view: Findings) -> Iterator[str]:
     """A producer that doesn't sign, or wouldn't with another leading master."""
     yield from _unsigned(view, is_awaited=True)
-    if names := [each["name"] for each in view["processes"] if each.get("lacksProducerKey")]:
+    if names := [each.name for each in view.processes if each.lacks_producer_key]:
         yield (
             f"The producer's key is missing at {joined(names)}. Each master needs it, and no backup has it. "
             f"Copy producer.key into the data directory there, or run quarkparsec add-key producer."
         )
 
 
-def _missing_replicas(view: View) -> Iterator[str]:
+def _missing_replicas(view: Findings) -> Iterator[str]:
     """Shards with too few replicas: they get more, one after the other."""
-    wanted = int(view["replicaCount"], 16)
-    counts = {int(shard["shardId"], 16): len(shard["replicas"]) for shard in view["shards"]}
-    fewer = [shard_id for shard_id, count in counts.items() if count < wanted]
+    counts = {shard.shard_id: len(shard.replicas) for shard in view.shards}
+    fewer = [shard_id for shard_id, count in counts.items() if count < view.replica_count]
     if fewer:
         yield (
-            f"{_shards(fewer)} should have {wanted} replicas. "
+            f"{_shards(fewer)} should have {view.replica_count} replicas. "
             f"The missing ones are being copied, if enough slaves are there."
         )
 
 
-def _late_masters(view: View) -> Iterator[str]:
+def _late_masters(view: Findings) -> Iterator[str]:
     """Standbys that couldn't take over yet."""
-    for each in view["processes"]:
-        lag = int(each["lag"], 16)
-        if each["kind"] == "master" and not each["awaySince"] and lag >= LAG_MIN:
-            yield f"{each['name']} is copying the root chain, and lacks {lag:,} blocks."
+    for process in view.processes:
+        if process.kind == "master" and not process.away_since and process.lag >= LAG_MIN:
+            yield f"{process.name} is copying the root chain, and lacks {process.lag:,} blocks."
 
 
-def _following(view: View) -> Iterator[str]:
-    """A follower that doesn't keep up. A gateway of release 0.2.0 knows no network."""
-    network = view.get("network")
-    if network is None or network["role"] != "follower":
+def _following(view: Findings) -> Iterator[str]:
+    """A follower that doesn't keep up."""
+    network = view.network
+    if network.role != "follower":
         return
-    if network["trouble"]:
-        yield f"This follower stands still: {network['trouble']}"
-    elif network["syncing"]:
-        yield f"This follower is catching up, and lacks {int(network['lag'], 16):,} blocks. There is nothing to do."
+    if network.trouble:
+        yield f"This follower stands still: {network.trouble}"
+    elif network.syncing:
+        yield f"This follower is catching up, and lacks {network.lag:,} blocks. There is nothing to do."
 
 
-def _members(view: View) -> Iterator[str]:
+def _members(view: Findings) -> Iterator[str]:
     """Members that lie or don't sign, and what that means for the certificates."""
-    if not (certification := view.get("network", {}).get("certification")):
+    if not (certification := view.network.certification):
         return
-    members = certification["members"]
+    members = certification.members
     for member in members:
-        if member["evidence"]:
+        if member.evidence:
             yield (
-                f"The member {member['label']} has signed two histories. The proof is in "
-                f"evidence/member-{member['address']}.json. Tell the other members, and replace its key."
+                f"The member {member.label} has signed two histories. The proof is in "
+                f"evidence/member-{member.address}.json. Tell the other members, and replace its key."
             )
-        elif member["otherHistory"]:
-            yield f"The member {member['label']} has signed another history than this cluster's."
-    if missing := [each["label"] for each in members if each["missing"]]:
+        elif member.other_history:
+            yield f"The member {member.label} has signed another history than this cluster's."
+    if missing := [each.label for each in members if each.missing]:
         who = (
             f"The member {missing[0]} doesn't"
             if len(missing) == 1
             else f"The members {joined(missing)} don't"
         )
-        if len(members) - len(missing) < int(certification["threshold"], 16):
-            effect = f"Blocks go on, but finalized stands still at block {int(certification['finalized'], 16):,}"
+        if len(members) - len(missing) < certification.threshold:
+            effect = (
+                f"Blocks go on, but finalized stands still at block {certification.finalized:,}"
+            )
         else:
             effect = "The others still certify the blocks"
         yield f"{who} sign. {effect}. Run quarkparsec status there; a cluster that lacks its key needs add-key."
-    if certification["trouble"]:
-        yield f"This cluster's member doesn't sign: {certification['trouble']}"
+    if certification.trouble:
+        yield f"This cluster's member doesn't sign: {certification.trouble}"
 
 
-def _clock(view: View) -> Iterator[str]:
-    """A clock in doubt, unless a follower stands still for that reason. A gateway of release 0.3.0 tells none."""
-    reason = view.get("clockWarning")
-    if reason and reason != view["network"]["trouble"]:
+def _clock(view: Findings) -> Iterator[str]:
+    """A clock in doubt, unless a follower stands still for that reason."""
+    reason = view.clock_warning
+    if reason and reason != view.network.trouble:
         yield f"Check the time: {reason}."
 
 
-def _standstills(view: View) -> Iterator[str]:
+def _standstills(view: Findings) -> Iterator[str]:
     """What doesn't work at all."""
-    if view["trouble"]:
-        yield f"The chain has stopped: {view['trouble']}"
-    away = [each["name"] for each in view["processes"] if each["awaySince"]]
+    if view.trouble:
+        yield f"The chain has stopped: {view.trouble}"
+    away = [each.name for each in view.processes if each.away_since]
     shards: dict[str, list[int]] = {}
-    for shard in view["shards"]:
-        is_explained = [each["name"] for each in shard["replicas"]] == [shard["slave"]] and (
-            shard["slave"] in away
+    for shard in view.shards:
+        is_explained = [each.name for each in shard.replicas] == [shard.slave] and (
+            shard.slave in away
         )
-        if shard["trouble"] and not is_explained:
-            shards.setdefault(shard["trouble"], []).append(int(shard["shardId"], 16))
+        if shard.trouble and not is_explained:
+            shards.setdefault(shard.trouble, []).append(shard.shard_id)
     for reason, numbers in shards.items():
         yield f"No new blocks in {_shards(numbers).lower()}: {reason}"
 
 
-def _starvation(view: View) -> Iterator[str]:
-    """Shards in which a transaction starves, and the worst case. A gateway of release 0.3.0 tells none."""
-    found = {
-        int(shard["shardId"], 16): shard["starving"]
-        for shard in view["shards"]
-        if shard.get("starving")
-    }
+def _starvation(view: Findings) -> Iterator[str]:
+    """Shards in which a transaction starves, and the worst case."""
+    found = {shard.shard_id: shard.starving for shard in view.shards if shard.starving}
     if found:
-        seconds, name = max(
-            (int(each["seconds"], 16), each["transactionHash"]) for each in found.values()
-        )
+        seconds, name = max((each.seconds, each.transaction_hash) for each in found.values())
         advice = "" if _faults(view) else " Unless a shard is away, check the load of the hosts."
         yield (
             f"Transactions starve in {_shards(list(found)).lower()}: {name} could run, "
@@ -300,28 +314,26 @@ def _starvation(view: View) -> Iterator[str]:
         )
 
 
-def _has_hosts(view: View) -> bool:
-    """Whether the cluster runs on several machines. A gateway of release 0.8.0 doesn't say."""
-    return int(view.get("hostCount", "0x1"), 16) > 1
+def _has_hosts(view: Findings) -> bool:
+    """Whether the cluster runs on several machines."""
+    return view.host_count > 1
 
 
-def _unreached(view: View) -> set[str]:
+def _unreached(view: ClusterState) -> set[str]:
     """The slaves that a gateway isn't connected to."""
-    return {each["name"] for each in view.get("slaves", ()) if not each["connected"]}
+    return {each.name for each in view.slaves if not each.connected}
 
 
-def _unreached_leaders(view: View) -> set[str]:
-    return _unreached(view) & {shard["slave"] for shard in view["shards"]}
+def _unreached_leaders(view: ClusterState) -> set[str]:
+    return _unreached(view) & {shard.slave for shard in view.shards}
 
 
-def _isolation(view: View) -> str:
+def _isolation(view: Findings) -> str:
     """A gateway that reaches a minority of the hosts can't tell whether the chain goes on, and its view is old."""
     unreached = _unreached(view)
-    if not (_has_hosts(view) and view["trouble"]):
+    if not (_has_hosts(view) and view.trouble):
         return ""
-    # A gateway of release 0.9.0 doesn't say which slaves share a host.
-    hosts = view.get("hosts") or [{"slaves": [each["name"]]} for each in view["slaves"]]
-    if 2 * sum(unreached.issuperset(each["slaves"]) for each in hosts) <= len(hosts):
+    if 2 * sum(unreached.issuperset(host.slaves) for host in view.hosts) <= len(view.hosts):
         return ""
     return (
         f"The gateway that answers reaches no leading master, and not {joined(sorted(unreached))}. "
@@ -331,26 +343,27 @@ def _isolation(view: View) -> str:
     )
 
 
-def _cut_off_gateways(view: View) -> Iterator[str]:
-    for each in view.get("cutOff", ()):
+def _cut_off_gateways(view: Findings) -> Iterator[str]:
+    for each in view.cut_off:
         yield (
-            f"The gateway at {each['url']} runs, but can't reach {joined(each['lacks'])}. "
+            f"The gateway at {each.url} runs, but can't reach {joined(each.lacks)}. "
             f"Its wallets need another gateway. Check its network and firewall."
         )
 
 
-def _bad_links(view: View) -> Iterator[str]:
+def _bad_links(view: Findings) -> Iterator[str]:
     """Broken and lossy links. Those of one process stand together, because its host is the likely cause."""
-    members = {process["name"] for process in view["processes"] if process["kind"] == "etcd"}
-    for field, words in (
-        ("unreachable", "has no link to"),
-        ("lossy", "loses packets on its link to"),
-    ):
-        links = {
-            frozenset((each["name"], other))
-            for each in view["processes"]
-            for other in each.get(field, ())
-        }
+    members = {process.name for process in view.processes if process.kind == "etcd"}
+    broken = {
+        frozenset((process.name, other))
+        for process in view.processes
+        for other in process.unreachable
+    }
+    lossy = {
+        frozenset((process.name, other)) for process in view.processes for other in process.lossy
+    }
+    for found, words in ((broken, "has no link to"), (lossy, "loses packets on its link to")):
+        links = found
         while links:
             names = sorted(name for link in links for name in link)
             worst = max(names, key=names.count)
@@ -368,28 +381,28 @@ def _bad_links(view: View) -> Iterator[str]:
             )
 
 
-def _absences(view: View, now_s: float) -> Iterator[str]:
+def _absences(view: Findings, now_s: float) -> Iterator[str]:
     """Who is away, what that means, and what to do. A lost host has several processes, and gets one advice."""
-    away = [each for each in view["processes"] if each["awaySince"]]
+    away = [each for each in view.processes if each.away_since]
     full, faults = _without_room(view), _faults(view)
     for process in away:
-        if process["name"] in full:
+        if process.name in full:
             yield f"{_absence(view, process, now_s)} Its disk is full."
-        elif process["name"] in faults:
+        elif process.name in faults:
             yield _absence(view, process, now_s)
-    away = [process for process in away if process["name"] not in {*full, *faults}]
+    away = [process for process in away if process.name not in {*full, *faults}]
     for process in [process for process in away if _is_lone_etcd(view, process)]:
         away.remove(process)
         yield (
-            f"{_absence(view, process, now_s)} Its host answers, so read logs/{process['name']}.log there, and check "
+            f"{_absence(view, process, now_s)} Its host answers, so read logs/{process.name}.log there, and check "
             "that ports 2379 and 2380 are open. If its data is outdated or damaged, run-host rebuilds it."
         )
     for process in away:
         remedy = "" if _has_hosts(view) else " Start it again, unless the launcher does."
-        if remedy and process["kind"] == "etcd":
-            remedy += f" Check its disk. If its data is damaged, delete the folder {process['name']}: it gets a copy."
+        if remedy and process.kind == "etcd":
+            remedy += f" Check its disk. If its data is damaged, delete the folder {process.name}: it gets a copy."
         yield _absence(view, process, now_s) + remedy
-    if away and _has_hosts(view) and not view.get("cutOff"):
+    if away and _has_hosts(view) and not view.cut_off:
         yield (
             "Check the network of that host, and that quarkparsec run-host and any etcd of your own run there. "
             "If it is lost for good, start a new machine with quarkparsec run-host --replace, "
@@ -398,53 +411,53 @@ def _absences(view: View, now_s: float) -> Iterator[str]:
         )
 
 
-def _is_lone_etcd(view: View, process: View) -> bool:
+def _is_lone_etcd(view: Findings, process: Process) -> bool:
     """Whether a process that is away is an etcd member on one of several hosts, and others there are heard."""
-    return process["kind"] == "etcd" and _has_hosts(view) and bool(process.get("hostAnswers"))
+    return process.kind == "etcd" and _has_hosts(view) and process.host_answers
 
 
-def _absence(view: View, process: View, now_s: float) -> str:
-    name, away = process["name"], since(process["awaySince"], now_s)
-    meaning = "The chain may need it." if view["trouble"] else "The others continue."
-    if process["kind"] == "gateway":
+def _absence(view: Findings, process: Process, now_s: float) -> str:
+    name, away = process.name, since(process.away_since, now_s)
+    meaning = "The chain may need it." if view.trouble else "The others continue."
+    if process.kind == "gateway":
         meaning = "Its clients need another gateway, unless other processes serve its port."
-    elif process["kind"] == "slave" and (alone := _only_here(view, name)):
+    elif process.kind == "slave" and (alone := _only_here(view, name)):
         meaning = f"{_shards(alone)} can't work without it."
     return f"{name} has been away for {away}. {meaning}"
 
 
-def _only_here(view: View, slave: str) -> list[int]:
+def _only_here(view: Findings, slave: str) -> list[int]:
     """The shards whose only replica is on a slave."""
     return [
-        int(shard["shardId"], 16)
-        for shard in view["shards"]
-        if [each["name"] for each in shard["replicas"]] == [slave]
+        shard.shard_id
+        for shard in view.shards
+        if [each.name for each in shard.replicas] == [slave]
     ]
 
 
-def _is_reopening(replica: View, now_s: float) -> bool:
+def _is_reopening(replica: Replica, now_s: float) -> bool:
     """Whether a replica has only just closed its database. Each move causes that, so it must alarm no monitor."""
-    is_recent = int(now_s) - int(replica["since"] or "0x0", 16) <= REOPENING_S
-    return replica["state"] == "opening" and is_recent and not replica["reason"]
+    is_recent = int(now_s) - (replica.since or 0) <= REOPENING_S
+    return replica.state == "opening" and is_recent and not replica.reason
 
 
-def _idle_replicas(view: View, now_s: float) -> Iterator[str]:
+def _idle_replicas(view: Findings, now_s: float) -> Iterator[str]:
     """Replicas that don't work, although their slave is there."""
     found: dict[tuple[str, str, str], list[int]] = {}
-    for shard in view["shards"]:
-        for replica in shard["replicas"]:
-            state, reason = replica["state"], replica["reason"] or ""
-            if state in WORKING and int(replica["lag"], 16) >= LAG_MIN:
+    for shard in view.shards:
+        for replica in shard.replicas:
+            state, reason = replica.state, replica.reason or ""
+            if state in WORKING and replica.lag >= LAG_MIN:
                 state, reason = "catching up", ""
             # Slaves report once a second. A leader that has joined the epochs has opened its shard since.
-            has_opened = (
-                state == "opening" and replica["name"] == shard["slave"] and not shard["trouble"]
-            )
-            if state not in (*WORKING, "away") and not (
-                has_opened or _is_reopening(replica, now_s)
+            has_opened = state == "opening" and replica.name == shard.slave and not shard.trouble
+            if (
+                state
+                and state not in (*WORKING, "away")
+                and not (has_opened or _is_reopening(replica, now_s))
             ):
-                key = replica["name"], state, reason
-                found.setdefault(key, []).append(int(shard["shardId"], 16))
+                key = replica.name, state, reason
+                found.setdefault(key, []).append(shard.shard_id)
     for (slave, state, reason), numbers in found.items():
         if slave in _faults(view):
             continue
@@ -458,21 +471,21 @@ def _idle_replicas(view: View, now_s: float) -> Iterator[str]:
             yield f"{slave} is {doing} {shards}. There is nothing to do."
 
 
-def _risks(view: View, now_s: float) -> Iterator[str]:
+def _risks(view: Findings, now_s: float) -> Iterator[str]:
     """Shards that work, and wouldn't after one more loss."""
     numbers = []
-    for shard in view["shards"]:
-        replicas = shard["replicas"]
-        working = sum(each["state"] in WORKING or _is_reopening(each, now_s) for each in replicas)
-        if working < len(replicas) and working == majority(len(replicas)) and not shard["trouble"]:
-            numbers.append(int(shard["shardId"], 16))
+    for shard in view.shards:
+        replicas = shard.replicas
+        working = sum(each.state in WORKING or _is_reopening(each, now_s) for each in replicas)
+        if working < len(replicas) and working == majority(len(replicas)) and not shard.trouble:
+            numbers.append(shard.shard_id)
     if numbers:
         yield f"Until then, {_shards(numbers).lower()} can't lose another replica."
 
 
-def _shared_hosts(view: View) -> Iterator[str]:
+def _shared_hosts(view: Findings) -> Iterator[str]:
     """Shards with several replicas on one host or in one zone, although they could be further apart."""
-    if not view.get("hosts"):
+    if not view.hosts:
         return
     survey = Survey(topology_of(view))
     movable = {step.move.shard_id for step in separations(survey)}
@@ -482,11 +495,11 @@ def _shared_hosts(view: View) -> Iterator[str]:
         place = "host" if hosts[0] > 1 else "zone"
         if shard_id in movable:
             found.setdefault((place, "Run"), []).append(shard_id)
-        elif place == "host" and int(view["hostCount"], 16) >= sum(hosts):
+        elif place == "host" and view.host_count >= sum(hosts):
             found.setdefault((place, "Add a slave on a host that has none, and run"), []).append(
                 shard_id
             )
-    otherwise = ", or wait for the autopilot" if (view.get("autopilot") or {}).get("on") else ""
+    otherwise = ", or wait for the autopilot" if view.autopilot and view.autopilot.on else ""
     for (place, remedy), numbers in found.items():
         yield (
             f"Replicas of {_shards(numbers).lower()} share a {place}, whose loss can lose receipts. "

@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import asyncio
-from typing import Any, Final
+from typing import Final
 
 from rich.console import Console
 from rich.progress import BarColumn, DownloadColumn, Progress, TextColumn, TimeElapsedColumn
 
 from cluster.access.rpc_client import RpcClient
-from cluster.commands.operating.surveying import Surveyed, topology_of
+from cluster.commands.operating.surveying import Surveyed
 from cluster.hosts.progress import OVER
+from cluster.hosts.survey import topology_of
+from cluster.local.directory.admin_port import read_status
 from quarkparsec.errors import Rejected
+from quarkparsec.jsonrpc.answers.admin import LastMoves, ShardMove
 from quarkparsec.replication.placement.planner import next_step
 from quarkparsec.root.topology import Move, Topology
 from quarkparsec.wire.moves import MoveStage
@@ -41,7 +44,7 @@ async def level(admin: RpcClient, surveyed: Surveyed, console: Console) -> None:
 async def settled_topology(admin: RpcClient) -> Topology:
     """The topology once each shard has the leader that it should have, or after a wait for that."""
     for _ in range(round(SETTLING_S / POLL_S)):
-        topology = topology_of(await admin.call("admin_status"))
+        topology = topology_of(await read_status(admin))
         if all(group.leader == group.replicas[0] for group in topology.groups):
             break
         await asyncio.sleep(POLL_S)
@@ -50,10 +53,10 @@ async def settled_topology(admin: RpcClient) -> Topology:
 
 async def _move(admin: RpcClient, move: Move, progress: Progress) -> None:
     slaves = filter(None, (move.slave, move.instead_of))
-    begun = await admin.call("admin_moveShard", move.shard_id, *slaves)
-    for latest in begun["moves"][-1:]:
-        is_this = (int(latest["shardId"], 16), latest["to"]) == (move.shard_id, move.slave)
-        if is_this and latest["stage"] != MoveStage.FAILED.value:
+    begun = LastMoves.read(await admin.call("admin_moveShard", move.shard_id, *slaves))
+    for latest in begun.moves[-1:]:
+        is_this = (latest.shard_id, latest.target) == (move.shard_id, move.slave)
+        if is_this and latest.stage != MoveStage.FAILED.value:
             await _watch(admin, latest, progress)
     if not move.instead_of:
         await _await_leader(admin, move, progress)
@@ -64,12 +67,16 @@ async def drain(admin: RpcClient, name: str, console: Console) -> None:
     await admin.call("admin_removeSlave", name)
     with _progress(console) as progress:
         while True:
-            status = await admin.call("admin_status")
-            if status["leaving"]["stage"] == "failed":
-                raise Rejected(f"cannot remove {name}: {status['leaving']['error']}")
-            if status["leaving"]["stage"] == "gone":
+            status = await read_status(admin)
+            if status.leaving is None:
+                raise Rejected(
+                    f"the master has restarted and forgotten that {name} leaves; run this again"
+                )
+            if status.leaving.stage == "failed":
+                raise Rejected(f"cannot remove {name}: {status.leaving.error}")
+            if status.leaving.stage == "gone":
                 return
-            under_way = [move for move in status["moves"] if move["stage"] not in OVER]
+            under_way = [move for move in status.moves if move.stage not in OVER]
             if under_way:
                 await _watch(admin, under_way[-1], progress)
             await asyncio.sleep(POLL_S)
@@ -79,10 +86,10 @@ async def _await_leader(admin: RpcClient, move: Move, progress: Progress) -> Non
     """The slave has a replica. Wait until it leads the shard. Raises Rejected if it is lost meanwhile."""
 
     async def leads() -> bool:
-        shard = (await admin.call("admin_status"))["shards"][move.shard_id]
-        if any(it["name"] == move.slave and not it["connected"] for it in shard["replicas"]):
+        shard = (await read_status(admin)).shards[move.shard_id]
+        if any(it.name == move.slave and not it.connected for it in shard.replicas):
             raise Rejected(f"{move.slave} can't lead shard {move.shard_id}: it isn't connected")
-        return bool(shard["slave"] == move.slave)
+        return shard.slave == move.slave
 
     if await leads():
         return
@@ -93,34 +100,34 @@ async def _await_leader(admin: RpcClient, move: Move, progress: Progress) -> Non
     progress.update(task, description=done, completed=1, total=1)
 
 
-async def _watch(admin: RpcClient, move: Any, progress: Progress) -> None:
+async def _watch(admin: RpcClient, move: ShardMove, progress: Progress) -> None:
     """Show the progress of a move until it is over. Raises Rejected if it fails."""
-    shard_id = int(move["shardId"], 16)
-    name = f"shard {shard_id} to {move['to']}"
+    shard_id = move.shard_id
+    name = f"shard {shard_id} to {move.target}"
     task = progress.add_task(name, total=None)
-    while move["stage"] not in OVER:
-        total = int(move["totalBytes"], 16) or None
+    while move.stage not in OVER:
+        total = move.total_bytes or None
         progress.update(
             task,
-            description=f"{name}: {move['stage']}",
-            completed=int(move["bytes"], 16),
+            description=f"{name}: {move.stage}",
+            completed=move.size_bytes,
             total=total,
         )
         await asyncio.sleep(POLL_S)
         move = await _latest(admin, move)
-    size = int(move["totalBytes"], 16)
-    progress.update(task, description=f"{name}: {move['stage']}", completed=size, total=size)
-    if move["stage"] == MoveStage.FAILED.value:
-        raise Rejected(f"cannot move {name}: {move['error']}")
+    size = move.total_bytes
+    progress.update(task, description=f"{name}: {move.stage}", completed=size, total=size)
+    if move.stage == MoveStage.FAILED.value:
+        raise Rejected(f"cannot move {name}: {move.error}")
 
 
-async def _latest(admin: RpcClient, move: Any) -> Any:
+async def _latest(admin: RpcClient, move: ShardMove) -> ShardMove:
     """The latest state of a move."""
-    status = await admin.call("admin_status")
+    status = await read_status(admin)
     same = [
         each
-        for each in status["moves"]
-        if (each["shardId"], each["to"]) == (move["shardId"], move["to"])
+        for each in status.moves
+        if (each.shard_id, each.target) == (move.shard_id, move.target)
     ]
     if not same:
         raise Rejected(

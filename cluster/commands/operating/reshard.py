@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import time
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 import click
 from rich.console import Console
@@ -16,8 +16,9 @@ from cluster.command_line.command import Command
 from cluster.command_line.options import data_dir_option
 from cluster.commands.operating.moving import level
 from cluster.commands.operating.surveying import look
-from cluster.local.directory.admin_port import admin_client
+from cluster.local.directory.admin_port import admin_client, read_status
 from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.jsonrpc.answers.admin import AdminStatus, Resharded
 from quarkparsec.limits import SHARDS_MAX
 from quarkparsec.types import is_shard_count
 
@@ -45,7 +46,7 @@ def main(shards: int, data_dir: Path) -> None:
 
 async def _reshard(wanted: int, data_dir: Path, console: Console) -> None:
     async with admin_client(data_dir) as admin:
-        count = _count(await admin.call("admin_status"))
+        count = (await read_status(admin)).shard_count
         if not is_shard_count(wanted):
             raise Rejected(f"{wanted} is not a power of two")
         if wanted > max(count, SHARDS_MAX):  # before the first doubling, which can't be undone
@@ -56,7 +57,7 @@ async def _reshard(wanted: int, data_dir: Path, console: Console) -> None:
         with Progress(*columns, TimeElapsedColumn(), console=console) as progress:
             await _wait_until_swept(admin, progress)
             while count < wanted:
-                count = _count(await admin.call("admin_reshard", 2 * count))
+                count = Resharded.read(await admin.call("admin_reshard", 2 * count)).shard_count
                 await _wait_until_swept(admin, progress)
         console.print(f"The cluster has {count} shards")
         await _spread(admin, console)
@@ -66,34 +67,30 @@ async def _spread(admin: RpcClient, console: Console) -> None:
     """Move shards to slaves that hold none. A slave that only has secondaries will lead some of them by
     itself."""
     status = await patient_status(admin)
-    holders = {replica["name"] for shard in status["shards"] for replica in shard["replicas"]}
-    if all(slave["name"] in holders for slave in status["slaves"]):
+    holders = {replica.name for shard in status.shards for replica in shard.replicas}
+    if all(slave.name in holders for slave in status.slaves):
         return
     await level(admin, await look(admin), console)
 
 
 async def _wait_until_swept(admin: RpcClient, progress: Progress) -> None:
     """Show the progress of the sweep until all shards are done."""
-    status = await admin.call("admin_status")
-    task = progress.add_task(f"{_count(status)} shards, sweeping", total=SWEPT)
-    while (percent := int(status["sweptPercent"], 16)) < SWEPT:
+    status = await read_status(admin)
+    task = progress.add_task(f"{status.shard_count} shards, sweeping", total=SWEPT)
+    while (percent := status.swept_percent) < SWEPT:
         progress.update(task, completed=percent)
         await asyncio.sleep(POLL_S)
         status = await patient_status(admin)
-    progress.update(task, completed=SWEPT, description=f"{_count(status)} shards, swept")
+    progress.update(task, completed=SWEPT, description=f"{status.shard_count} shards, swept")
 
 
-async def patient_status(admin: RpcClient) -> Any:
+async def patient_status(admin: RpcClient) -> AdminStatus:
     """The status of the cluster. Waits for a master that is restarting."""
     deadline = time.monotonic() + PATIENCE_S
     while True:
         try:
-            return await admin.call("admin_status")
+            return await read_status(admin)
         except (Rejected, Unavailable):
             if time.monotonic() > deadline:
                 raise
         await asyncio.sleep(POLL_S)
-
-
-def _count(answer: Any) -> int:
-    return int(answer["shardCount"], 16)

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 import click
 from msgspec.structs import replace
@@ -18,22 +19,23 @@ from cluster.commands.operating.wishing import Proposal
 from cluster.configuration.cluster_file import ClusterConfig, load_config
 from cluster.hosts.outlook import cluster_of
 from cluster.hosts.presence import (
-    addressed_topology,
     check_grants_wishes,
-    check_releases,
+    check_master_is_heard,
     check_runs,
     host_of,
     hosts_with,
 )
 from cluster.hosts.roster_follower import RosterFollower
+from cluster.hosts.survey import addressed_topology
 from cluster.limits import REPORT_MS
-from cluster.local.directory.admin_port import admin_client
+from cluster.local.directory.admin_port import admin_client, read_loads
 from cluster.local.directory.hosts import is_ours
 from cluster.local.directory.layout import DataDirectory
 from cluster.master.consensus.roster import Roster
 from cluster.runtime.driver import now_ms
 from quarkparsec.codec.plurals import counted
 from quarkparsec.errors import InvalidInput, Rejected
+from quarkparsec.jsonrpc.answers.admin import AdminStatus, ShardUsage
 from quarkparsec.replication.placement.forecast import of_retirement
 
 STOPPING_MS: Final = 3 * REPORT_MS
@@ -97,16 +99,22 @@ async def _retire(
 async def _make_proposal(admin: RpcClient, follower: RosterFollower, host: str) -> Proposal | None:
     view = await wishing.read_cluster(admin, follower)
     config, roster = follower.config, follower.roster
-    check_releases(view)
+    check_master_is_heard(view)
     if host not in (known := _known_hosts(config, roster, view)):
         if any(change.retired == host for change in roster.changes):
             return None
         raise InvalidInput(f"{host} is no host of this cluster; those are {', '.join(known)}")
     _check_goes_on(config, roster, view, host)
-    return proposal(config, roster, view, await admin.call("admin_getLoad"), host)
+    return proposal(config, roster, view, await read_loads(admin), host)
 
 
-def proposal(config: ClusterConfig, roster: Roster, view: Any, loads: Any, host: str) -> Proposal:
+def proposal(
+    config: ClusterConfig,
+    roster: Roster,
+    view: AdminStatus,
+    loads: Sequence[ShardUsage],
+    host: str,
+) -> Proposal:
     """The wish that `host` retires, from the answers to `admin_status` and `admin_getLoad`. Raises Rejected."""
     cluster = cluster_of(config, roster, view, loads)
     topology = cluster.survey.topology
@@ -120,14 +128,14 @@ def proposal(config: ClusterConfig, roster: Roster, view: Any, loads: Any, host:
     return Proposal(headlines, forecast, replace(roster, wishes=forecast.before.control.wishes))
 
 
-def _known_hosts(config: ClusterConfig, roster: Roster, view: Any) -> list[str]:
+def _known_hosts(config: ClusterConfig, roster: Roster, view: AdminStatus) -> list[str]:
     """The hosts with a master, a slave or a gateway, and those that are leaving."""
     hosts = {gateway.host for gateway in config.gateways}
     hosts |= {slave.host for slave in addressed_topology(view).slaves}
     return sorted({*config.hosts, *hosts, *roster.wishes.leaving})
 
 
-def _check_goes_on(config: ClusterConfig, roster: Roster, view: Any, host: str) -> None:
+def _check_goes_on(config: ClusterConfig, roster: Roster, view: AdminStatus, host: str) -> None:
     """Raise Rejected unless the leading master can grant the wish, and wallets have a gateway afterwards."""
     first = config.masters[0].host
     if config.etcd is None and host == first:
@@ -150,7 +158,7 @@ async def _until_retired(
 
     stopped_ms = now_ms() + STOPPING_MS
 
-    async def is_granted(view: Any) -> bool:
+    async def is_granted(view: AdminStatus) -> bool:
         nonlocal stopped_ms
         follower.read()
         if host in follower.roster.wishes.leaving:
@@ -160,8 +168,8 @@ async def _until_retired(
             change.retired == host and change.number > number for change in follower.roster.changes
         ):
             raise click.ClickException(f"the retirement of {host} was cancelled")
-        ready = {process["name"] for process in view["processes"] if wishing.is_ready(process)}
-        is_expected = any(host_of(view, process) == host for process in view["processes"])
+        ready = {process.name for process in view.processes if wishing.is_ready(process)}
+        is_expected = any(host_of(view, process) == host for process in view.processes)
         return awaited <= ready and not is_expected and now_ms() >= stopped_ms
 
     await wishing.watch_wish(admin, is_granted, "Run the command again to watch, or with --cancel")

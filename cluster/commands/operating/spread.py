@@ -11,11 +11,12 @@ import click
 
 from cluster.command_line.command import Command, confirm
 from cluster.command_line.options import Account, data_dir_option
-from cluster.commands.operating.diagnosis import View
 from cluster.commands.operating.reshard import POLL_S, patient_status
-from cluster.local.directory.admin_port import admin_client, ask_admin
+from cluster.local.directory.admin_port import admin_client, ask_admin, ask_status
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.jsonrpc.answers.admin import AdminStatus
+from quarkparsec.jsonrpc.answers.cluster import CurrentSpreading, Spreadings
 from quarkparsec.types import Recipient
 from quarkparsec.wire.autopilot import NO_SPREADING
 
@@ -47,14 +48,13 @@ def main(contract: Recipient | None, exempt: bool | None, yes: bool, data_dir: P
     if contract is None and exempt is not None:
         raise click.UsageError("name the contract to exempt")
     try:
-        view = ask_admin(data_dir, "admin_status")
+        view = ask_status(data_dir)
     except Unavailable as error:
         raise Unavailable(f"{error}; this command needs a running cluster") from error
-    if not view.get("spreading"):
-        raise Rejected(NO_SPREADING)
+    spreading = _spreadings(view)
     if contract is None:
-        click.echo("\n".join(spreading_lines(view)) or "No contract is being spread.")
-        for address in view["spreading"]["exempt"]:
+        click.echo("\n".join(spreading_lines(spreading)) or "No contract is being spread.")
+        for address in spreading.exempt:
             click.echo(f"{address} is exempt while this cluster produces the blocks")
     elif exempt is None:
         confirm(f"Spreading {data(contract)} can't be undone. Go on?", yes=yes)
@@ -74,32 +74,38 @@ def main(contract: Recipient | None, exempt: bool | None, yes: bool, data_dir: P
 
 async def _spread(contract: str, data_dir: Path) -> None:
     async with admin_client(data_dir) as admin:
-        now = (await admin.call("admin_spreadContract", contract))["current"]
+        now = Spreadings.read(await admin.call("admin_spreadContract", contract)).current
         shown = None
-        while now and now["contract"] == contract:
-            milestone = now["stage"], int(now["percent"], 16) // SHOWN_PERCENT, now["waitsFor"]
+        while now and now.contract == contract:
+            milestone = now.stage, now.percent // SHOWN_PERCENT, now.waits_for
             if milestone != shown:
                 click.echo(_progress_line(now))
             await asyncio.sleep(POLL_S)
-            now, shown = (await patient_status(admin))["spreading"]["current"], milestone
+            now, shown = _spreadings(await patient_status(admin)).current, milestone
     click.echo(f"{contract} is spread over all shards.")
 
 
-def spreading_lines(view: View) -> Iterator[str]:
-    """The contract that is being spread, and those that may follow. `view` is the cluster's status."""
-    spreading = view.get("spreading") or {}
-    if now := spreading.get("current"):
+def _spreadings(status: AdminStatus) -> Spreadings:
+    """Return the spreadings in `status`. Raises Rejected if its gateway knows none."""
+    if status.spreading is None:
+        raise Rejected(NO_SPREADING)
+    return status.spreading
+
+
+def spreading_lines(spreading: Spreadings) -> Iterator[str]:
+    """The contract that is being spread, and those that may follow."""
+    if now := spreading.current:
         yield _progress_line(now)
-        if now["reason"]:
-            yield f"it was chosen because {now['reason']}"
-    if watched := spreading.get("candidates"):
+        if now.reason:
+            yield f"it was chosen because {now.reason}"
+    if watched := spreading.candidates:
         when = "next" if now else "if this load lasts for a minute"
         yield f"{_named(watched)} will be spread {when}"
 
 
-def _progress_line(now: View) -> str:
-    waits = f"; this waits for {now['waitsFor']}" if now["waitsFor"] else ""
-    return f"{now['contract']} {now['text']}{waits}"
+def _progress_line(now: CurrentSpreading) -> str:
+    waits = f"; this waits for {now.waits_for}" if now.waits_for else ""
+    return f"{now.contract} {now.text}{waits}"
 
 
 def _named(contracts: Sequence[str]) -> str:

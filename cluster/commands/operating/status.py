@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import re
 import shlex
 import sys
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, Final
 from urllib.parse import urlsplit
@@ -16,13 +15,14 @@ from urllib.parse import urlsplit
 import aiohttp
 import click
 import orjson
-from rich.console import Console, RenderableType
+from rich.console import Console, Group, RenderableType
 from rich.live import Live
+from rich.text import Text
 
 from cluster.access.rpc_client import RpcClient
 from cluster.command_line.command import Command
 from cluster.command_line.options import DATA_DIR, Url, data_dir_option
-from cluster.commands.operating.diagnosis import diagnose, warnings, weigh
+from cluster.commands.operating.diagnosis import Findings, diagnose, warnings, weigh
 from cluster.commands.operating.overview import overview
 from cluster.configuration.cluster_file import load_config
 from cluster.disk.faults import refusal_of, shortage
@@ -31,6 +31,7 @@ from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.own_urls import public_url
 from cluster.runtime import exit_status
 from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
+from quarkparsec.jsonrpc.answers.cluster import ClusterState
 from quarkparsec.jsonrpc.policy import is_loopback
 from quarkparsec.network.urls import shown_url
 
@@ -57,9 +58,6 @@ _IF_HANGING: Final = "If it runs, check whether the disk of its data directory h
 _IF_REFUSED: Final = "If the cluster runs with --http.api, qp must be among its namespaces"
 _IF_UNAUTHORIZED: Final = "Name the cluster by --data-dir, or put a token with qp:* into --url"
 
-_COMMAND: Final = re.compile(r"`quarkparsec [^`]+")
-"""A quoted command, without its closing quote."""
-
 
 @click.command(cls=Command, examples=["status", "status --data-dir my-chain --watch"])
 @data_dir_option
@@ -77,26 +75,26 @@ def main(data_dir: Path, url: str | None, watch: bool, is_json: bool) -> None:
     For each shard: its leader, the replicas that follow, and those that lag or are away. Then all processes, and the
     progress of the history index while it is being built. All gateways are asked, so one that is cut off is named.
 
-    If there were calls in the last minute, it shows the busiest contracts, and says whether more slaves would help.
-    If full blocks hold the chain back, it gives the command that raises the gas limit.
+    If there were calls in the last minute, it shows the addresses that were busiest, and says whether more slaves
+    would help. If full blocks hold the chain back, it gives the command that raises the gas limit.
 
     Exits with status 1 if something is wrong. Warnings of what will be, such as an old backup, don't count.
     """
-    urls = [url] if url else _gateways(data_dir)
+    urls, directory = ([url], None) if url else (_gateways(data_dir), data_dir)
     if watch:
         with contextlib.suppress(KeyboardInterrupt):
-            asyncio.run(_watch(urls, None if url else data_dir))
+            asyncio.run(_watch(urls, directory))
         return
-    view = asyncio.run(_read_once(urls, None if url else data_dir))
-    problems = diagnose(view, time.time())
+    view = asyncio.run(_read_once(urls, directory))
+    findings, now_s = Findings.read(view), time.time()
+    problems = diagnose(findings, now_s)
     if is_json:
-        found = {"problems": problems, "warnings": warnings(view, time.time())}
+        found = {"problems": problems, "warnings": warnings(findings, now_s)}
         click.echo(orjson.dumps(view | found, option=orjson.OPT_INDENT_2))
     else:
-        Console(highlight=False).print(overview(view, problems, time.time()))
-        if not url and data_dir != DATA_DIR and any("quarkparsec " in it for it in problems):
-            # Typed as shown, their commands would go to another cluster.
-            click.echo(f"Commands for this cluster need --data-dir {shlex.quote(str(data_dir))}")
+        Console(highlight=False).print(overview(findings, problems, now_s))
+        if note := _data_dir_note(_advice(findings, problems, now_s), directory):
+            click.echo(note)
     if problems:
         sys.exit(exit_status.FAILED)
 
@@ -128,31 +126,40 @@ async def _draw(
     session: aiohttp.ClientSession, urls: Sequence[str], data_dir: Path | None
 ) -> RenderableType:
     try:
-        view = await _read(session, urls, data_dir)
+        findings, now_s = Findings.read(await _read(session, urls, data_dir)), time.time()
     except Unavailable as error:
-        return f"[red]{error}[/red]"
-    return overview(view, diagnose(view, time.time()), time.time())
+        return Text(str(error), "red")
+    problems = diagnose(findings, now_s)
+    note = _data_dir_note(_advice(findings, problems, now_s), data_dir)
+    return Group(overview(findings, problems, now_s), Text(note))
 
 
-async def _read_index(gateway: RpcClient, view: Mapping[str, Any]) -> Any:
+def _advice(findings: Findings, problems: Sequence[str], now_s: float) -> list[str]:
+    """List the texts that may name a command: the `problems`, and the warnings and the advice in `findings`."""
+    return [*problems, *warnings(findings, now_s), findings.load.advice if findings.load else ""]
+
+
+def _data_dir_note(texts: Sequence[str], data_dir: Path | None) -> str:
+    """Name an unusual `data_dir` if the `texts` have a command. Typed as shown, it would go to another cluster."""
+    if data_dir in (None, DATA_DIR) or not any("quarkparsec " in text for text in texts):
+        return ""
+    return f"Commands for this cluster need --data-dir {shlex.quote(str(data_dir))}"
+
+
+async def _read_index(gateway: RpcClient, state: ClusterState) -> Any:
     """The progress of the index; None unless all shards tell it at once."""
-    if all(shard["available"] for shard in view["shards"]):
+    if all(shard.available for shard in state.shards):
         with contextlib.suppress(QuarkparsecError, TimeoutError):
             async with asyncio.timeout(INDEX_PATIENCE_S):
                 return await gateway.call("qp_getIndexStatus")
     return None
 
 
-async def _read_load(gateway: RpcClient, data_dir: Path | None) -> Any:
-    """The load of the last minute; None if the gateway is of an earlier release, refuses this user, or is late."""
+async def _read_load(gateway: RpcClient) -> Any:
+    """The load of the last minute; None if the gateway refuses this user, or is late."""
     with contextlib.suppress(QuarkparsecError, TimeoutError):
         async with asyncio.timeout(LOAD_PATIENCE_S):
-            load = await gateway.call("qp_getLoad")
-        if load and data_dir not in (None, DATA_DIR):
-            # Without the flag, a pasted command would change the rules of another chain.
-            flag = f"--data-dir {shlex.quote(str(data_dir))}"
-            load["advice"] = _COMMAND.sub(lambda command: f"{command[0]} {flag}", load["advice"])
-        return load
+            return await gateway.call("qp_getLoad")
     return None
 
 
@@ -169,8 +176,10 @@ def _if_silent(urls: Sequence[str], data_dir: Path | None) -> str:
 async def _read(
     session: aiohttp.ClientSession, urls: Sequence[str], data_dir: Path | None = None
 ) -> dict[str, Any]:
-    """The cluster as its gateways see it. Raises Unavailable if none answers."""
+    """Gather the JSON of `Findings` from the gateways at `urls`, as they give it. Raises Unavailable if none
+    answers."""
     views: dict[str, Any] = {}
+    states: dict[str, ClusterState] = {}
     reason = f"it didn't answer within {PATIENCE_S:g} s"
     advice = _if_silent(urls, data_dir)
 
@@ -178,25 +187,32 @@ async def _read(
         nonlocal reason, advice
         try:
             views[url] = await RpcClient(session, url).call("qp_getCluster")
+            states[url] = ClusterState.read(views[url])
         except Rejected as error:
             reason = str(error)
             advice = _IF_UNAUTHORIZED if reason.startswith("Unauthorized") else _IF_REFUSED
         except QuarkparsecError as error:
             reason = str(error)
         else:
-            if not views[url]["trouble"] and not patience.expired():
+            if not states[url].trouble and not patience.expired():
                 soon_s = asyncio.get_running_loop().time() + OTHERS_PATIENCE_S
                 patience.reschedule(min(soon_s, patience.when() or soon_s))
 
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(PATIENCE_S) as patience:
             await asyncio.gather(*(ask(url, patience) for url in urls))
-    if not views:
+    if not states:
         advice += f". {_IF_HANGING}" if patience.expired() else ""
+        advice += f". {note}" if (note := _data_dir_note([advice], data_dir)) else ""
         raise Unavailable(
             f"no gateway answers at {', '.join(map(shown_url, urls))}: {reason}. {advice}"
         )
-    url, view = weigh({url: views[url] for url in urls if url in views})
+    url, cut_off = weigh({url: states[url] for url in urls if url in states})
     gateway = RpcClient(session, url)
-    index, load = await asyncio.gather(_read_index(gateway, view), _read_load(gateway, data_dir))
-    return view | {"index": index, "load": load}
+    index, load = await asyncio.gather(_read_index(gateway, states[url]), _read_load(gateway))
+    return {
+        **views[url],
+        "cutOff": [other.view() for other in cut_off],
+        "index": index,
+        "load": load,
+    }

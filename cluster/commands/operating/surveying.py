@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from typing import Any, NamedTuple
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import NamedTuple
 
 from cluster.access.rpc_client import RpcClient
+from cluster.hosts.survey import survey_of, topology_of
+from cluster.local.directory.admin_port import read_loads, read_status
 from quarkparsec.errors import Rejected
 from quarkparsec.replication.placement.planner import RULES, Rule, level_leaders
 from quarkparsec.replication.placement.survey import Survey
-from quarkparsec.root.topology import ShardGroup, SlavePlace, Topology
-from quarkparsec.types import ShardId
 
 
 class Surveyed(NamedTuple):
@@ -28,37 +29,18 @@ async def look(admin: RpcClient, leaving: str | None = None) -> Surveyed:
 
     While a slave is `leaving`, any may be away, as all those of a lost host are. The master then chooses the moves.
     """
-    status, loads = await admin.call("admin_status"), await admin.call("admin_getLoad")
-    topology, autopilot = topology_of(status), status.get("autopilot")
-    away = [slave["name"] for slave in status["slaves"] if not slave["connected"]]
+    status, loads = await read_status(admin), await read_loads(admin)
+    topology, autopilot = topology_of(status), status.autopilot
+    away = [slave.name for slave in status.slaves if not slave.connected]
     if leaving is None and (awaited := list(filter(topology.held_by, away))):
         raise Rejected(f"cannot move shards while {' and '.join(awaited)} is not connected")
-    weights = transactions = [int(load["transactions"], 16) for load in loads]
-    if autopilot and autopilot["on"]:  # or it would undo the moves
-        weights = [int(each, 16) for each in autopilot["loads"]]
-    free = {name: each["freeBytes"] for name, each in status.get("places", {}).items()}
-    survey = Survey(
-        topology,
-        weights,
-        {ShardId(number): int(load["bytes"], 16) for number, load in enumerate(loads)},
-        {it.host: int(free[it.name], 16) for it in topology.slaves if free.get(it.name)},
-        away=frozenset(away),
-        unfit={it["name"] for it in status.get("processes", ()) if it.get("unreachable")},
-        leaving={*(autopilot or {}).get("leaving", ())},
+    transactions = [load.transactions for load in loads]
+    survey = replace(
+        survey_of(status, loads, topology, frozenset(away)),
+        loads=autopilot.loads
+        if autopilot and autopilot.on
+        else transactions,  # or it would undo the moves
+        unfit={process.name for process in status.processes if process.unreachable},
+        leaving={*autopilot.leaving} if autopilot else set(),
     )
     return Surveyed(survey, transactions, RULES if autopilot else [level_leaders])
-
-
-def topology_of(view: Mapping[str, Any]) -> Topology:
-    """The topology in an answer to `qp_getCluster`, with numbers for hosts. A gateway of release 0.9.0 tells none."""
-    places = {
-        name: SlavePlace(name, str(number), 0, host.get("zone") or "")
-        for number, host in enumerate(view.get("hosts", ()))
-        for name in host["slaves"]
-    }
-    slaves = (places.get(it["name"]) or SlavePlace(it["name"], "", 0) for it in view["slaves"])
-    groups = (
-        ShardGroup(1, shard["slave"], tuple(each["name"] for each in shard["replicas"]))
-        for shard in view["shards"]
-    )
-    return Topology(1, tuple(slaves), tuple(groups))

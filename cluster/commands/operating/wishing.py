@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import sys
 from collections.abc import Awaitable, Callable, Sequence
-from typing import Any, NamedTuple, TypeVar
+from typing import NamedTuple, TypeVar
 
 import click
 
@@ -15,9 +15,12 @@ from cluster.hosts.outlook import described, warnings
 from cluster.hosts.progress import Progress, watch
 from cluster.hosts.roster_follower import RosterFollower
 from cluster.limits import HOST_CHANGE_MS, REPORT_MS
+from cluster.local.directory.admin_port import read_status
 from cluster.master.consensus.roster import Roster
 from cluster.runtime.driver import now_ms
 from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.jsonrpc.answers.admin import AdminStatus
+from quarkparsec.jsonrpc.answers.cluster import Process
 from quarkparsec.replication.placement.forecast import Forecast
 from quarkparsec.root.survival import STANDBY_LAG_MAX
 
@@ -86,7 +89,7 @@ async def propose(
 
 
 async def watch_wish(
-    admin: RpcClient, is_granted: Callable[[Any], Awaitable[bool]], advice: str
+    admin: RpcClient, is_granted: Callable[[AdminStatus], Awaitable[bool]], advice: str
 ) -> None:
     """Show the progress until the wish is granted. Raises Rejected after a standstill.
 
@@ -101,16 +104,16 @@ async def watch_wish(
         raise
 
 
-async def read_cluster(admin: RpcClient, follower: RosterFollower) -> Any:
+async def read_cluster(admin: RpcClient, follower: RosterFollower) -> AdminStatus:
     """Read the roster, and then return the answer to `admin_status`. Raises QuarkparsecError, OSError."""
     follower.read()
-    return await admin.call("admin_status")
+    return await read_status(admin)
 
 
-def is_ready(process: Any) -> bool:
+def is_ready(process: Process) -> bool:
     """Whether a process in the answer to `admin_status` counts for what the cluster survives."""
-    is_behind = int(process["lag"], 16) > STANDBY_LAG_MAX
-    return not (process["awaySince"] or process.get("fault") or is_behind)
+    is_behind = process.lag > STANDBY_LAG_MAX
+    return not (process.away_since or process.fault or is_behind)
 
 
 async def patiently(step: Callable[[], Awaitable[Result]]) -> Result:

@@ -19,16 +19,17 @@ from cluster.commands.members.approving import expires_option, read_signature, w
 from cluster.commands.members.consequences import next_rules
 from cluster.commands.members.options import edited_members, member_edits
 from cluster.commands.producer.pause import resume_command, set_paused
-from cluster.local.directory.admin_port import ask_admin
+from cluster.local.directory.admin_port import ask_admin, ask_status
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.joining.chain import ask_network
-from quarkparsec.chain.revisions import EXPIRIES
 from quarkparsec.chain.signed import appointment_summary
 from quarkparsec.codec.plurals import counted
 from quarkparsec.codec.quantities import data, parse_data
 from quarkparsec.codec.times import time_text
 from quarkparsec.crypto.signatures import sign_text
 from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.jsonrpc.answers.admin import ChangedRules
+from quarkparsec.jsonrpc.answers.cluster import ClusterState, Network
 from quarkparsec.network.urls import check_url, shown_url
 
 TAKEOVER_WAIT_S: Final = 30.0
@@ -119,17 +120,17 @@ def main(
     elif appoint:
         _appoint(data_dir, options, yes=yes)
     else:
-        _confirm(_risk_of_resuming(ask_admin(data_dir, "admin_status")), yes=yes)
+        _confirm(_risk_of_resuming(ask_status(data_dir)), yes=yes)
         ask_admin(data_dir, "admin_resume")
         click.echo("This cluster produces and signs from now on.")
 
 
-def _risk_of_resuming(status: Mapping[str, Any]) -> str:
+def _risk_of_resuming(status: ClusterState) -> str:
     """A producer that signs nothing has still made blocks. So its head isn't where two histories would part."""
-    network, outcome = status["network"], "there will be two histories, and followers stop."
-    if network["role"] == "follower":
-        return f"If a block after {int(status['epoch'], 16):,} has been signed, {outcome}"
-    reason = (network["trouble"] or "").partition(";")[0]
+    network, outcome = status.network, "there will be two histories, and followers stop."
+    if network.role == "follower":
+        return f"If a block after {status.epoch:,} has been signed, {outcome}"
+    reason = (network.trouble or "").partition(";")[0]
     note = f"Note: {reason}.\n" if reason else ""
     return f"{note}If its key has signed any block that this chain lacks, whatever the number, {outcome}"
 
@@ -137,8 +138,7 @@ def _risk_of_resuming(status: Mapping[str, Any]) -> str:
 def _hand_over(data_dir: Path, url: str, options: Mapping[str, Any], *, yes: bool) -> None:
     address, block, expires = options["address"], options["at_block"] or 0, options["expires"]
     signed = list(map(read_signature, options["signature"]))
-    # A master of an earlier release refuses further arguments.
-    approval = (signed, expires) if expires else (signed,) * bool(signed)
+    approval = signed or None, expires
     name, (_, view) = shown_url(url), asyncio.run(ask_network(url))
     if view.genesis_hash != data(load_identity(DataDirectory(data_dir).config).genesis.hash):
         raise Rejected(f"{name} has another chain")
@@ -149,19 +149,19 @@ def _hand_over(data_dir: Path, url: str, options: Mapping[str, Any], *, yes: boo
     candidate = data(parse_data(view.candidate, size=20))
     if address is not None and data(address) != candidate:
         raise Rejected(f"{name} would produce as {candidate}, not as {data(address)}")
-    plan = _plan(data_dir, (candidate, url, block, True, *approval), expires)
-    if "proposal" in plan and not signed:
+    plan = _plan(data_dir, (candidate, url, block, True, *approval))
+    if expires and not plan.proposal:
+        raise Rejected("only a proposal can expire, and a chain without members has none")
+    if plan.proposal and not signed:
         click.echo(f"{name} would produce as {candidate}.")
         then = f"handover URL --at-block {block}" if block else "handover URL"
         then += f" --expires {time_text(expires)}" if expires else ""
-        write_proposal(
-            plan["proposal"], options["output"], int(plan["before"]["threshold"], 16), then
-        )
+        write_proposal(plan.proposal, options["output"], int(plan.before["threshold"], 16), then)
         return
     final = "" if signed else ", and only it can give the chain back"
     _confirm(f"{name} will produce as {candidate}{final}.", yes=yes)
-    rest = (False, *approval) if signed else ()
-    first = int(ask_admin(data_dir, "admin_handOver", candidate, url, block, *rest)["atBlock"], 16)
+    answer = ask_admin(data_dir, "admin_handOver", candidate, url, block, False, *approval)
+    first = ChangedRules.read(answer).at_block
     click.echo(f"Recorded: {name} produces from block {first:,} on, and this cluster follows it.")
     if not block and not asyncio.run(_has_taken_over(url)):
         raise Unavailable(
@@ -169,22 +169,16 @@ def _hand_over(data_dir: Path, url: str, options: Mapping[str, Any], *, yes: boo
         )
 
 
-def _plan(data_dir: Path, params: tuple[object, ...], expires: int | None) -> Any:
+def _plan(data_dir: Path, params: tuple[object, ...]) -> ChangedRules:
     """The answer to a dry run. Raises Rejected."""
     try:
-        plan = ask_admin(data_dir, "admin_handOver", *params)
+        return ChangedRules.read(ask_admin(data_dir, "admin_handOver", *params))
     except Rejected as error:
         if "another text" not in str(error):
             raise
         raise Rejected(
             f"{error}. Name the same --at-block and --expires as the proposal, with its date instead of a duration"
         ) from error
-    # A master of release 0.9.0 ignores the expiry.
-    if expires and time_text(expires) not in plan.get("proposal", ""):
-        raise Rejected(
-            f"an expiry needs revision {EXPIRIES} of the rules; upgrade every process first"
-        )
-    return plan
 
 
 async def _has_taken_over(url: str) -> bool:
@@ -200,27 +194,23 @@ async def _has_taken_over(url: str) -> bool:
 def _appoint(data_dir: Path, options: Mapping[str, Any], *, yes: bool) -> None:
     """The message names this cluster's last block. So that must stand still, even if a thief makes more."""
     with contextlib.ExitStack() as undo:
-        if options["force"] and _may_import(ask_admin(data_dir, "admin_status")["network"]):
+        if options["force"] and _may_import(ask_status(data_dir).network):
             undo.callback(set_paused, data_dir, False)
             set_paused(data_dir, True)
         _appoint_at_head(data_dir, options, yes=yes)
         undo.pop_all()
 
 
-def _may_import(network: Mapping[str, Any]) -> bool:
+def _may_import(network: Network) -> bool:
     """Whether a follower that can be paused may get more blocks. With members, a silent source may be a thief."""
-    has_source = network.get("certification") or any(
-        not it["trouble"] for it in network["sources"]
-    )
-    return bool(has_source) and network["role"] == "follower" and network.get("paused") is False
+    has_source = network.certification or any(not it.trouble for it in network.sources)
+    return bool(has_source) and network.role == "follower" and not network.paused
 
 
 def _appoint_at_head(data_dir: Path, options: Mapping[str, Any], *, yes: bool) -> None:
-    status = ask_admin(data_dir, "admin_status")
+    status = ask_status(data_dir)
     rules = next_rules(status)  # the head may still name a key that the next block removes
-    # A master of an earlier release refuses further arguments.
-    members = edited_members(rules, options)
-    rest = (options["force"], members) if members else (True,) * options["force"]
+    rest = options["force"], edited_members(rules, options) or None
     text: str = ask_admin(data_dir, "admin_appoint", "0x", *rest)
     signatures = list(map(read_signature, options["signature"]))
     if options["owner_key"] is not None:
@@ -232,7 +222,7 @@ def _appoint_at_head(data_dir: Path, options: Mapping[str, Any], *, yes: bool) -
             counted(int(rules["threshold"], 16), "member") if rules.get("members") else "The owner"
         )
         state = "Nothing was changed."
-        if status["network"].get("paused"):
+        if status.network.paused:
             state = "This cluster is paused until then, so the message stays the same. "
             if rules.get("members"):
                 state += "Each member must run `quarkparsec pause`, too, "
@@ -245,15 +235,22 @@ def _appoint_at_head(data_dir: Path, options: Mapping[str, Any], *, yes: bool) -
         if summary := appointment_summary(text, int(rules["revision"], 16)):
             click.echo(f"\nA hardware wallet can sign this summary instead:\n\n{summary}")
         return
-    head = int(status["epoch"], 16)
-    if scheduled := status["rules"]["upcoming"]:
+    head = status.epoch
+    if scheduled := status.rules["upcoming"]:
         blocks = ", ".join(f"{int(each['atBlock'], 16):,}" for each in scheduled)
         click.echo(f"The changes of rules that are scheduled are withdrawn: for block {blocks}.")
-    _confirm(
-        f"Receipts of blocks after {head:,} are lost, if the old producer has made any.", yes=yes
-    )
+    _confirm(_risk_of_appointing(status), yes=yes)
     ask_admin(data_dir, "admin_appoint", signatures if signatures[1:] else signatures[0], *rest)
     click.echo(f"This cluster produces from block {head + 1:,} on. The others must follow it.")
+
+
+def _risk_of_appointing(status: ClusterState) -> str:
+    """Say which receipts are lost if the follower with this `status` takes over at its head."""
+    head, network = status.epoch, status.network
+    highest = max([head + network.lag, *(source.block for source in network.sources)])
+    if highest > head:
+        return f"Another cluster has blocks up to {highest:,}. Receipts of blocks after {head:,} are lost."
+    return f"Receipts of blocks after {head:,} are lost, if the old producer has made any."
 
 
 def _confirm(warning: str, *, yes: bool) -> None:

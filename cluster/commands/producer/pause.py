@@ -5,7 +5,7 @@ from __future__ import annotations
 import shlex
 import time
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 import click
 
@@ -13,6 +13,7 @@ from cluster.command_line.command import Command
 from cluster.command_line.options import data_dir_option
 from cluster.local.directory.admin_port import ask_admin
 from quarkparsec.errors import Unavailable
+from quarkparsec.jsonrpc.answers.admin import NamedBlock, Pause
 
 SETTLE_WAIT_S: Final = 120
 """How long the command waits for the block ranges that are being imported. They may need a shard that is away."""
@@ -33,9 +34,9 @@ def main(resume: bool, data_dir: Path) -> None:
     if resume:
         click.echo(f"The cluster in {data_dir} isn't paused now.")
         return
-    click.echo(f"Paused at {_block(done['head'])}")
-    for each in done["signed"]:
-        click.echo(f"{each['address']} has last signed {_block(each)}")
+    click.echo(f"Paused at {_block(done.head)}")
+    for each in done.signed:
+        click.echo(f"{each.address} has last signed {_block(each)}")
     click.echo(f"Nothing more is imported or signed until `{resume_command(data_dir)}`.")
 
 
@@ -44,10 +45,10 @@ def resume_command(data_dir: Path) -> str:
     return f"quarkparsec pause --resume --data-dir {shlex.quote(str(data_dir))}"
 
 
-def set_paused(data_dir: Path, is_paused: bool) -> Any:
+def set_paused(data_dir: Path, is_paused: bool) -> Pause:
     """The answer of `admin_pause`, once it has taken effect. Raises Rejected, Unavailable."""
     deadline_s = time.monotonic() + SETTLE_WAIT_S
-    while not (done := ask_admin(data_dir, "admin_pause", is_paused))["settled"]:
+    while not (done := Pause.read(ask_admin(data_dir, "admin_pause", is_paused))).settled:
         if time.monotonic() > deadline_s:
             raise Unavailable(
                 "this cluster hasn't finished what was under way; see `quarkparsec status`, and repeat the command"
@@ -55,5 +56,5 @@ def set_paused(data_dir: Path, is_paused: bool) -> Any:
     return done
 
 
-def _block(block: dict[str, str]) -> str:
-    return f"block {int(block['number'], 16):,}, {block['hash']}"
+def _block(block: NamedBlock) -> str:
+    return f"block {block.number:,}, {block.hash}"

@@ -13,7 +13,6 @@ from typing import Any, Final, NamedTuple
 import aiohttp
 import click
 from rich.console import Console
-from rich.table import Table
 
 from cluster.access.rpc_client import RpcClient
 from cluster.command_line.command import Command, NotTried
@@ -25,6 +24,7 @@ from cluster.command_line.private_keys import (
     password_option,
     read_key,
 )
+from cluster.command_line.tables import LabelledRows
 from cluster.commands.sending.arguments import AddressOrRecipient, Amount, Data, Destination, Key
 from cluster.commands.sending.asking import ask_base_fee, wait_for_receipt
 from cluster.commands.url_options import url_options
@@ -35,6 +35,8 @@ from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.mnemonic import TEST_MNEMONIC, derive_keys, recipient_of
 from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.jsonrpc.answers.cluster import ClusterState
+from quarkparsec.jsonrpc.answers.qp import AddressPlace, Course
 from quarkparsec.types import Address, Recipient, ShardKey, home_key, shard_of
 
 POLL_S: Final = 0.05
@@ -156,7 +158,7 @@ async def _send(
         signed = await sign_order(client, order, private_key, cluster)
         await client.call("eth_sendRawTransaction", data(signed.raw))
         receipt = await _receipt(client, keccak(signed.raw), timeout_s)
-        return signed, receipt, None if cluster is None else int(cluster["shardCount"], 16)
+        return signed, receipt, None if cluster is None else cluster.shard_count
 
 
 async def _receipt(client: RpcClient, transaction_hash: bytes, timeout_s: float) -> dict[str, Any]:
@@ -169,16 +171,17 @@ async def _receipt(client: RpcClient, transaction_hash: bytes, timeout_s: float)
             )
         status = None
         with suppress(Rejected, Unavailable):
-            status = await client.call("qp_getTransactionStatus", shown)
-        if status is not None and status["stage"] == "refused":
-            raise Rejected(f"the transaction was refused: {status['reason']}")
+            answer = await client.call("qp_getTransactionStatus", shown)
+            status = None if answer is None else Course.read(answer)
+        if status is not None and status.stage == "refused":
+            raise Rejected(f"the transaction was refused: {status.reason}")
         await asyncio.sleep(POLL_S)
     raise Unavailable(f"no receipt for {shown} after {timeout_s:g} s; it may still get one")
 
 
-def _table(signed: SignedOrder, receipt: dict[str, Any], shard_count: int | None) -> Table:
+def _table(signed: SignedOrder, receipt: dict[str, Any], shard_count: int | None) -> LabelledRows:
     gas, price = int(receipt["gasUsed"], 16), int(receipt["effectiveGasPrice"], 16)
-    table = Table(box=None, show_header=False)
+    table = LabelledRows()
     table.add_row("hash", receipt["transactionHash"])
     table.add_row("status", "succeeded" if receipt["status"] == "0x1" else "failed")
     table.add_row("block", str(int(receipt["blockNumber"], 16)))
@@ -238,17 +241,16 @@ class SignedOrder(NamedTuple):
     """The recipient's key; None if the node doesn't tell it."""
 
 
-async def ask_cluster(client: RpcClient) -> dict[str, Any] | None:
+async def ask_cluster(client: RpcClient) -> ClusterState | None:
     """The answer to `qp_getCluster`; None from a node that doesn't serve it. Raises Unavailable."""
     try:
-        cluster: dict[str, Any] = await client.call("qp_getCluster")
+        return ClusterState.read(await client.call("qp_getCluster"))
     except Rejected:
         return None
-    return cluster
 
 
 async def sign_order(
-    client: RpcClient, order: Order, private_key: bytes, cluster: dict[str, Any] | None
+    client: RpcClient, order: Order, private_key: bytes, cluster: ClusterState | None
 ) -> SignedOrder:
     """Sign the transaction. `cluster` is what `ask_cluster` has returned. Raises Rejected, Unavailable."""
     chain_id = int(await client.call("eth_chainId"), 16)
@@ -262,10 +264,10 @@ async def sign_order(
     return await _native(client, chain_id, order, private_key)
 
 
-def _key_of_url(cluster: dict[str, Any], chain_id: int) -> ShardKey | None:
+def _key_of_url(cluster: ClusterState, chain_id: int) -> ShardKey | None:
     """The shard key that a URL serves, if any. A cluster's own id may look like that of a key."""
     _, key = split_chain_id(chain_id)
-    is_own = key is None or int(cluster["chainId"], 16) == chain_id
+    is_own = key is None or cluster.chain_id == chain_id
     return None if is_own else key
 
 
@@ -315,8 +317,8 @@ async def _shard_key_of(
     """The key under which the cluster knows the recipient. A new contract gets the key of its creator."""
     if to is None:
         return creator_key
-    found = await client.call("qp_getAddress", data(to.recipient))
-    return ShardKey(int(found["shardKey"], 16))
+    found = AddressPlace.read(await client.call("qp_getAddress", data(to.recipient)))
+    return ShardKey(found.shard_key)
 
 
 async def _estimate_at(

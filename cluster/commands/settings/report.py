@@ -18,7 +18,7 @@ from cluster.disk.checkpoint import copy_to_inspect, is_database
 from cluster.disk.data_lock import SLAVE_LOCK_PREFIX, is_held, is_in_use
 from cluster.disk.leveldb import LevelDBStore
 from cluster.hosts.own_etcd import remembered, supervises
-from cluster.local.directory.admin_port import ask_admin
+from cluster.local.directory.admin_port import ask_status
 from cluster.local.directory.hosts import is_ours
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.shape import LOOPBACK
@@ -88,6 +88,7 @@ class Report:
             self._take_unrecorded()
         else:
             self._take_next_start()
+        self.values.setdefault("sync", self._start.first_sync(directory))
         self._take_host()
         self._take_slaves()
         self._take_chain()
@@ -213,23 +214,20 @@ class ChainSettings(NamedTuple):
 
 
 def asked(directory: DataDirectory) -> ChainSettings:
-    """What a running cluster says. One of an earlier release says less. Raises QuarkparsecError."""
-    status = ask_admin(directory.path, "admin_status")
-    values = {
-        "shards": int(status["shardCount"], 16),
-        "slaves": len(status["slaves"]),
-        **_rules(status.get("rules", {})),
-    }
-    if network := status.get("network"):
-        if network["role"] != "follower":
-            values["follow"] = []
-        elif network["sources"]:  # it names none before it has begun to ask them
-            values["follow"] = [it["url"] for it in network["sources"]]
-    if view := status.get("autopilot"):
-        most, after_s = int(view["maxShards"], 16), int(view["replaceAfterSeconds"], 16)
-        rate = int(view.get("copyMegabytesPerSecond") or hex(COPY_MB_PER_S), 16)
-        values |= _autopilot(AutopilotSettings(view["on"], most, after_s * 1_000, 0, rate))
-    return ChainSettings(int(status["epoch"], 16), values)
+    """Ask the cluster that runs in `directory`. Raises QuarkparsecError."""
+    status = ask_status(directory.path)
+    values = {"shards": status.shard_count, "slaves": len(status.slaves), **_rules(status.rules)}
+    if status.network.role != "follower":
+        values["follow"] = []
+    elif status.network.sources:  # it names none before it has begun to ask them
+        values["follow"] = [source.url for source in status.network.sources]
+    if told := status.autopilot:
+        after_ms, rate = (
+            1_000 * told.replace_after_seconds,
+            told.copy_megabytes_per_second or COPY_MB_PER_S,
+        )
+        values |= _autopilot(AutopilotSettings(told.on, told.max_shards, after_ms, 0, rate))
+    return ChainSettings(status.epoch, values)
 
 
 def stored(directory: DataDirectory, config: ClusterConfig, genesis: Genesis) -> ChainSettings:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any, Final
+from typing import Final
 
 from cluster.bus.identity import load_identity
 from cluster.configuration.cluster_file import ClusterConfig
@@ -13,6 +13,7 @@ from cluster.local.directory.layout import DataDirectory
 from cluster.local.sizing.choice import is_optimised
 from cluster.network.keys import DEVNET_KEY
 from quarkparsec.crypto.mnemonic import TEST_ACCOUNTS, TEST_MNEMONIC, derive_keys, recipient_of
+from quarkparsec.jsonrpc.answers.cluster import ClusterState, Network
 from quarkparsec.types import home_key, shard_of
 
 WEI_PER_ETHER: Final = 10**18
@@ -21,7 +22,7 @@ WEI_PER_ETHER: Final = 10**18
 def banner(
     config: ClusterConfig,
     directory: DataDirectory,
-    cluster: Mapping[str, Any],
+    cluster: ClusterState,
     balances: Mapping[bytes, int | None],
     *,
     in_memory: bool = False,
@@ -30,7 +31,7 @@ def banner(
 
     `cluster` is the answer of `admin_status`. `balances` maps private keys to the wei of their accounts.
     """
-    shard_count = int(cluster["shardCount"], 16)
+    shard_count = cluster.shard_count
     for gateway in config.gateways:
         yield f"JSON-RPC   {config.url_of(gateway)}"
         if gateway.shares_port:
@@ -44,11 +45,10 @@ def banner(
             yield f"faucet     on the live page; it pays from 0x{recipient_of(key).hex()}"
     yield f"admin RPC  {config.url_of(config.gateways[0].admin)} (token in {directory.token})"
     if len(config.masters) > 1:
-        yield f"masters    {len(config.masters)}: {cluster['master']} leads"
-    yield f"chain id   {int(cluster['chainId'], 16)}"
-    # a gateway may be older
-    yield from (_network(cluster["network"]) if "network" in cluster else ())
-    yield f"block      {int(cluster['epoch'], 16)}"
+        yield f"masters    {len(config.masters)}: {cluster.master} leads"
+    yield f"chain id   {cluster.chain_id}"
+    yield from _network(cluster.network)
+    yield f"block      {cluster.epoch}"
     yield f"shards     {shard_count}: {_holdings(cluster)}"
     yield from _history(config)
     where = f"in memory; until the end, the log is in {directory.logs}"
@@ -68,16 +68,16 @@ def known_keys() -> Sequence[bytes]:
     return derive_keys(TEST_MNEMONIC, TEST_ACCOUNTS)
 
 
-def _network(network: Mapping[str, Any]) -> Iterator[str]:
-    if network["role"] == "follower":
-        yield f"follows    {', '.join(each['url'] for each in network['sources']) or 'nobody'}"
-        if network["candidate"]:
-            yield f"address    {network['candidate']}, if it is to take over"
-    elif network["trouble"]:
-        yield f"producer   Warning: nobody can follow the new blocks: {network['trouble']}"
-    elif network["producer"]:
-        is_public = network["producer"] == f"0x{recipient_of(DEVNET_KEY).hex()}"
-        yield f"producer   {network['producer']}{', whose key is public' if is_public else ''}"
+def _network(network: Network) -> Iterator[str]:
+    if network.role == "follower":
+        yield f"follows    {', '.join(each.url for each in network.sources) or 'nobody'}"
+        if network.candidate:
+            yield f"address    {network.candidate}, if it is to take over"
+    elif network.trouble:
+        yield f"producer   Warning: nobody can follow the new blocks: {network.trouble}"
+    elif network.producer:
+        is_public = network.producer == f"0x{recipient_of(DEVNET_KEY).hex()}"
+        yield f"producer   {network.producer}{', whose key is public' if is_public else ''}"
 
 
 def _history(config: ClusterConfig) -> Iterator[str]:
@@ -87,11 +87,11 @@ def _history(config: ClusterConfig) -> Iterator[str]:
         yield f"backup     {config.backup.to}{', encrypted' * bool(config.backup.recipients)}"
 
 
-def _holdings(cluster: Mapping[str, Any]) -> str:
+def _holdings(cluster: ClusterState) -> str:
     """Each slave, followed by its shards."""
-    held: dict[str, list[int]] = {slave["name"]: [] for slave in cluster["slaves"]}
-    for shard in cluster["shards"]:
-        held[shard["slave"]].append(int(shard["shardId"], 16))
+    held: dict[str, list[int]] = {slave.name: [] for slave in cluster.slaves}
+    for shard in cluster.shards:
+        held[shard.slave].append(shard.shard_id)
     return ", ".join(f"{name} {shards}" for name, shards in held.items())
 
 

@@ -8,10 +8,12 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from typing import Final
 
 from rich.console import Console
+
+from quarkparsec.jsonrpc.answers.admin import BlockSize
 
 BLOCK_POLL_MS: Final = 250
 """How often the launcher asks for new blocks."""
@@ -20,25 +22,19 @@ BLOCK_LINES_MAX: Final = 10
 """Lines about blocks that it prints at once. After that, there is one a second."""
 
 
-Block = Mapping[str, str]
-"""An item of the answer of `admin_getBlocks`."""
-
-
 class BlockLines:
     """The lines that may be printed, and the blocks that wait for one."""
 
     def __init__(self, now_s: float) -> None:
         self._allowed = float(BLOCK_LINES_MAX)
         self._since_s = now_s
-        self._waiting: list[Block] = []
+        self._waiting: list[BlockSize] = []
 
-    def take(self, blocks: Sequence[Block], now_s: float) -> list[str]:
+    def take(self, blocks: Sequence[BlockSize], now_s: float) -> list[str]:
         """The lines to print now that there are more blocks."""
         self._allowed = min(BLOCK_LINES_MAX, self._allowed + now_s - self._since_s)
         self._since_s = now_s
-        self._waiting += [
-            block for block in blocks if int(block["transactions"], 16) and "quiet" not in block
-        ]
+        self._waiting += [block for block in blocks if block.transactions and not block.quiet]
         if not self._waiting or self._allowed < 1:
             return []
         if len(self._waiting) <= self._allowed:
@@ -51,7 +47,7 @@ class BlockLines:
 
 
 async def follow_blocks(
-    console: Console, head: int, read_blocks: Callable[[int], Awaitable[Sequence[Block]]]
+    console: Console, head: int, read_blocks: Callable[[int], Awaitable[Sequence[BlockSize]]]
 ) -> None:
     """Print the blocks after `head`, until the task is cancelled. `read_blocks` gives the last ones after a number.
 
@@ -61,21 +57,22 @@ async def follow_blocks(
     while True:
         await asyncio.sleep(BLOCK_POLL_MS / 1000)
         latest = await read_blocks(max(0, head - 1))
-        blocks = [block for block in latest if int(block["number"], 16) > head]
+        blocks = [block for block in latest if block.number > head]
         if not latest and head > 1:
             latest = await read_blocks(0)
-            head = min([head, *(int(block["number"], 16) for block in latest[-1:])])
-        head = max([head, *(int(block["number"], 16) for block in blocks)])
+            head = min([head, *(block.number for block in latest[-1:])])
+        head = max([head, *(block.number for block in blocks)])
         for line in lines.take(blocks, time.monotonic()):
             console.print(line, highlight=False, soft_wrap=True)
 
 
-def _line(blocks: Sequence[Block]) -> str:
+def _line(blocks: Sequence[BlockSize]) -> str:
     """The line for some blocks, such as `21:07:15  block 12: 3 transactions, 63,000 gas`."""
-    first, last = (int(block["number"], 16) for block in (blocks[0], blocks[-1]))
+    first, last = blocks[0].number, blocks[-1].number
     count, gas = (
-        sum(int(block[name], 16) for block in blocks) for name in ("transactions", "gasUsed")
+        sum(block.transactions for block in blocks),
+        sum(block.gas_used for block in blocks),
     )
-    clock = time.strftime("%H:%M:%S", time.localtime(int(blocks[-1]["timestamp"], 16)))
+    clock = time.strftime("%H:%M:%S", time.localtime(blocks[-1].timestamp))
     numbers = f"block {first}" if first == last else f"blocks {first} to {last}"
     return f"{clock}  {numbers}: {count:,} transaction{'' if count == 1 else 's'}, {gas:,} gas"

@@ -11,17 +11,16 @@ import asyncio
 import shlex
 from collections.abc import Awaitable, Callable
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 from rich.console import Console
 
 from cluster import ROOT
+from quarkparsec.jsonrpc.answers.cluster import ClusterState
 from quarkparsec.shard.failure import REPAIR_COMMAND
 
 TROUBLE_POLL_MS: Final = 2_000
 """How often the launcher checks the cluster. It prints a problem that it sees twice in a row."""
-
-View = dict[str, Any]
 
 _SCRIPTS: Final = ROOT / "scripts"
 _SILENT: Final = "it doesn't answer; read its log and restart it"
@@ -41,8 +40,9 @@ class Troubles:
         )
         self._said: dict[str, str] = {}
 
-    async def follow(self, read_view: Callable[[], Awaitable[View | None]]) -> None:
-        """Read the cluster's view again and again, until the task is cancelled. None means no answer.
+    async def follow(self, read_view: Callable[[], Awaitable[ClusterState | str | None]]) -> None:
+        """Read the cluster's view again and again, until the task is cancelled. Without a view, `read_view` gives the
+        reason, or None.
 
         A problem that is over within a second or two, such as a restart, is not printed.
         """
@@ -50,16 +50,22 @@ class Troubles:
         while True:
             await asyncio.sleep(TROUBLE_POLL_MS / 1000)
             view = await read_view()
-            if view is not None:
-                before, seen = seen, troubles_of(view)
-                # If only the chain's trouble is known, no other one is over.
-                if view["trouble"] and not view["processes"]:
-                    seen = before | seen
-                elif view["processes"]:  # one that has been removed doesn't work again
-                    names = {each["name"] for each in view["processes"]}
-                    said = self._said.items()
-                    self._said = {it: why for it, why in said if why != _SILENT or it in names}
-                self.tell({where: reason for where, reason in seen.items() if where in before})
+            if view is None:
+                continue
+            before, seen = (
+                seen,
+                {"the chain": view} if isinstance(view, str) else troubles_of(view),
+            )
+            # If only the chain's trouble is known, no other one is over.
+            if isinstance(view, str) or (view.trouble and not view.processes):
+                seen = before | seen
+            elif view.processes:  # one that has been removed doesn't work again
+                names = {process.name for process in view.processes}
+                said = self._said.items()
+                self._said = {
+                    where: why for where, why in said if why != _SILENT or where in names
+                }
+            self.tell({where: reason for where, reason in seen.items() if where in before})
 
     def tell(self, troubles: dict[str, str]) -> None:
         """Print what is new, and what is over."""
@@ -77,14 +83,11 @@ class Troubles:
         self._said = troubles
 
 
-def troubles_of(view: View) -> dict[str, str]:
+def troubles_of(view: ClusterState) -> dict[str, str]:
     """The problems in an answer of `qp_getCluster`: where, and what."""
-    shards = {f"shard {int(one['shardId'], 16)}": one["trouble"] for one in view["shards"]}
-    away = {one["name"]: _SILENT for one in view["processes"] if one["awaySince"]}
-    faulty = {
-        process["name"]: process["fault"] for process in view["processes"] if process.get("fault")
-    }
-    network = view.get("network") or {}
-    following = network["trouble"] if network.get("role") == "follower" else ""
-    troubles = {"the chain": view["trouble"], "following": following, **shards, **away, **faulty}
+    shards = {f"shard {one.shard_id}": one.trouble for one in view.shards}
+    away = {one.name: _SILENT for one in view.processes if one.away_since}
+    faulty = {process.name: process.fault for process in view.processes if process.fault}
+    following = view.network.trouble if view.network.role == "follower" else ""
+    troubles = {"the chain": view.trouble, "following": following, **shards, **away, **faulty}
     return {where: reason for where, reason in troubles.items() if reason}

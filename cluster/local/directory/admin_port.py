@@ -16,6 +16,7 @@ from cluster.configuration.cluster_file import CONFIG_FILE, load_config
 from cluster.gateway.port.admin import watch_token_secrets
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.own_urls import admin_url
+from quarkparsec.jsonrpc.answers.admin import AdminStatus, ShardUsage
 
 
 @asynccontextmanager
@@ -37,3 +38,18 @@ def ask_admin(data_dir: Path, method: str, *params: object) -> Any:
             return await admin.call(method, *params)
 
     return asyncio.run(ask())
+
+
+def ask_status(data_dir: Path) -> AdminStatus:
+    """Ask the cluster in `data_dir` for its status. Raises InvalidInput, Rejected, Unavailable."""
+    return AdminStatus.read(ask_admin(data_dir, "admin_status"))
+
+
+async def read_status(admin: RpcClient) -> AdminStatus:
+    """Ask the `admin` port for the cluster's status. Raises Rejected, Unavailable."""
+    return AdminStatus.read(await admin.call("admin_status"))
+
+
+async def read_loads(admin: RpcClient) -> list[ShardUsage]:
+    """Ask the `admin` port for the load of each shard. Raises Rejected, Unavailable."""
+    return [*map(ShardUsage.read, await admin.call("admin_getLoad"))]

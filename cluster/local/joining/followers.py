@@ -27,6 +27,7 @@ from cluster.network.keys import MEMBER_KEY_FILE, add_key, read_keys
 from quarkparsec.chain.members.quorum import usual_threshold
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
+from quarkparsec.jsonrpc.answers.admin import AdminStatus, ChangedRules
 from quarkparsec.primitives.progress import untracked
 
 PORT_STEP: Final = 10
@@ -132,7 +133,7 @@ async def announce_members(
 async def _rules_with_members(
     first: DataDirectory, followers: Sequence[DataDirectory], timeout_s: float
 ) -> Any:
-    rules = (await _ask(first, timeout_s, "admin_status"))["rules"]
+    rules = AdminStatus.read(await _ask(first, timeout_s, "admin_status")).rules
     for each in (rules, *rules["upcoming"]):
         if each.get("members"):
             return rules | each
@@ -143,7 +144,7 @@ async def _rules_with_members(
         await _ask(follower, timeout_s, "admin_beginAttesting", address)
         members.append({"address": address, "label": follower.path.name})
     change = {"members": members, "threshold": usual_threshold(len(members))}
-    return (await _ask(first, timeout_s, "admin_changeRules", change))["after"]
+    return ChangedRules.read(await _ask(first, timeout_s, "admin_changeRules", change)).after
 
 
 def _lines(rules: Any, followers: Sequence[DataDirectory]) -> Iterator[str]:

@@ -10,7 +10,9 @@ import click
 
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.policy import ANY, LOCALHOST, parse_proxies
+from quarkparsec.limits import SHARDS_MAX
 from quarkparsec.operator_limits import Written, read_limit
+from quarkparsec.types import is_shard_count
 from quarkparsec.wire.autopilot import check_max_shards
 
 
@@ -30,6 +32,14 @@ def limit(name: str, text: str) -> Written:
     """A limit as cluster.json has it."""
     read_limit(name, text)
     return int(text) if text.isdecimal() and int(text) < 2**63 else text
+
+
+@given
+def shards(count: int) -> int:
+    """Refuse a `count` of shards that no chain can have."""
+    if not is_shard_count(count):
+        raise click.BadParameter(f"{count} is not a power of two from 1 to {SHARDS_MAX}")
+    return count
 
 
 @given

@@ -107,6 +107,7 @@ _TABLE: Final = {
             "Number of shards of a new chain, a power of two.",
             "from the genesis file",
             type=int,
+            callback=checks.shards,
         ),
         _row(
             "--slaves -> slaves",

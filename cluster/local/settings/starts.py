@@ -59,6 +59,14 @@ class Start(msgspec.Struct, frozen=True):
             and it.value == values[name].value
         }
 
+    def first_sync(self, directory: DataDirectory) -> Value:
+        """Tell how the cluster in `directory` began. Only the records hand that on, from start to start."""
+        if (sync := self.values.get("sync")) is not None:
+            return Value(sync.value, Source.REMEMBERED) if sync.source is Source.FLAG else sync
+        if directory.chains:
+            return Value(None, Source.UNKNOWN)
+        return Value(SETTINGS["sync"].option["default"], Source.DEFAULT)
+
 
 def record_path(directory: DataDirectory, slave: str = "") -> Path:
     """The record of `run` and `run-host`, or that of a slave's `run-slave`."""
@@ -86,12 +94,16 @@ def record_start(
     with suppress(OSError, QuarkparsecError):  # no start may fail for this, even on a full disk
         config = load_config(directory.config)
         values = configured(config, load_genesis(directory.path / config.genesis))
-        values = read_start(record_path(directory)).remembered_in(values, config)
+        former = read_start(record_path(directory))
+        values = former.remembered_in(values, config) | {"sync": former.first_sync(directory)}
         for name, setting in SETTINGS.items():
             source = _GIVEN.get(context.get_parameter_source(setting.parameter))
             if not applies(setting.field) or setting.parameter not in context.params:
                 continue
-            if setting.lasts is Lasts.START:
+            if name == "sync":
+                if source and not directory.chains:  # later starts ignore the flag
+                    values[name] = Value(context.params[setting.parameter], source)
+            elif setting.lasts is Lasts.START:
                 values[name] = Value(context.params[setting.parameter], source or Source.DEFAULT)
             elif command == "run" and name in values:  # the others' --host isn't for clients
                 is_chosen_anew = setting.lasts is Lasts.FOLLOWER and not config.follow

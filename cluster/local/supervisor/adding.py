@@ -9,6 +9,7 @@ from typing import Final
 
 from cluster.access.rpc_client import RpcClient
 from cluster.configuration.cluster_file import SlaveConfig
+from cluster.local.directory.admin_port import read_status
 from quarkparsec.errors import Rejected, Unavailable
 
 _POLL_S: Final = 0.2
@@ -28,8 +29,8 @@ async def add_slave(
     began_s = time.monotonic()
     while True:
         try:
-            slaves = (await admin.call("admin_status"))["slaves"]
-            if any(each["name"] == slave.name and each["connected"] for each in slaves):
+            slaves = (await read_status(admin)).slaves
+            if any(each.name == slave.name and each.connected for each in slaves):
                 return
             await admin.call("admin_addSlave", slave.name, slave.host, slave.port)
             on_added()

@@ -20,6 +20,7 @@ from cluster.limits import REQUEST_TIMEOUT_MS
 from cluster.runtime.exit_status import ProcessExit
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.jsonrpc.answers.admin import AdminStatus
 from quarkparsec.types import RECIPIENT_BYTES, Recipient
 
 _POLL_S: Final = 0.05
@@ -78,7 +79,7 @@ class Readiness:
         """The latest block on the way there, and when it was seen first."""
         self._admin: Final = admin
         self._public: Final = public
-        self.cluster: Mapping[str, Any] | None = None
+        self.cluster: AdminStatus | None = None
         """The latest answer of `admin_status`; None before the first one."""
 
     async def wait(
@@ -95,8 +96,8 @@ class Readiness:
         began_s, failures = time.monotonic(), failures or StartFailures({})
         while missing := await self._look():
             failures.check()
-            slaves = self.cluster["slaves"] if self.cluster else ()
-            away = [each["name"] for each in slaves if not each["connected"]]
+            slaves = self.cluster.slaves if self.cluster else ()
+            away = [each.name for each in slaves if not each.connected]
             if away and all(name in failures.stuck for name in away):
                 return failures.cause(away[0])
             if time.monotonic() > max(began_s, advanced_s(), self._block_s) + timeout_s:
@@ -113,23 +114,21 @@ class Readiness:
 
     async def _look(self) -> str:
         """The first thing that is missing."""
-        cluster = await _ask(self._admin, "admin_status")
-        if cluster is None:
+        answer = await _ask(self._admin, "admin_status")
+        if answer is None:
             return "the master is not responding"
-        self.cluster = cluster
-        for slave in cluster["slaves"]:
-            is_awaited = self._awaited is None or slave["name"] in self._awaited
-            if is_awaited and not slave["connected"]:
-                return f"{slave['name']} is not connected"
-        if any(
-            map(cluster.get("network", {}).get, ("lostFrom", "lacksAnchor"))
-        ):  # it shows no balances
+        cluster = self.cluster = AdminStatus.read(answer)
+        for slave in cluster.slaves:
+            is_awaited = self._awaited is None or slave.name in self._awaited
+            if is_awaited and not slave.connected:
+                return f"{slave.name} is not connected"
+        if cluster.network.lost_from or cluster.network.lacks_anchor:  # it shows no balances
             return ""
-        if self._start_block and (block := int(cluster["epoch"], 16)) < self._start_block:
+        if self._start_block and (block := cluster.epoch) < self._start_block:
             if block > self._block:
                 self._block, self._block_s = block, time.monotonic()
             return f"the chain is at block {block:,}, and runs no transaction before {self._start_block + 1:,}"
-        for shard_id in range(len(cluster["shards"])):
+        for shard_id in range(len(cluster.shards)):
             if await self.balance(_resident(shard_id)) is None:
                 return f"shard {shard_id} is not responding"
         return ""

@@ -12,8 +12,7 @@ from typing import Annotated, Any, Final, Self
 from msgspec import UNSET, Meta, Struct, ValidationError, convert, inspect
 from msgspec.structs import astuple
 
-from quarkparsec.codec.quantities import parse_quantity, quantity
-from quarkparsec.errors import InvalidInput, Unavailable
+from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.schemas import notation
 from quarkparsec.jsonrpc.schemas.notation import Schema
 
@@ -28,24 +27,31 @@ HexHash = Annotated[str, published_as(notation.HASH)]
 HexRecipient = Annotated[str, published_as(notation.RECIPIENT)]
 HexAddress = Annotated[str, published_as(notation.ADDRESS)]
 
+_PLAIN: Final = frozenset({str, bool, type(None)})
+
 
 class Answer(Struct, rename="camel"):
     """An answer, or an object in one."""
 
     def view(self) -> dict[str, Any]:
         """Return the JSON that a client gets."""
-        return {
-            name: _json(value)
-            for name, value in zip(self.__struct_encode_fields__, astuple(self), strict=True)
-            if value is not UNSET
-        }
+        view = {}
+        for name, value in zip(self.__struct_encode_fields__, astuple(self), strict=True):
+            # Most fields are scalars, and a large cluster has thousands, so those are spared a call.
+            if (kind := type(value)) is int:
+                view[name] = hex(value)
+            elif kind in _PLAIN:
+                view[name] = value
+            elif value is not UNSET:
+                view[name] = _json(value)
+        return view
 
     @classmethod
     def read(cls, view: object) -> Self:
         """Read a gateway's JSON `view`, ignoring unknown fields. Raises Unavailable if it has another form."""
         try:
             return convert(_with_numbers(_type_of(cls), view), cls)
-        except (ValidationError, InvalidInput) as error:
+        except (ValidationError, ValueError) as error:
             raise Unavailable(
                 f"the answer isn't that of a gateway of release 0.10.0 or later: {error}"
             ) from error
@@ -63,22 +69,20 @@ def _type_of(answer: type) -> inspect.Type:
 
 def _json(value: Any) -> Any:
     """Return the JSON of a field's `value`."""
-    if value is None or type(value) in (str, bool):
-        return value
-    if isinstance(value, int):
-        return quantity(value)
+    if isinstance(value, Answer):
+        return value.view()
     if isinstance(value, list):
         return [*map(_json, value)]
     if isinstance(value, dict):
         return {name: _json(item) for name, item in value.items()}
-    return value.view() if isinstance(value, Answer) else value
+    return hex(value) if isinstance(value, int) and not isinstance(value, bool) else value
 
 
 def _with_numbers(kind: inspect.Type, value: object) -> object:
-    """Parse the quantities in a JSON `value`, wherever its `kind` has an int. Raises InvalidInput."""
+    """Parse the quantities in a JSON `value`, wherever its `kind` has an int. Raises ValueError."""
     match kind, value:
         case inspect.IntType(), str():
-            return parse_quantity(value)
+            return int(str(value), 16)
         case inspect.Metadata(type=inner) | inspect.UnionType(types=(inner, *_)), _:
             return _with_numbers(inner, value)
         case inspect.ListType(item_type=inner), list(items):

@@ -239,5 +239,6 @@ class ClusterState(Answer):
     rules: Annotated[dict[str, Any], published_as(RULES)]
     """Plain JSON, because commands merge rules with their changes by name."""
     network: Network
-    spreading: Spreadings = field(default_factory=lambda: Spreadings(None, [], []))
+    spreading: Annotated[Spreadings | None, published_as(Spreadings.schema())] = None
+    """Only a gateway of release 0.10.0 has none."""
     backup: Backup | None = None

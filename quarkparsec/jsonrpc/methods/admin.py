@@ -209,7 +209,7 @@ async def set_autopilot(
         raise Rejected(NO_AUTOPILOT)
     await operator.operate(SetAutopilot(is_on, max_shards, replace_after_ms, copy_mb_per_s))
     autopilot = operator.cluster_view().cluster_health.autopilot
-    return autopilot and autopilot_state(autopilot).view()
+    return autopilot_state(autopilot).view() if autopilot else None
 
 
 async def spread_contract(operator: Operator, contract: Recipient) -> dict[str, Any]:

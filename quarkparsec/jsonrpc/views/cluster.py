@@ -48,13 +48,13 @@ def cluster_state(
         host_count=cluster.host_count,
         hosts=[answers.Host([*slaves], zones.get(slaves[0]) or None) for slaves in cluster.hosts],
         survives=_survives(cluster),
-        autopilot=health.autopilot and autopilot_state(health.autopilot),
+        autopilot=autopilot_state(health.autopilot) if health.autopilot else None,
         spreading=spreadings(head, cluster),
         shards=_shards(cluster),
         slaves=[answers.Slave(slave.name, slave.is_connected) for slave in cluster.slaves],
         processes=_processes(health, cluster.network.signs_as),
         last_backup=health.backed_up_s or None,
-        backup=health.backup and _backup(health.backup),
+        backup=_backup(health.backup) if health.backup else None,
         rules=rules_view(head, first_rules),
         network=_network(head, cluster, first_rules),
     )
@@ -209,7 +209,7 @@ def shard_block_view(shard_id: ShardId, block: ShardBlock) -> dict[str, Any]:
 
 def last_moves(moves: Moves) -> LastMoves:
     """Describe the master's `moves`."""
-    return LastMoves([*map(_move, moves.moves)], moves.drain and _leaving(moves.drain))
+    return LastMoves([*map(_move, moves.moves)], _leaving(moves.drain) if moves.drain else None)
 
 
 def _move(move: MoveView) -> ShardMove:
@@ -252,10 +252,10 @@ def _network(head: RootBlock, cluster: ClusterView, first_rules: ChainRules) -> 
         lacks_anchor=status.lacks_anchor,
         trouble=status.trouble or None,
         evidence=status.has_evidence,
-        tenure=status.tenure and _tenure(status.tenure),
+        tenure=_tenure(status.tenure) if status.tenure else None,
         lost_from=status.lost_from or None,
         unfinalized_bytes=cluster.cluster_health.unfinalized_bytes,
-        certification=status.certification and _certification(status.certification, head),
+        certification=_certification(status.certification, head) if status.certification else None,
     )
 
 

@@ -8,6 +8,8 @@ from click.testing import CliRunner
 
 from cluster.commands.members import add_key
 from quarkparsec.errors import Rejected
+from quarkparsec.jsonrpc.answers.admin import AdminStatus
+from tests.jsonrpc.answers.samples import whole
 
 
 def add_key_to(lags, tmp_path, monkeypatch):
@@ -22,7 +24,7 @@ def add_key_to(lags, tmp_path, monkeypatch):
                 "this cluster may lack blocks that the key has signed: it is catching up"
             )
         network = {"role": "follower", "syncing": bool(lag), "trouble": None, "lag": hex(lag)}
-        return {"epoch": "0x1", "network": network, "rules": {"upcoming": []}}
+        return whole(AdminStatus, {"epoch": "0x1", "network": network})
 
     monkeypatch.setattr(add_key, "time", clock)
     monkeypatch.setattr(add_key, "ask_admin", ask_admin)

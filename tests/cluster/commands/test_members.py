@@ -1,5 +1,8 @@
 """The options for members and proposals, and what `change-rules` says about a change."""
 
+from types import SimpleNamespace
+from unittest.mock import AsyncMock
+
 import click
 import pytest
 from click.testing import CliRunner
@@ -9,6 +12,9 @@ from cluster.commands.members.consequences import notes, threshold_warning
 from cluster.commands.members.options import edited_members
 from cluster.commands.producer import handover
 from quarkparsec.errors import InvalidInput, Rejected
+from quarkparsec.jsonrpc.answers.admin import ChangedRules
+from quarkparsec.jsonrpc.answers.cluster import ClusterState
+from tests.jsonrpc.answers.samples import sample, whole
 
 A, B, C = ({"address": f"0x{label}", "label": label} for label in "abc")
 COLD = {"approver": "0xd"}
@@ -22,11 +28,12 @@ def edited(rules=RULES, **options):
 
 def status(b=(), **rules):
     signs = {"signed": "0x5", "missing": False, "otherHistory": False}
-    return {
+    view = {
         "epoch": "0x5",
         "rules": RULES | {"revision": "0x5", "nextProposal": "0x2", "upcoming": []} | rules,
         "network": {"certification": {"members": [A | signs, B | signs | dict(b)]}},
     }
+    return sample(ClusterState, view)
 
 
 @pytest.mark.parametrize("new", [A | {"address": "0x1"}, A | {"label": "renamed"}])
@@ -42,7 +49,7 @@ def test_an_approver_is_replaced_and_removed():
 
 @pytest.mark.parametrize(
     ("rules", "approvers", "words"),
-    [(RULES, [C], "no member has"), (RULES, [A, A], "twice"), ({"members": [A]}, [A], "upgrade")],
+    [(RULES, [C], "no member has"), (RULES, [A, A], "twice")],
 )
 def test_an_approver_is_refused(rules, approvers, words):
     with pytest.raises(InvalidInput, match=words):
@@ -79,11 +86,38 @@ def test_an_expiry_is_a_duration_or_a_date_in_the_future(monkeypatch):
             Expiry().convert(text, None, None)
 
 
-@pytest.mark.parametrize("plan", [{}, {"proposal": "a text without an expiry"}])
-def test_a_handover_stops_if_an_old_master_ignores_its_expiry(plan, tmp_path, monkeypatch):
-    monkeypatch.setattr(handover, "ask_admin", lambda *_: plan)
-    with pytest.raises(Rejected, match="upgrade every process"):
-        handover._plan(tmp_path, (), 86_400)
+@pytest.mark.parametrize(
+    ("network", "is_certain"),
+    [
+        ({"sources": [{"block": "0x5"}]}, False),
+        ({"sources": [{"block": "0x9"}]}, True),
+        ({"lag": "0x4"}, True),
+    ],
+)
+def test_an_appointment_says_if_receipts_are_certain_to_be_lost(network, is_certain):
+    risk = handover._risk_of_appointing(sample(ClusterState, {"epoch": "0x5", "network": network}))
+    assert "Receipts of blocks after 5 are lost" in risk
+    assert ("has blocks up to 9" in risk, "if the old producer" in risk) == (
+        is_certain,
+        not is_certain,
+    )
+
+
+def test_a_handover_without_a_proposal_cannot_expire(tmp_path, monkeypatch):
+    follower = SimpleNamespace(
+        genesis_hash="0x01",
+        role="follower",
+        candidate=f"0x{'1' * 40}",
+        trouble=None,
+        syncing=False,
+    )
+    identity = SimpleNamespace(genesis=SimpleNamespace(hash=b"\x01"))
+    monkeypatch.setattr(handover, "ask_network", AsyncMock(return_value=(None, follower)))
+    monkeypatch.setattr(handover, "load_identity", lambda _: identity)
+    monkeypatch.setattr(handover, "ask_admin", lambda *_: whole(ChangedRules))
+    options = {"address": None, "at_block": None, "expires": 86_400, "signature": ()}
+    with pytest.raises(Rejected, match="only a proposal can expire"):
+        handover._hand_over(tmp_path, "http://follower", options, yes=True)
 
 
 @pytest.mark.parametrize("way", ["--appoint", "--resume"])

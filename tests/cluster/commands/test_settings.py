@@ -56,7 +56,7 @@ def test_a_flag_is_this_starts_and_then_remembered_or_gone(tmp_path):
         ("rpc-http-authentication-jwt-algorithm", ("RS256", "default"), ("RS256", "default")),
     ]:
         assert [each[name] for each in (first, *later)] == [at_first, *[afterwards] * 3]
-    assert SETTINGS.keys() - first.keys() == {"cores", "sync"}  # they leave nothing in force
+    assert SETTINGS.keys() - first.keys() == {"cores"}  # it leaves nothing in force
     assert "edited" not in first["notes"]
 
 
@@ -210,3 +210,15 @@ def test_a_limit_that_was_lifted_says_why_it_is_not_0(tmp_path):
         "remembered",
         "1000000000000, which is as good as no limit",
     ]
+
+
+def test_the_sync_is_that_of_the_first_start(tmp_path):
+    assert during(tmp_path / "usual")["sync"] == ("full", "default")
+    assert during(tmp_path / "named", "--sync full")["sync"] == ("full", "flag")
+    assert (
+        settings(tmp_path / "named")["sync"]
+        == during(tmp_path / "named")["sync"]
+        == ("full", "remembered")
+    )
+    earlier = unpack("edd686b", tmp_path)
+    assert settings(earlier)["sync"] == (None, "unknown")

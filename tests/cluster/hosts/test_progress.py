@@ -1,6 +1,8 @@
 """A command says each step of the planner once, with the hosts' addresses."""
 
 from cluster.hosts.progress import Progress
+from quarkparsec.jsonrpc.answers.admin import AdminStatus
+from tests.jsonrpc.answers.samples import sample
 
 
 def view(*steps, waiting=None):
@@ -8,7 +10,9 @@ def view(*steps, waiting=None):
         {"time": hex(time_s), "action": action, "error": error} for time_s, action, error in steps
     ]
     places = {"slave-3": {"host": "10.0.0.4"}}
-    return {"autopilot": {"steps": shown, "waiting": waiting}, "moves": [], "places": places}
+    return sample(
+        AdminStatus, {"autopilot": {"steps": shown, "waiting": waiting}, "places": places}
+    )
 
 
 def test_only_news_are_said():

@@ -12,6 +12,8 @@ from cluster.local.directory.hosts import config_of_hosts
 from cluster.local.directory.shape import RpcPorts
 from cluster.master.consensus.roster import Roster
 from quarkparsec.errors import InvalidInput, Rejected
+from quarkparsec.jsonrpc.answers.cluster import ClusterState
+from tests.jsonrpc.answers.samples import whole
 
 HOSTS, NEW = ("10.0.0.1", "10.0.0.2", "10.0.0.3"), "10.0.0.5"
 CONFIG = config_of_hosts(HOSTS, 3, RpcPorts(8545, 8546))
@@ -24,7 +26,7 @@ def replace_third(monkeypatch):
     def run(answering, *, is_heard=False, own=NEW):
         async def view(*_):
             slave = {"name": "slave-2", "awaySince": None if is_heard else "0x1"}
-            return {"trouble": None, "processes": [slave, {"name": "slave-0", "awaySince": None}]}
+            return whole(ClusterState, {"processes": [slave, {"name": "slave-0"}]})
 
         monkeypatch.setattr(replacing, "answers", lambda host, _: host in answering)
         monkeypatch.setattr(joining, "is_ours", lambda host: host == own)

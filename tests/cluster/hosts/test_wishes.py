@@ -10,14 +10,16 @@ from cluster.commands.operating import change_replicas, retire_host
 from cluster.configuration.cluster_file import EtcdConfig, load_config
 from cluster.hosts.joining import NewHost, new_processes
 from cluster.hosts.outlook import described
-from cluster.hosts.presence import check_all_upgraded, check_grants_wishes, check_releases
+from cluster.hosts.presence import check_all_upgraded, check_grants_wishes
 from cluster.local.directory.hosts import config_of_hosts
 from cluster.local.directory.shape import RpcPorts
 from cluster.master.consensus.roster import Roster
 from quarkparsec.errors import Rejected
+from quarkparsec.jsonrpc.answers.admin import AdminStatus, ShardUsage
 from quarkparsec.root.topology import first_topology
+from tests.jsonrpc.answers.samples import sample
 
-LOADS = [{"bytes": hex(2**30)}] * 4
+LOADS = [ShardUsage(shard_id, 0, 2**30) for shard_id in range(4)]
 
 
 def cluster(count, lost="", slaves=1, free_gb=100):
@@ -33,7 +35,12 @@ def cluster(count, lost="", slaves=1, free_gb=100):
         },
         "slaves": [{"name": slave.name} for slave in config.slaves],
         "processes": [
-            {"name": name, "kind": name.split("-")[0], "awaySince": host in lost, "release": None}
+            {
+                "name": name,
+                "kind": name.split("-")[0],
+                "awaySince": "0x1" if host in lost else None,
+                "release": None,
+            }
             for name, host in places.items()
         ],
         "shards": [
@@ -44,7 +51,7 @@ def cluster(count, lost="", slaves=1, free_gb=100):
             for group in first_topology(config.places(), 4, 3).groups
         ],
     }
-    return config, Roster(launchers=dict.fromkeys(hosts, True)), view
+    return config, Roster(launchers=dict.fromkeys(hosts, True)), sample(AdminStatus, view)
 
 
 def said(proposal):
@@ -132,16 +139,12 @@ def test_five_replicas_are_wished_for_once():
 
 def test_releases_that_cannot_follow_a_wish_are_named():
     _, _, view = cluster(4)
-    view["processes"][1]["release"] = "0.10.0"
-    check_releases(view)
+    view.processes[1].release = "0.10.0"
     check_grants_wishes(view)
     with pytest.raises(Rejected, match=r"master-1 runs release 0\.10\.0"):
         check_all_upgraded(view, "abcd")
-    view["master"] = "master-1"
+    view.master = "master-1"
     with pytest.raises(Rejected, match="upgrade it first"):
         check_grants_wishes(view)
-    view["processes"][1]["release"] = "0.9.0"
-    with pytest.raises(Rejected, match="upgrade it first"):
-        check_releases(view)
     with pytest.raises(Rejected, match="slave-3 is away"):
         check_all_upgraded(cluster(4, lost="d")[2], "abc")

@@ -3,6 +3,7 @@
 import pytest
 
 from cluster.commands.operating.backup_status import backup_rows, backup_warnings
+from quarkparsec.jsonrpc.answers.cluster import Backup
 
 WELL = {
     "timeline": "0x2",
@@ -23,7 +24,7 @@ WELL = {
     ],
 )
 def test_the_row_has_the_lag_and_the_full_backup(changes, row):
-    assert list(backup_rows({"backup": WELL | changes})) == [("backup", row)]
+    assert list(backup_rows(Backup.read(WELL | changes))) == [("backup", row)]
 
 
 @pytest.mark.parametrize(
@@ -39,10 +40,10 @@ def test_the_row_has_the_lag_and_the_full_backup(changes, row):
     ],
 )
 def test_lag_failures_and_gaps_are_warned_of(changes, warning):
-    (said,) = backup_warnings({"backup": WELL | changes})
+    (said,) = backup_warnings(Backup.read(WELL | changes))
     assert said.startswith(warning)
 
 
-@pytest.mark.parametrize("view", [{}, {"backup": None}, {"backup": WELL}])
-def test_nothing_else_is_warned_of(view):
-    assert list(backup_warnings(view)) == []
+@pytest.mark.parametrize("backup", [None, Backup.read(WELL)])
+def test_nothing_else_is_warned_of(backup):
+    assert list(backup_warnings(backup)) == []

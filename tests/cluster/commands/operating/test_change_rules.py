@@ -4,6 +4,8 @@ import pytest
 from click.testing import CliRunner
 
 from cluster.commands.operating import change_rules
+from quarkparsec.jsonrpc.answers.admin import AdminStatus
+from tests.jsonrpc.answers.samples import whole
 
 A, B, C = (f"0x{digit * 40}" for digit in "123")
 
@@ -24,7 +26,7 @@ def test_a_scheduled_change_that_takes_effect_meanwhile_is_not_undone(
 
     def ask(_, method, change=None):
         if method == "admin_status":
-            return {"epoch": "0x7", "rules": rules | {name: read}}
+            return whole(AdminStatus, {"epoch": "0x7", "rules": rules | {name: read}})
         answer = {"atBlock": "0x9", "before": dict(rules), "after": rules | {name: change[name]}}
         if not change.get("dryRun"):
             recorded.append(change)

@@ -7,11 +7,21 @@ from typing import Any, Final
 import pytest
 from rich.console import Console
 
-from cluster.commands.operating.diagnosis import diagnose, since, warnings, weigh
+from cluster.commands.operating import diagnosis
+from cluster.commands.operating.diagnosis import Findings, since, weigh
 from cluster.commands.operating.overview import overview
+from tests.jsonrpc.answers.samples import sample
 
 NOW_S: Final = 1_700_000_000
 SLAVES: Final = ("slave-0", "slave-1", "slave-2")
+
+
+def diagnose(view: dict[str, Any], now_s: float) -> list[str]:
+    return diagnosis.diagnose(sample(Findings, view), now_s)
+
+
+def warnings(view: dict[str, Any], now_s: float) -> list[str]:
+    return diagnosis.warnings(sample(Findings, view), now_s)
 
 
 def process(kind: str, name: str, away_s: int = 0) -> dict[str, Any]:
@@ -67,7 +77,7 @@ def drawn(view: dict[str, Any]) -> str:
     """What a terminal of 80 columns shows."""
     console = Console(width=80, highlight=False)
     with console.capture() as capture:
-        console.print(overview(view, diagnose(view, NOW_S), NOW_S))
+        console.print(overview(sample(Findings, view), diagnose(view, NOW_S), NOW_S))
     return capture.get()
 
 
@@ -131,7 +141,7 @@ def test_a_chain_that_has_stopped_comes_first() -> None:
     [(0, "0 s"), (59, "59 s"), (60, "1 min"), (7_200, "2 h"), (200_000, "2 d")],
 )
 def test_a_time_has_one_unit(seconds: int, words: str) -> None:
-    assert since(hex(NOW_S - seconds), NOW_S) == words
+    assert since(NOW_S - seconds, NOW_S) == words
 
 
 def test_missing_replicas_are_a_problem() -> None:
@@ -159,7 +169,7 @@ def test_an_unfinished_upgrade_is_shown_and_is_no_problem() -> None:
     for each in view["processes"]:
         each["release"] = "0.3.0" if each["name"] == "slave-1" else "0.2.0"
     with console.capture() as shown:
-        console.print(overview(view, diagnose(view, NOW_S), NOW_S))
+        console.print(overview(sample(Findings, view), diagnose(view, NOW_S), NOW_S))
     assert "release 0.3.0  slave-1 " in shown.get()
     assert "Everything works" in shown.get()
 
@@ -225,14 +235,19 @@ def test_an_index_that_is_not_complete_is_shown_and_is_no_problem(
 def on_hosts(*unreached, trouble=None):
     """What a gateway on one of three hosts says."""
     slaves = [{"name": name, "connected": name not in unreached} for name in SLAVES]
-    return cluster() | {"hostCount": "0x3", "slaves": slaves, "trouble": trouble}
+    hosts = [{"slaves": [name]} for name in SLAVES]
+    return cluster() | {"hostCount": "0x3", "hosts": hosts, "slaves": slaves, "trouble": trouble}
 
 
 def test_the_gateway_that_knows_most_is_believed_and_one_that_is_cut_off_is_named():
     lone, other = on_hosts("slave-0", "slave-1", trouble="no master leads"), on_hosts("slave-2")
     lose(other, "slave-2")
-    url, view = weigh({"http://lone": lone, "http://other": other})
-    cut_off, absence, _ = diagnose(view, NOW_S)
+    url, lacking = weigh(
+        {"http://lone": sample(Findings, lone), "http://other": sample(Findings, other)}
+    )
+    cut_off, absence, _ = diagnose(
+        other | {"cutOff": [gateway.view() for gateway in lacking]}, NOW_S
+    )
     assert url == "http://other"
     assert cut_off.startswith(
         "The gateway at http://lone runs, but can't reach the leading master, slave-0 and slave-1."
@@ -341,3 +356,12 @@ def test_the_last_host_is_told_to_salvage_however_many_slaves_it_has(reached, is
     view["slaves"] = [{"name": names[it], "connected": it in reached} for it in names]
     view["hosts"] = [{"slaves": [*map(names.get, it)], "zone": None} for it in ("a", "b", "cde")]
     assert ("backup --salvage" in " ".join(diagnose(view, NOW_S))) == is_alone
+
+
+def test_a_hash_in_a_row_stays_whole():
+    block_hash = "0x" + "ab" * 32
+    source = {"url": "http://a", "trouble": f"it has another block, {block_hash}"}
+    view = cluster() | {"network": {"role": "follower", "sources": [source]}}
+    for number, member in enumerate(view["processes"]):
+        member["release"] = f"0.1{number % 2}.0"
+    assert block_hash in drawn(view).split()

@@ -19,7 +19,8 @@ def test_the_rows_and_the_advice_fit_80_columns():
         console.print(Group(*busiest(load_view(report))))
     words = " ".join(shown.get().split())
     assert f"0x{COIN.hex()} 80 % 16,000 0 80 % in calls that wait for slot 6 of" in words
-    assert "other contracts 20 % 4,000 1-3, 5, 7" in words
+    assert words.startswith("busiest addresses")  # those of payees may be among them
+    assert "other addresses 20 % 4,000 1-3, 5, 7" in words
     assert words.endswith(report.advice)
 
 

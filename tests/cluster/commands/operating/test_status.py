@@ -1,10 +1,13 @@
 """If `status` gets no answer, its advice fits the reason. It doesn't depend on an answer about the load."""
 
+import asyncio
 import json
 import re
+from pathlib import Path
 
 import pytest
 from click.testing import CliRunner
+from rich.console import Console
 
 from cluster.access.rpc_client import RpcClient
 from cluster.commands.operating import status
@@ -36,7 +39,7 @@ def test_only_a_cluster_that_is_away_should_be_started(error, advice, monkeypatc
 def test_the_load_is_shown_if_it_is_told_and_is_no_problem(error, monkeypatch):
     door = Door(MemoryCluster())
     view = door.request("qp_getCluster")
-    load = load_view(Scene().run(5, {0: [calls(0.5, slot=COUNTER)]}).report())
+    load = load_view(Scene().run(5, {0: [calls(0.5, slot=COUNTER)]}).report()).view()
 
     async def answer(_, method):
         if method == "qp_getLoad" and error:
@@ -57,7 +60,7 @@ def test_the_load_is_shown_if_it_is_told_and_is_no_problem(error, monkeypatch):
 @pytest.mark.parametrize("fill", [0.1, 0.95])
 def test_blocks_that_are_full_of_payments_get_a_command_that_can_be_copied(fill, monkeypatch):
     view = Door(MemoryCluster()).request("qp_getCluster")
-    load = load_view(Scene().run(10, {}, payments=50, fill=fill).report())
+    load = load_view(Scene().run(10, {}, payments=50, fill=fill).report()).view()
 
     async def answer(_, method):
         return {"qp_getCluster": view, "qp_getLoad": load}.get(method)
@@ -68,10 +71,9 @@ def test_blocks_that_are_full_of_payments_get_a_command_that_can_be_copied(fill,
     shown = (
         CliRunner().invoke(status.main, ["--data-dir", "my chain"], env={"COLUMNS": "80"}).output
     )
-    command = re.search(
-        r"^`quarkparsec change-rules --gas-limit \d+ --data-dir 'my chain'`", shown, re.MULTILINE
-    )
-    assert [bool(command), "More slaves" in shown] == [fill > 0.5] * 2
+    command = re.search(r"^`quarkparsec change-rules --gas-limit \d+`", shown, re.MULTILINE)
+    is_named = shown.endswith("\nCommands for this cluster need --data-dir 'my chain'\n")
+    assert [bool(command), is_named, "More slaves" in shown] == [fill > 0.5] * 3
 
 
 @pytest.mark.parametrize(
@@ -97,3 +99,20 @@ def test_advice_to_run_a_command_names_an_unusual_data_directory(
     assert (result.exit_code, problem in result.output) == (1, True)
     assert ("need --data-dir" in result.output) == is_named
     assert result.output.endswith("--data-dir 'my chain'\n") == is_named
+
+
+@pytest.mark.parametrize("is_reached", [True, False])
+def test_watching_names_the_data_directory_too(is_reached, monkeypatch):
+    view = Door(MemoryCluster()).request("qp_getCluster")
+
+    async def answer(_, method):
+        if not is_reached:
+            raise Unavailable("cannot connect")
+        return view if method == "qp_getCluster" else None
+
+    monkeypatch.setattr(RpcClient, "call", answer)
+    monkeypatch.setattr(status, "diagnose", lambda *_: ["Run `quarkparsec rewind`."])
+    console = Console(width=80)
+    with console.capture() as shown:
+        console.print(asyncio.run(status._draw(None, ["http://127.0.0.1:1"], Path("my [b]chain"))))
+    assert " ".join(shown.get().split()).endswith("this cluster need --data-dir 'my [b]chain'")

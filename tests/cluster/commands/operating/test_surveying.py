@@ -7,6 +7,8 @@ import pytest
 
 from cluster.commands.operating.surveying import look
 from quarkparsec.errors import Rejected
+from quarkparsec.jsonrpc.answers.admin import AdminStatus, ShardUsage
+from tests.jsonrpc.answers.samples import whole
 
 STATUS = {
     "slaves": [{"name": name, "connected": name == "a"} for name in ("a", "b0", "b1")],
@@ -17,7 +19,7 @@ STATUS = {
 
 def looked(leaving=None):
     admin = AsyncMock()
-    admin.call.side_effect = STATUS, [{"transactions": "0x0", "bytes": "0x0"}]
+    admin.call.side_effect = whole(AdminStatus, STATUS), [whole(ShardUsage)]
     return asyncio.run(look(admin, leaving))
 
 

@@ -4,9 +4,11 @@ import pytest
 
 from cluster.local.console import banner
 from cluster.local.directory.layout import DataDirectory
+from quarkparsec.jsonrpc.answers.cluster import ClusterState
 from tests.cluster.devnet import ORDINARY
+from tests.jsonrpc.answers.samples import sample
 
-STATUS = {"shardCount": "0x1", "chainId": "0x1", "epoch": "0x0", "slaves": [], "shards": []}
+STATUS = sample(ClusterState)
 
 
 @pytest.mark.parametrize("is_optimised", [False, True])

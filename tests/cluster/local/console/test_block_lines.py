@@ -9,19 +9,14 @@ import pytest
 from rich.console import Console
 
 from cluster.local.console import block_lines
-from cluster.local.console.block_lines import BLOCK_LINES_MAX, Block, BlockLines, follow_blocks
+from cluster.local.console.block_lines import BLOCK_LINES_MAX, BlockLines, follow_blocks
+from quarkparsec.jsonrpc.answers.admin import BlockSize
 from tests.cluster.steady_loop import run_steadily
 
 
-def blocks(numbers: Iterable[int], transactions: int = 2) -> list[Block]:
+def blocks(numbers: Iterable[int], transactions: int = 2) -> list[BlockSize]:
     return [
-        {
-            "number": hex(number),
-            "timestamp": "0x6955b900",
-            "transactions": hex(transactions),
-            "gasUsed": hex(21_000 * transactions),
-        }
-        for number in numbers
+        BlockSize(number, 0x6955B900, transactions, 21_000 * transactions) for number in numbers
     ]
 
 
@@ -49,7 +44,7 @@ def test_lines_go_on_after_a_development_chain_has_gone_back(monkeypatch) -> Non
     monkeypatch.setattr(block_lines, "BLOCK_POLL_MS", 0)
     console, heads = Console(record=True), iter([9, 9, 3, 3, 4])
 
-    async def read_blocks(after: int) -> list[Block]:
+    async def read_blocks(after: int) -> list[BlockSize]:
         if (head := next(heads, None)) is None:
             raise EOFError
         return blocks(range(after + 1, head + 1))

@@ -6,7 +6,6 @@ import asyncio
 import shlex
 from io import StringIO
 from pathlib import Path
-from typing import Any
 
 import pytest
 from rich.console import Console
@@ -14,14 +13,16 @@ from rich.console import Console
 from cluster.local.console import troubles
 from cluster.local.console.troubles import Troubles
 from quarkparsec.errors import Corrupt
+from quarkparsec.jsonrpc.answers.cluster import ClusterState
 from quarkparsec.shard.failure import judge
 from quarkparsec.types import ShardId
 from tests.cluster.steady_loop import run_steadily
+from tests.jsonrpc.answers.samples import sample
 
 
-def view(chain: str | None = None, away: str = "", **shards: str) -> dict[str, Any]:
+def view(chain: str | None = None, away: str = "", **shards: str) -> ClusterState:
     names = ("master-0", "slave-0")
-    return {
+    fields = {
         "trouble": chain,
         "processes": [
             {"name": name, "awaySince": "0x1" if name == away else None} for name in names
@@ -31,6 +32,7 @@ def view(chain: str | None = None, away: str = "", **shards: str) -> dict[str, A
             for number in range(4)
         ],
     }
+    return sample(ClusterState, fields)
 
 
 HUNG = view(away="slave-0")
@@ -49,19 +51,19 @@ FINE, FULL, DOWN = view(), view(chain="the disk is full"), view(shard_2="it is d
             ["slave-0: it doesn't answer; read its log and restart it", "slave-0: working again"],
         ),
         (
-            [HUNG, HUNG, *[{"trouble": "no master", "shards": [], "processes": []}] * 2],
+            [HUNG, HUNG, "no master", sample(ClusterState, {"trouble": "no master"})],
             ["slave-0: it doesn't answer; read its log and restart it", "the chain: no master"],
         ),
         ([FULL, FULL, FINE], ["the chain: the disk is full", "the chain: working again"]),
     ],
 )
 def test_a_lasting_problem_and_its_end_are_each_reported_once(
-    views: list[dict[str, Any] | None], said: list[str], monkeypatch: pytest.MonkeyPatch
+    views: list[ClusterState | str | None], said: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(troubles, "TROUBLE_POLL_MS", 0)
     written, left = StringIO(), iter(views)
 
-    async def read_view() -> dict[str, Any] | None:
+    async def read_view() -> ClusterState | str | None:
         try:
             return next(left)
         except StopIteration:

@@ -7,7 +7,9 @@ import pytest
 from cluster.configuration.cluster_file import SlaveConfig
 from cluster.local.supervisor.adding import add_slave
 from quarkparsec.errors import Unavailable
+from quarkparsec.jsonrpc.answers.admin import AdminStatus
 from tests.cluster.steady_loop import run_steadily
+from tests.jsonrpc.answers.samples import whole
 from tests.patience import PATIENCE_S
 
 SLAVE = SlaveConfig(name="slave-2", host="127.0.0.1", port=18_547)
@@ -25,7 +27,7 @@ class Admin:
                 self.failures -= 1
                 raise Unavailable("can't connect")
             self.slaves.append({"name": params[0], "connected": True})
-        return {"slaves": self.slaves}
+        return whole(AdminStatus, {"slaves": self.slaves})
 
 
 def test_a_slave_that_listens_late_is_added_once():

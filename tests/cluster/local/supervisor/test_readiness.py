@@ -12,7 +12,9 @@ import pytest
 from cluster.local.supervisor.readiness import Readiness, StartFailures
 from cluster.runtime.exit_status import ProcessExit
 from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.jsonrpc.answers.admin import AdminStatus
 from tests.cluster.steady_loop import run_steadily
+from tests.jsonrpc.answers.samples import whole
 from tests.patience import PATIENCE_S
 
 ALL = {"slaves": [{"name": "slave-0", "connected": True}], "shards": [{}, {}]}
@@ -30,7 +32,9 @@ class Port:
         key = params[0] if params else method
         if key not in self._answers:
             raise self._refusal
-        return self._answers[key]
+        return (
+            whole(AdminStatus, self._answers[key]) if key == "admin_status" else self._answers[key]
+        )
 
 
 @pytest.mark.parametrize(
