@@ -75,7 +75,7 @@ def main(data_dir: Path, url: str | None, watch: bool, is_json: bool) -> None:
     For each shard: its leader, the replicas that follow, and those that lag or are away. Then all processes, and the
     progress of the history index while it is being built. All gateways are asked, so one that is cut off is named.
 
-    If there were calls in the last minute, it shows the addresses that were busiest, and says whether more slaves
+    If there were calls in the last minute, it shows the busiest addresses, and says whether more slaves
     would help. If full blocks hold the chain back, it gives the command that raises the gas limit.
 
     Exits with status 1 if something is wrong. Warnings of what will be, such as an old backup, don't count.

@@ -35,16 +35,11 @@ class Answer(Struct, rename="camel"):
 
     def view(self) -> dict[str, Any]:
         """Return the JSON that a client gets."""
-        view = {}
-        for name, value in zip(self.__struct_encode_fields__, astuple(self), strict=True):
-            # Most fields are scalars, and a large cluster has thousands, so those are spared a call.
-            if (kind := type(value)) is int:
-                view[name] = hex(value)
-            elif kind in _PLAIN:
-                view[name] = value
-            elif value is not UNSET:
-                view[name] = _json(value)
-        return view
+        return {
+            name: value if type(value) in _PLAIN else _json(value)
+            for name, value in zip(self.__struct_encode_fields__, astuple(self), strict=True)
+            if value is not UNSET
+        }
 
     @classmethod
     def read(cls, view: object) -> Self:
@@ -69,13 +64,15 @@ def _type_of(answer: type) -> inspect.Type:
 
 def _json(value: Any) -> Any:
     """Return the JSON of a field's `value`."""
-    if isinstance(value, Answer):
-        return value.view()
+    if type(value) in _PLAIN:
+        return value
+    if isinstance(value, int):
+        return hex(value)
     if isinstance(value, list):
         return [*map(_json, value)]
     if isinstance(value, dict):
         return {name: _json(item) for name, item in value.items()}
-    return hex(value) if isinstance(value, int) and not isinstance(value, bool) else value
+    return value.view()
 
 
 def _with_numbers(kind: inspect.Type, value: object) -> object:
