@@ -16,4 +16,4 @@ def test_a_scheduled_list_that_gains_or_loses_an_account_is_named():
         f"Note: the senders that are scheduled for block 700 gain {B}",
         f"Note: the denied senders that are scheduled for block 500 lose {A}",
     ]
-    assert later_edits({"atBlock": "0x9", "before": before, "after": before}, upcoming) == []
+    assert later_edits(ChangedRules(9, before, before), upcoming) == []
