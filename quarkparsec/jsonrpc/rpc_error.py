@@ -12,7 +12,7 @@ Libraries check codes or messages, so both are geth's wherever geth has the same
                                                            5   waits for a nonce or money; data is the hash
                                                         4444   pruned history; data is the first kept block
 
-eth_simulateV1 has codes of its own, from -38010 to -38026 (calls/simulation.py).
+eth_simulateV1 has codes of its own, from -38010 to -38026 (shard/calls/simulation.py).
 """
 
 from __future__ import annotations

@@ -28,7 +28,7 @@ _NONCE_MAX: Final = 2**64 - 1
 """No transaction has this nonce or a higher one (EIP-2681)."""
 
 _CREATIONS: Final = (2, 3)
-"""CREATE and CREATE2 among the operations of `calls/tracers/otterscan.py`."""
+"""CREATE and CREATE2 among the operations of `shard/calls/tracers/otterscan.py`."""
 
 
 class AccountSearch:

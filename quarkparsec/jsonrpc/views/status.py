@@ -60,7 +60,7 @@ def _pool(status: TransactionStatus) -> Literal["pending", "queued"] | None:
 
 
 def fingerprint_view(fingerprint: Fingerprint) -> dict[str, str]:
-    """A fingerprint. arguments/fingerprint.py reads the same format."""
+    """A fingerprint. arguments/block.py reads the same format."""
     return SerialPlace(*fingerprint).view()
 
 
