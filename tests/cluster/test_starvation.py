@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster.commands.operating.diagnosis import diagnose
+from cluster.commands.operating.diagnosis import Findings, diagnose
 from cluster.gateway.cluster_node import ClusterNode
 from cluster.metrics.catalogue import Metric
 from cluster.slave import process
@@ -40,7 +40,7 @@ def test_health_status_and_metrics_tell_of_a_starving_transaction_until_it_runs(
                 await admit(admission, payment)
                 await until(lambda: page(node, "/health", "").status == 503)
                 assert page(node, "/health", "").text.startswith(f"shard 2: transaction {words}")
-                (problem,) = diagnose(await get_cluster(node), 0)
+                (problem,) = diagnose(Findings.read(await get_cluster(node)), 0)
                 assert problem.startswith(f"Transactions starve in shard 2: {words}")
                 answer = await router.slaves.request("slave-0", ReadMeasurements(), Measurements)
                 waits = {

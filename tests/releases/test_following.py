@@ -96,8 +96,9 @@ def check_that_it_stops_before(block, follower, since=""):
 
     wait_for(has_stopped, "the old follower doesn't get that far, or doesn't say why it stops")
     wait_for(lambda: "this node must be upgraded" in log_of(follower), "the console says nothing")
-    code, said = Operator(follower).run_script("status")
-    assert (code, "this node must be upgraded" in " ".join(said.split())) == (1, True)
+    if LAST in follower.rpc("web3_clientVersion"):  # the commands read no earlier gateway
+        code, said = Operator(follower).run_script("status")
+        assert (code, "this node must be upgraded" in " ".join(said.split())) == (1, True)
     assert not network_of(follower)["evidence"]
     assert not (follower.data_dir / "evidence").exists()
 
@@ -109,7 +110,7 @@ def test_the_forks_are_known_when_the_block_before_the_rise_is_pruned(tmp_path, 
         "40",
     )
     with cluster_in(tmp_path, "chain", *flags, installed=launcher_of(old_code)) as cluster:
-        succeeds(cluster, "change_rules", "--fork", "osaka", "--yes")
+        Operator(cluster).request("admin_changeRules", {"fork": "osaka"})
         pay_at(cluster, 3)
         forks = cluster.rpc("eth_config")
     with cluster_in(tmp_path, "chain") as cluster:

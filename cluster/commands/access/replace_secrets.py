@@ -39,9 +39,6 @@ from quarkparsec.errors import InvalidInput, Rejected, Unavailable
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.session import SECRET_BYTES, Peer, Role
 
-ROTATING_PROTOCOL: Final = 11
-"""The first protocol whose processes can read a file with several secrets."""
-
 _FILE: Final = re.compile(rb"\s*secret\s+([0-9a-f]{64})\s+jwt\.hex\s+([0-9a-f]{64})\s*")
 _STEP_BEFORE: Final = {"promote": "add", "remove": "promote"}
 _DONE: Final = {
@@ -142,8 +139,7 @@ async def _check_slaves(
             return f"{name} isn't ready: run {_STEP_BEFORE[step]} there first, with the same file"
         connection.close()
         await connection.lost.wait()
-        is_old = connection.versions.protocol < ROTATING_PROTOCOL
-        return f"{name} runs release {connection.release}; upgrade it first" if is_old else ""
+        return ""
 
     if troubles := [*filter(None, await asyncio.gather(*map(greet, identity.config.slaves)))]:
         raise Rejected(f"{troubles[0]}. Nothing was changed")

@@ -19,7 +19,7 @@ from benchmarks.local_cluster import connect, processes_in, with_output
 from benchmarks.soak.faults import MEMBERS, PRODUCERS, Fault, Kind
 from benchmarks.soak.samples import CACHE_SIZE
 from cluster.access.rpc_client import Call
-from cluster.commands.operating.diagnosis import diagnose
+from cluster.commands.operating.diagnosis import Findings, diagnose
 from cluster.configuration.cluster_file import CONFIG_FILE, load_config
 from cluster.master.consensus.etcd_client import Access, Etcd, load_access, put, was_created
 from cluster.network.keys import add_key
@@ -151,7 +151,7 @@ async def _trouble(host: int, finalized: int) -> str:
         return str(error)
     if not finalized:  # `status` would miss the members
         return str(view["trouble"] or "")
-    if problems := diagnose(view, time.time()):
+    if problems := diagnose(Findings.read(view), time.time()):
         return " ".join(problems)
     return "" if int(block["number"], 16) >= finalized else f"block {finalized} isn't finalized"
 

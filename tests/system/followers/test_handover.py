@@ -11,6 +11,7 @@ from eth_account import Account
 from cluster.commands.producer.handover import _risk_of_resuming
 from cluster.network.forwarding import SOURCE_WAIT_MS
 from cluster.network.keys import add_key
+from quarkparsec.jsonrpc.answers.admin import AdminStatus
 from quarkparsec.jsonrpc.rpc_error import LIMIT_EXCEEDED, PRUNED_HISTORY, UNAVAILABLE
 from quarkparsec.network.block_range import BlockRange
 from tests.patience import PATIENCE_S, wait_for
@@ -287,7 +288,7 @@ def test_a_restored_producer_signs_nothing_until_it_has_caught_up_and_is_told_to
                 "no warning",
             )
             assert restored.rpc("qp_getSignedBlocks", head_of(restored) + 1, 1)["batch"] == ""
-            risk = _risk_of_resuming(Operator(restored).request("admin_status"))
+            risk = _risk_of_resuming(AdminStatus.read(Operator(restored).request("admin_status")))
             assert f"backup of block {saved}," in risk
             assert "whatever the number" in risk
         with cluster_in(tmp_path, "restored", "--follow", follower.url) as restored:

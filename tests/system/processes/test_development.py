@@ -27,6 +27,7 @@ from cluster.local.directory.layout import DataDirectory
 from cluster.testing import start_chain
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Unavailable
+from quarkparsec.jsonrpc.answers.admin import BlockSize
 from tests.cluster.commands.backups.restoring import read, run
 from tests.cluster.devnet import ORDINARY
 from tests.cluster.metrics.queries import Scrape
@@ -257,7 +258,7 @@ def test_blocks_get_no_line_while_logging_is_off(cluster: RunningCluster) -> Non
     for is_on in (False, True):
         assert cluster.rpc("hardhat_setLoggingEnabled", is_on) is True
         blocks = Operator(cluster).request("admin_getBlocks", before)
-        assert len(BlockLines(0).take(blocks, 0)) == is_on
+        assert len(BlockLines(0).take([*map(BlockSize.read, blocks)], 0)) == is_on
 
 
 def test_a_development_chain_stays_one_and_no_other_becomes_one(tmp_path: Path) -> None:

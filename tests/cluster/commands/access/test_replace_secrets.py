@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import re
 import time
 
 import pytest
@@ -85,5 +86,5 @@ def test_a_slave_of_an_earlier_release_stops_the_first_step(directory, command, 
             save_config(directory.config, replace(config, slaves=slaves))
             return await asyncio.to_thread(command, "replace-secrets", "add", new, status=1)
 
-    assert "runs release 0.8.0; upgrade it first" in asyncio.run(scene())
+    assert re.search("runs release 0.8.0 .* upgrade the peer", asyncio.run(scene()))
     assert files(directory) == before

@@ -17,7 +17,7 @@ from cluster.configuration.cluster_file import (
     GatewayConfig,
     SlaveConfig,
     load_config,
-    load_secret,
+    load_secrets,
     save_config,
 )
 from cluster.configuration.genesis_file import load_genesis
@@ -59,9 +59,9 @@ def test_every_process_has_its_own_port(tmp_path: Path) -> None:
 def test_a_second_start_resumes_with_the_same_secrets(tmp_path: Path) -> None:
     directory = DataDirectory(tmp_path)
     first = directory.prepare(ORDINARY)
-    secrets = load_secret(directory.secret), directory.token.read_text()
+    secrets = load_secrets(directory.secret), directory.token.read_text()
     second = directory.prepare(ORDINARY._replace(rpc_port=9_000, min_epoch_ms=7))
-    assert (load_secret(directory.secret), directory.token.read_text()) == secrets
+    assert (load_secrets(directory.secret), directory.token.read_text()) == secrets
     assert (second.gateways[0].port, second.min_epoch_ms) == (9_000, 7)
     assert load_config(directory.config) == second
     assert (second.masters, second.slaves) == (first.masters, first.slaves)
