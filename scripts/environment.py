@@ -137,7 +137,7 @@ def _has(folder: Path, requirements: list[str], constraints: Path) -> bool:
     except FileNotFoundError:  # another run is emptying the folder
         return False
     return (
-        any(set(requirements) <= set(each) for each in installed)
+        any(set(requirements) <= set(present) for present in installed)
         and not (folder / INCOMPLETE).exists()
     )
 
@@ -197,7 +197,7 @@ def _choose_python() -> None:
 def _pythons_on_path() -> Iterator[tuple[Path, bool]]:
     """The interpreters that work, and whether each is optimised. The version that the user has called is first."""
     folders = dict.fromkeys(filter(os.path.isabs, os.get_exec_path()))
-    for version in sorted(PYTHONS, key=lambda each: each != RUNNING):
+    for version in sorted(PYTHONS, key=lambda python: python != RUNNING):
         for python in (Path(folder, f"python{version}") for folder in folders):
             # A version manager has such a command even for a version that isn't selected.
             try:
@@ -408,7 +408,7 @@ def requirements_of(extras: tuple[str, ...]) -> list[str]:
 def versions_in(pins: Path) -> dict[str, str]:
     """The version of each package in a file of lines like `name==version`."""
     found = map(PIN.match, _bare(pins.read_text()))
-    return {canonical(each[1]): each[2] for each in found if each}
+    return {canonical(match[1]): match[2] for match in found if match}
 
 
 def pinned(requirements: list[str], versions: dict[str, str]) -> list[str]:
@@ -418,7 +418,7 @@ def pinned(requirements: list[str], versions: dict[str, str]) -> list[str]:
         version = versions.get(canonical(found[1]))
         return f"{found[1]}=={version}" if version else found[0]
 
-    return [RANGE.sub(pin, each) for each in requirements]
+    return [RANGE.sub(pin, requirement) for requirement in requirements]
 
 
 def canonical(name: str) -> str:

@@ -42,7 +42,7 @@ def idle_shares(processes: Mapping[str, int]) -> dict[str, float]:
 
 def cpu_us(report: LoadReport, prefix: str = "") -> float:
     """What a transaction of a load has cost the processes whose names begin with `prefix`."""
-    spent_s = sum(each for name, each in report.cpu_s.items() if name.startswith(prefix))
+    spent_s = sum(seconds for name, seconds in report.cpu_s.items() if name.startswith(prefix))
     return US_PER_S * spent_s / report.transactions
 
 
@@ -63,7 +63,7 @@ def _status(pid: int, name: str) -> int:
 
 def _children(pid: int) -> list[int]:
     lists = [path.read_text() for path in Path(f"/proc/{pid}").glob("task/*/children")]
-    return [int(child) for each in lists for child in each.split()]
+    return [int(child) for children in lists for child in children.split()]
 
 
 def wait_for_compactions() -> None:

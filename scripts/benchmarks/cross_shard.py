@@ -59,7 +59,7 @@ PARTS: Final = {
         is_sweep=True,
     ),
     "hot-spots": Part(
-        "hot spots", "load", {each.name: each for each in (OneAccount(), OneContract(), Duel())}
+        "hot spots", "load", {workload.name: workload for workload in (OneAccount(), OneContract(), Duel())}
     ),
 }
 
@@ -111,9 +111,9 @@ def cross_shard(
                 ):
                     measured[label].append(report)
         finally:
-            reports = {label: _middle(each) for label, each in measured.items()}
+            reports = {label: _middle(runs) for label, runs in measured.items()}
             results.saved[name] = [
-                {"label": label, **each.as_json()} for label, each in reports.items()
+                {"label": label, **report.as_json()} for label, report in reports.items()
             ]
             if reports:
                 show(results, part, measured)
@@ -134,13 +134,13 @@ def _measure(
 
 
 def _middle(rounds: Sequence[LoadReport]) -> LoadReport:
-    return middle(rounds, lambda each: each.committed_per_s)
+    return middle(rounds, lambda report: report.committed_per_s)
 
 
 def show(results: Results, part: Part, measured: Mapping[str, Sequence[LoadReport]]) -> None:
     """One row for each load, with its speed relative to the first one in the same rounds."""
     whole = min(map(len, measured.values()))  # Ctrl-C cuts a round short
-    rates = {label: [it.committed_per_s for it in own[:whole]] for label, own in measured.items()}
+    rates = {label: [report.committed_per_s for report in own[:whole]] for label, own in measured.items()}
     first = next(iter(rates.values()))
     rows = [
         (
@@ -148,7 +148,7 @@ def show(results: Results, part: Part, measured: Mapping[str, Sequence[LoadRepor
             summary(rates[label]),
             ratio(rates[label], first) if all(rates[label] + first) else "",
             percentiles(_middle(own).loaded),
-            max((each.waits.max_ms for each in own if each.waits), default=""),
+            max((report.waits.max_ms for report in own if report.waits), default=""),
         )
         for label, own in measured.items()
     ]
@@ -168,10 +168,10 @@ def plot(part: Part, reports: Reports, path: Path) -> None:
     figure.suptitle(part.title, fontsize="medium", wrap=True)
     rates, waits = figure.subplots(1, 2)
     percents = PERCENTS[: len(reports)]
-    rates.plot(percents, [each.committed_per_s for each in reports.values()], marker="o")
+    rates.plot(percents, [report.committed_per_s for report in reports.values()], marker="o")
     rates.set_title("committed per second", fontsize="small")
     for field, label in (("p50_ms", "median"), ("p99_ms", "99th percentile")):
-        times = [getattr(each.loaded, field, float("nan")) for each in reports.values()]
+        times = [getattr(report.loaded, field, float("nan")) for report in reports.values()]
         waits.plot(percents, times, marker="o", label=label)
     waits.set_title("latency under load, ms", fontsize="small")
     waits.legend(fontsize="small")

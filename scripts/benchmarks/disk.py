@@ -47,11 +47,11 @@ def _growth(
     """The bytes for each of so many additions, after a tenth as many have been made."""
     sizes = []
     with scratch_folder() as folder:
-        for each in (count // 10, count):
+        for amount in (count // 10, count):
             with running_cluster(
                 shards, None, "-q", *flags, data_dir=folder / "data", at_rest=False
             ) as local:
-                add(local, each)
+                add(local, amount)
             sizes.append(_compacted_bytes(folder / "data"))
     return (sizes[1] - sizes[0]) / count
 

@@ -51,7 +51,7 @@ class Cost(NamedTuple):
 def index(results: Results, transactions: int, only: tuple[str, ...]) -> None:
     """Measure the CPU time and the disk that the history index adds to a transaction. npm installs Uniswap."""
     costs = {
-        APPLICATIONS[each].title: _measure(results, each, transactions) for each in only or LOADS
+        APPLICATIONS[name].title: _measure(results, name, transactions) for name in only or LOADS
     }
     results.saved["index"] = costs
     results.show_columns(
@@ -93,7 +93,7 @@ def _index(current: Path) -> tuple[float, int, int, int]:
         store.flush()
         wait_for_compactions()
         spent_s = time.process_time() - began_s
-        count = sum(each.transactions for each in read_segments(store))
+        count = sum(segment.transactions for segment in read_segments(store))
         return spent_s, count, _bytes(store, *_HISTORY), _bytes(store, INDEX, rows.CALLEES)
 
 

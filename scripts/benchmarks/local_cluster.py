@@ -253,7 +253,7 @@ def funders(shards: int) -> list[Wallet]:
         raise InvalidInput(
             f"the number of shards must be a power of two up to {SHARDS_MAX}, not {shards}"
         )
-    wanted = {ShardId(each): 1 for each in range(shards)}
+    wanted = {ShardId(shard): 1 for shard in range(shards)}
     return [wallet for (wallet,) in settle(wallets(b"funders"), wanted, shards).values()]
 
 
@@ -266,7 +266,7 @@ def write_genesis(folder: Path, shards: int, accounts: int = 0, code: Path | Non
     chance = random.Random(1)  # noqa: S311 - whose accounts they are is no secret
     genesis = orjson.loads(devnet.read_bytes()) | {"shard_count": shards}
     rich, poor = {"balance": hex(10**9 * ETHER)}, {"balance": hex(ETHER)}
-    genesis["alloc"] |= {data(each.recipient): rich for each in funders(shards)}
+    genesis["alloc"] |= {data(funder.recipient): rich for funder in funders(shards)}
     genesis["alloc"] |= {data(chance.randbytes(RECIPIENT_BYTES)): poor for _ in range(accounts)}
     path = folder / "genesis.json"
     path.write_bytes(orjson.dumps(genesis))

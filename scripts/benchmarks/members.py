@@ -54,7 +54,7 @@ def members(results: Results, members: int, seconds: int, transactions: int, rou
             load, max(4, transactions // 50), batch=1, backlog=1, in_flight=1, senders=4
         )
         light_ms, full_ms = (
-            producer.run(_delays_ms, it) for it in (one_by_one, partial(load, transactions))
+            producer.run(_delays_ms, send) for send in (one_by_one, partial(load, transactions))
         )
     share = statistics.median(costs)
     results.saved.update(extra_cores=costs, delays_ms=[light_ms, full_ms])
@@ -62,7 +62,7 @@ def members(results: Results, members: int, seconds: int, transactions: int, rou
         counted(members, "member"),
         ("", "measured"),
         [
-            ("more CPU of the producer, % of a core", summary((100 * it for it in costs), 1)),
+            ("more CPU of the producer, % of a core", summary((100 * cost for cost in costs), 1)),
             ("from latest to finalized, payments one by one, ms", summary(light_ms)),
             ("from latest to finalized, full load, ms", summary(full_ms)),
         ],
@@ -98,7 +98,7 @@ def _network(count: int, *, signs: bool) -> Iterator[LocalCluster]:
 
 
 def _extra_cores(producer: LocalCluster, plain: LocalCluster, seconds: int) -> float:
-    meters = [cpu_meter(each.processes) for each in (producer, plain)]
+    meters = [cpu_meter(node.processes) for node in (producer, plain)]
     time.sleep(seconds)
     with_members, without = (sum(spent().values()) for spent in meters)
     return (with_members - without) / seconds
@@ -116,7 +116,7 @@ async def _delays_ms(client: RpcClient, load: Callable[[], object]) -> list[floa
         finalized = int(
             (await client.call("eth_getBlockByNumber", "finalized", False))["number"], 16
         )
-        for number in [each for each in waiting if each <= finalized]:
+        for number in [pending for pending in waiting if pending <= finalized]:
             delays_ms.append(1_000 * (time.monotonic() - waiting.pop(number)))
     await loading
     return delays_ms

@@ -57,7 +57,7 @@ def _keeping_up(results: Results, producer: LocalCluster, transactions: int, rou
     costs = []
     with _following(producer) as follower:
         for _ in range(rounds):
-            meters = [cpu_meter(each.processes) for each in (producer, follower)]
+            meters = [cpu_meter(node.processes) for node in (producer, follower)]
             producer.load(Transfers(), transactions)
             _catch_up(follower, producer)
             costs.append([US_PER_S * sum(spent().values()) / transactions for spent in meters])
@@ -98,8 +98,8 @@ async def _delays_ms(producer: LocalCluster, follower: LocalCluster, count: int)
                 times_s[header["number"]] = time.perf_counter()
 
     async with aiohttp.ClientSession() as session:
-        sockets = [await session.ws_connect(each.url) for each in (producer, follower)]
-        tasks = [asyncio.create_task(listen(*each)) for each in zip(sockets, heard, strict=True)]
+        sockets = [await session.ws_connect(node.url) for node in (producer, follower)]
+        tasks = [asyncio.create_task(listen(*pair)) for pair in zip(sockets, heard, strict=True)]
         await asyncio.to_thread(
             producer.load, Transfers(), count, batch=1, backlog=1, in_flight=1, senders=4
         )

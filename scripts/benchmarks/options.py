@@ -19,7 +19,7 @@ def count_option(
 
 
 def shards_option(least: int = 1) -> Decorator:
-    counts = [str(each) for each in range(least, SHARDS_MAX + 1) if is_shard_count(each)]
+    counts = [str(count) for count in range(least, SHARDS_MAX + 1) if is_shard_count(count)]
     return click.option(
         "--shards",
         type=click.Choice(counts),

@@ -48,7 +48,7 @@ class Results:
     def show(self, title: str, headings: Sequence[str], rows: Iterable[Sequence[object]]) -> None:
         """Print a table. Numbers are rounded to whole ones."""
         cells = [
-            [each if isinstance(each, str) else f"{each:,.0f}" for each in row] for row in rows
+            [cell if isinstance(cell, str) else f"{cell:,.0f}" for cell in row] for row in rows
         ]
         self.tables.append(Figures(title, headings, cells))
         table = Table(title=title, title_justify="left", title_style="bold")

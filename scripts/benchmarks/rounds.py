@@ -30,14 +30,14 @@ def summary(values: Iterable[float], digits: int = 0) -> str:
     """A median with its range, such as "1,200 (1,150 to 1,310)". There is no range if all rounds agree."""
     ordered = sorted(values)
     usual, least, most = (
-        f"{each:,.{digits}f}" for each in (median(ordered), ordered[0], ordered[-1])
+        f"{value:,.{digits}f}" for value in (median(ordered), ordered[0], ordered[-1])
     )
     return usual if least == most else f"{usual} ({least} to {most})"
 
 
 def ratio(above: Iterable[float], below: Iterable[float]) -> str:
     """The geometric mean of the rounds' ratios, with its standard error if they differ: "0.85 ± 0.02"."""
-    logs = [math.log(one / other) for one, other in zip(above, below, strict=True)]
+    logs = [math.log(numerator / other) for numerator, other in zip(above, below, strict=True)]
     mean = math.exp(fmean(logs))
     if len(set(logs)) == 1:
         return f"{mean:.2f}"

@@ -62,20 +62,20 @@ def _compile(source: Path, is_optimised: bool, folder: Path) -> dict[str, str]:
     )
     answer = {} if done.returncode else orjson.loads(done.stdout)
     if not answer.get("contracts"):
-        errors = [each["formattedMessage"] for each in answer.get("errors", ())]
+        errors = [error["formattedMessage"] for error in answer.get("errors", ())]
         reason = "".join(errors) or done.stderr.decode()[-1_000:]
         raise Unavailable(f"solc can't compile {source.name}:\n{reason}")
     contracts = answer["contracts"][source.name]
-    return {name: each["evm"]["bytecode"]["object"] for name, each in contracts.items()}
+    return {name: contract["evm"]["bytecode"]["object"] for name, contract in contracts.items()}
 
 
 def _with_imports(source: Path) -> dict[str, dict[str, str]]:
     """The file, and only those of the library that it needs, because the compiler is slow."""
     with tarfile.open(packed(OPEN_ZEPPELIN, without_npm=_ADVICE)) as archive:
         library = {
-            each.name: file.read().decode()
-            for each in archive
-            if each.name.endswith(".sol") and (file := archive.extractfile(each))
+            member.name: file.read().decode()
+            for member in archive
+            if member.name.endswith(".sol") and (file := archive.extractfile(member))
         }
     sources, wanted = {}, [(source.name, source.read_text())]
     for name, text in wanted:

@@ -130,7 +130,7 @@ def measure(run: RealRun, seconds: int) -> Sustained | None:
     spent_s.append(meter())
     if len(blocks) < 2:
         return None
-    cpu_us = US_PER_S * sum(spent_s[0].values()) / sum(len(each.waits_s) for each in blocks)
+    cpu_us = US_PER_S * sum(spent_s[0].values()) / sum(len(block.waits_s) for block in blocks)
     took_s = blocks[-1].at_s - blocks[0].at_s
     return Sustained(took_s, rate_of(blocks), slowest_rate(blocks), median_wait_ms(blocks), cpu_us)
 
@@ -156,6 +156,6 @@ def slowest_rate(blocks: Sequence[SeenBlock]) -> float:
     """The lowest rate in STRETCHES equal parts of the time."""
     began_s, counts = blocks[0].at_s, [0] * STRETCHES
     stretch_s = (blocks[-1].at_s - began_s) / STRETCHES
-    for each in blocks[1:]:
-        counts[min(STRETCHES - 1, int((each.at_s - began_s) / stretch_s))] += len(each.waits_s)
+    for block in blocks[1:]:
+        counts[min(STRETCHES - 1, int((block.at_s - began_s) / stretch_s))] += len(block.waits_s)
     return min(counts) / stretch_s

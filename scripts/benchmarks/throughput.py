@@ -40,11 +40,11 @@ def cluster(
     rows: list[Sequence[object]] = [
         (
             name,
-            each.committed_per_s,
-            each.committed / sum(each.cpu_s.values()),
-            percentiles(each.loaded),
+            report.committed_per_s,
+            report.committed / sum(report.cpu_s.values()),
+            percentiles(report.loaded),
         )
-        for name, each in reports.items()
+        for name, report in reports.items()
     ]
     # Without load, the size of a batch makes no difference.
     rows.insert(0, ("none", "", "", percentiles(next(iter(reports.values())).idle)))

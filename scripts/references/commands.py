@@ -29,7 +29,7 @@ def lifetimes() -> str:
         (
             lasts,
             _NEXT_START[lasts],
-            quoted(f"--{name}" for name, it in SETTINGS.items() if it.lasts is lasts),
+            quoted(f"--{name}" for name, setting in SETTINGS.items() if setting.lasts is lasts),
         )
         for lasts in Lasts
     ]
@@ -66,8 +66,8 @@ def _section(name: str, command: Command) -> str:
     context = click.Context(command, show_default=True)
     usage = " ".join([name, *command.collect_usage_pieces(context)])
     parts = [f"## {name}", _code("\n".join(command.examples)), f"`{usage}`"]
-    for each in cleandoc(command.help or "").split("\n\n"):
-        parts.append(_code(each.lstrip("\b\n")) if "\b" in each else _prose(one_line(each)))
+    for paragraph in cleandoc(command.help or "").split("\n\n"):
+        parts.append(_code(paragraph.lstrip("\b\n")) if "\b" in paragraph else _prose(one_line(paragraph)))
     rows = []
     for heading, options in command.sections().items():
         rows += [] if heading == USUAL else [(f"**{heading}**", "", "")]

@@ -22,7 +22,7 @@ OWNER, RARE_SENDER, *SENDERS = islice(wallets(b"aged"), 66)
 
 TOKEN: Final = create_address(OWNER.recipient, 0)
 """The load test's ERC-20, which the senders hold."""
-AIRDROPS: Final = [Recipient(_named("airdrop")[:-1] + bytes([each])) for each in range(SHARDS)]
+AIRDROPS: Final = [Recipient(_named("airdrop")[:-1] + bytes([shard])) for shard in range(SHARDS)]
 """One on each shard. It emits Transfer(caller, holder, 1) for each 20 bytes of its input, and keeps no balances."""
 ROUTER: Final = _named("router")
 """Calls RARE_CONTRACT. Only RARE_SENDER uses it."""

@@ -93,8 +93,8 @@ def aged_chain(folder: Path, blocks: int) -> AgedChain:
 def rare_blocks(blocks: int) -> list[int]:
     """The blocks with a rare call. That is their second transaction, and the airdrop is the third."""
     busy = blocks // BUSY_EVERY
-    turns = [1 + (2 * each + 1) * busy // (2 * RARE_CALLS) for each in range(RARE_CALLS)]
-    return [BUSY_EVERY * each for each in turns]
+    turns = [1 + (2 * call + 1) * busy // (2 * RARE_CALLS) for call in range(RARE_CALLS)]
+    return [BUSY_EVERY * turn for turn in turns]
 
 
 def _build(data_dir: Path, blocks: int) -> dict[str, float]:
@@ -139,7 +139,7 @@ def _traffic(blocks: int) -> Iterator[Sequence[_Action]]:
     chance = random.Random(0)  # noqa: S311 - who pays whom is no secret
     holders = list(map(accounts.holder, range(blocks * LOGS_PER_BLOCK // LOGS_PER_HOLDER)))
     rare = rare_blocks(blocks)
-    mint = token.mint_call([each.recipient for each in SENDERS], 10**6 * ETHER)
+    mint = token.mint_call([sender.recipient for sender in SENDERS], 10**6 * ETHER)
     yield [_Action(OWNER, CREATION, token.CREATION_CODE), _Action(OWNER, accounts.TOKEN, mint)]
     for number in range(2, blocks + 1):
         turn, rest = divmod(number, BUSY_EVERY)
@@ -189,7 +189,7 @@ class _Writer:
             invariant(failed is None, f"every transaction is valid: {failed}")
         sealed = sequencer.seal()
         invariant(not sealed.failures, "every transaction succeeds")
-        self.logs += sum(each.summary.log_count for each in sealed.shards.values())
+        self.logs += sum(block.summary.log_count for block in sealed.shards.values())
         return sealed
 
     def _sign(self, action: _Action, plan: EpochPlan) -> Candidate:

@@ -37,8 +37,8 @@ _CHAINS: Final = ("short", "long")
 def aged(results: Results, blocks: int, keep: Path | None, page: bool) -> None:
     """Time every read method, the start and the page on a long chain and on a tenth of it."""
     with scratch_folder() as scratch:
-        chains = [aged_chain(keep or scratch, each) for each in (blocks // SHORTER_BY, blocks)]
-        short, long = (measure(each, with_page=page) for each in chains)
+        chains = [aged_chain(keep or scratch, length) for length in (blocks // SHORTER_BY, blocks)]
+        short, long = (measure(chain, with_page=page) for chain in chains)
     results.saved.update(short=short, long=long)
     _show_chains(results, chains, (short, long))
     before, after = short.reads | short.others, long.reads | long.others

@@ -70,7 +70,7 @@ def measure(chain: AgedChain, *, with_page: bool) -> Measured:
             reads = local.run(_time_reads, local.processes, samples)
             others |= asyncio.run(_time_page(local, samples)) if with_page else {}
     index_bytes = _index_bytes(chain.data_dir)
-    disk_bytes = sum(each.stat().st_size for each in chain.data_dir.rglob("*") if each.is_file())
+    disk_bytes = sum(path.stat().st_size for path in chain.data_dir.rglob("*") if path.is_file())
     return Measured(reads, list(searches(samples[0])), others, indexing, disk_bytes, index_bytes)
 
 
@@ -119,8 +119,8 @@ async def _time_reads(
     for name in all_requests[0]:
         timings[name] = _median(
             [
-                await _timed(processes, client.call(method_of(name), *each[name]))
-                for each in all_requests
+                await _timed(processes, client.call(method_of(name), *requests[name]))
+                for requests in all_requests
             ]
         )
     return timings
@@ -128,11 +128,11 @@ async def _time_reads(
 
 async def _time_page(local: LocalCluster, samples: Sequence[Sample]) -> dict[str, Timing]:
     paths = {
-        "a block": [f"block/{each.block_hash}" for each in samples],
-        "a transaction": [f"tx/{each.transaction}" for each in samples],
-        "a holder": [f"address/{data(accounts.holder(100 + each.turn))}" for each in samples],
+        "a block": [f"block/{sample.block_hash}" for sample in samples],
+        "a transaction": [f"tx/{sample.transaction}" for sample in samples],
+        "a holder": [f"address/{data(accounts.holder(100 + sample.turn))}" for sample in samples],
         "a busy sender": [
-            f"address/{data(accounts.SENDERS[-1 - each.turn].recipient)}" for each in samples
+            f"address/{data(accounts.SENDERS[-1 - sample.turn].recipient)}" for sample in samples
         ],
         "a token": [f"token/{data(accounts.TOKEN)}"],
         "a rare contract": [f"address/{data(accounts.RARE_CONTRACT)}"],
@@ -144,7 +144,7 @@ async def _time_page(local: LocalCluster, samples: Sequence[Sample]) -> dict[str
         }
         for name, some in paths.items():
             timings[f"the page of {name}"] = _median(
-                [await _timed(processes, tab.explore(each)) for each in some]
+                [await _timed(processes, tab.explore(route)) for route in some]
             )
     return timings
 
@@ -165,8 +165,8 @@ async def _timed(processes: Mapping[str, int], work: Awaitable[object]) -> Timin
 def _median(timings: Sequence[Timing]) -> Timing:
     """The median times, with the most results and the first refusal."""
     return Timing(
-        median(each.wall_ms for each in timings),
-        median(each.cpu_ms for each in timings),
-        max((each.results for each in timings if each.results is not None), default=None),
-        next((each.refusal for each in timings if each.refusal), None),
+        median(timing.wall_ms for timing in timings),
+        median(timing.cpu_ms for timing in timings),
+        max((timing.results for timing in timings if timing.results is not None), default=None),
+        next((timing.refusal for timing in timings if timing.refusal), None),
     )

@@ -81,7 +81,7 @@ async def find_samples(client: RpcClient, blocks: int) -> list[Sample]:
 def searches(sample: Sample) -> Requests:
     """The searches of the whole chain."""
     whole = {"fromBlock": hex(sample.turn), "toBlock": "latest"}
-    ten = [_topic(accounts.holder(10 * sample.turn + each)) for each in range(10)]
+    ten = [_topic(accounts.holder(10 * sample.turn + offset)) for offset in range(10)]
     transfer, sender = data(accounts.TRANSFER), _sender(sample)
     return {
         "eth_getLogs, a rare address": [whole | {"address": _RARE_CONTRACT}],

@@ -124,7 +124,7 @@ def _show_bursts(
 ) -> None:
     rows = []
     for load, runs in measured.items():
-        seconds = summary((load.size / each.per_s for each in runs[OURS]), 2)
+        seconds = summary((load.size / burst.per_s for burst in runs[OURS]), 2)
         rows.append((load.name, load.batch, load.size, seconds, peaks_mib[load]))
     headings = "load", "in a request", "in a burst", "seconds", "peak memory so far, MiB"
     results.show("bursts on QuarkParsec", headings, rows)
@@ -140,7 +140,7 @@ def _show(
     cells = {load: cells_of(runs) for load, runs in measured.items()}
     columns = max(cells.values(), key=len)
     rows = [
-        (load.name, load.batch, *(own.get(each, "") for each in columns))
+        (load.name, load.batch, *(own.get(column, "") for column in columns))
         for load, own in cells.items()
     ]
     results.show(title, ("load", "in a request", *columns), rows)
@@ -148,14 +148,14 @@ def _show(
 
 def costs(runs: Rounds, baseline: str | None) -> dict[str, str]:
     """The CPU time of each node, and how ours compares with the others, by heading."""
-    spent = {node: [each.cpu_us for each in own] for node, own in runs.items()}
+    spent = {node: [burst.cpu_us for burst in own] for node, own in runs.items()}
     return _compared(spent, baseline)
 
 
 def waits(runs: Rounds, baseline: str | None) -> dict[str, str]:
     """The median latency of each node, and how ours compares with the others, by heading."""
     medians = {
-        node: [each.latency.p50_ms for each in own if each.latency] for node, own in runs.items()
+        node: [burst.latency.p50_ms for burst in own if burst.latency] for node, own in runs.items()
     }
     return _compared(medians, baseline, digits=1)
 
@@ -173,11 +173,11 @@ def _compared(
 
 def rates(runs: Rounds) -> dict[str, str]:
     """Our rate with the longest wait in any round, and anvil's rate, by heading."""
-    longest_ms = max(each.latency.max_ms for each in runs[OURS] if each.latency)
+    longest_ms = max(burst.latency.max_ms for burst in runs[OURS] if burst.latency)
     cells = {
-        "QuarkParsec/s": summary(each.per_s for each in runs[OURS]),
+        "QuarkParsec/s": summary(burst.per_s for burst in runs[OURS]),
         "longest wait, ms": f"{longest_ms:,.0f}",
     }
     if ANVIL in runs:
-        cells["anvil/s"] = summary(each.per_s for each in runs[ANVIL])
+        cells["anvil/s"] = summary(burst.per_s for burst in runs[ANVIL])
     return cells

@@ -45,7 +45,7 @@ WRITES: Final = {
     "tokens": Application("ERC-20, a token for each shard", TokenTransfers()),
 }
 """The plain writes, which are sent singly and in batches."""
-USES: Final = {key: each for key, each in APPLICATIONS.items() if key not in WRITES}
+USES: Final = {key: use for key, use in APPLICATIONS.items() if key not in WRITES}
 LONE_WRITES: Final = {
     "single": ("one client's payments", SEND, 1, 1),
     "wallet": ("a wallet that waits for receipts", SEND_AND_WAIT, 1, 10),
@@ -110,8 +110,8 @@ def chosen_loads(
 
 def _applications(only: Sequence[str]) -> list[Application]:
     """The chosen ones, with their contracts installed. Raises Unavailable if one that was named can't run."""
-    chosen = [each for name, each in USES.items() if not only or name in only]
-    without_swaps = [each for each in chosen if not isinstance(each.workload, Uniswap)]
+    chosen = [use for name, use in USES.items() if not only or name in only]
+    without_swaps = [use for use in chosen if not isinstance(use.workload, Uniswap)]
     try:
         if chosen != without_swaps:
             install_uniswap()
@@ -166,13 +166,13 @@ async def send_singly(
     taken_ms: list[float] = []
 
     async def send(own: Sequence[Signed]) -> None:
-        for each in own:
+        for signed in own:
             sent = time.perf_counter()
-            await client.call(method, data(each.raw))
+            await client.call(method, data(signed.raw))
             taken_ms.append(1_000 * (time.perf_counter() - sent))
 
     shares = [
-        [each for stream in streams[first::clients] for each in stream.transactions]
+        [signed for stream in streams[first::clients] for signed in stream.transactions]
         for first in range(clients)
     ]
     meter, started = cpu_meter(node.processes), time.perf_counter()
@@ -180,7 +180,7 @@ async def send_singly(
     await _wait_for(client, streams[-1:])
     elapsed_s, spent_s = time.perf_counter() - started, sum(meter().values())
     await _wait_for(client, streams)  # another shard may be a block behind
-    hashes = {data(each.hash) for each in chain(*shares)}
+    hashes = {data(signed.hash) for signed in chain(*shares)}
     if failed := await failed_transactions(client, hashes, []):
         raise Rejected(f"{len(failed)} of {len(hashes)} single transactions failed")
     count = len(hashes)
@@ -188,5 +188,5 @@ async def send_singly(
 
 
 async def _wait_for(client: RpcClient, streams: Sequence[Stream]) -> None:
-    for each in streams:
-        await wait_for_receipt(client, each.transactions[-1].hash, POLL_S, RECEIPT_TIMEOUT_S)
+    for stream in streams:
+        await wait_for_receipt(client, stream.transactions[-1].hash, POLL_S, RECEIPT_TIMEOUT_S)

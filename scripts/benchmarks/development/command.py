@@ -111,7 +111,7 @@ def development(results: Results, rounds: int, steps: int, shards: int, alone: b
         if not alone:
             commands["hardhat"] = [*hardhat_command(), "--port"]
             commands["anvil"] = [find_anvil() or install_anvil(), "--port"]
-        nodes = {name: stack.enter_context(_node(name, each)) for name, each in commands.items()}
+        nodes = {name: stack.enter_context(_node(name, command)) for name, command in commands.items()}
         costs = results.saved["development"] = {}
         for name, step in STEPS.items():
             with console.status(name):
@@ -119,7 +119,7 @@ def development(results: Results, rounds: int, steps: int, shards: int, alone: b
                     [_cpu_ms(node, step, steps) for node in nodes.values()] for _ in range(rounds)
                 ]
             costs[name] = dict(zip(nodes, zip(*turns, strict=True), strict=True))
-    rows = [[name, *(summary(ms, 1) for ms in each.values())] for name, each in costs.items()]
+    rows = [[name, *(summary(ms, 1) for ms in by_node.values())] for name, by_node in costs.items()]
     results.show(
         f"a development chain with {shards} shards, {rounds} rounds", ("CPU, ms", *nodes), rows
     )

@@ -52,8 +52,8 @@ class _Gateway(Node):
 
     def is_whole(self) -> bool:
         view = self.call("qp_getCluster")
-        slaves = [each["connected"] for each in view["slaves"]]
-        shards = [each["available"] for each in view["shards"]]
+        slaves = [slave["connected"] for slave in view["slaves"]]
+        shards = [shard["available"] for shard in view["shards"]]
         return slaves == [True] * HOSTS and all(shards) and not view["trouble"]
 
 
@@ -88,14 +88,14 @@ def distant(
                 if counts:
                     reports[name, ms].append(report)
     results.saved["distant"] = {
-        ms: {name: middle(reports[name, ms], lambda each: each.committed_per_s) for name in LOADS}
+        ms: {name: middle(reports[name, ms], lambda report: report.committed_per_s) for name in LOADS}
         for ms in round_trips_ms
     }
     rows = [
         (
             *case,
-            summary(each.idle.p50_ms for each in own if each.idle),
-            summary(each.committed_per_s for each in own),
+            summary(report.idle.p50_ms for report in own if report.idle),
+            summary(report.committed_per_s for report in own),
         )
         for case, own in reports.items()
     ]
@@ -138,7 +138,7 @@ def until_whole(output: Path) -> Node:
     deadline_s = time.monotonic() + TIMEOUT_S
     while time.monotonic() < deadline_s:
         with suppress(Rejected, Unavailable):
-            if all(each.is_whole() for each in gateways):
+            if all(gateway.is_whole() for gateway in gateways):
                 return gateways[0]
         time.sleep(READY_POLL_S)
     raise _failure(output)

@@ -63,7 +63,7 @@ def handover(results: Results, payments: int) -> None:
         after = [gateway.run(_pay) for _ in range(payments)]
     waits = {"before the handover": before, "during it": during, "after it": after}
     results.saved["handover"] = waits
-    rows = [(when, statistics.median(each), max(each)) for when, each in waits.items()]
+    rows = [(when, statistics.median(waits_ms), max(waits_ms)) for when, waits_ms in waits.items()]
     results.show("the wait for a receipt at a new host", ("", "p50, ms", "longest, ms"), rows)
 
 

@@ -88,15 +88,15 @@ def gas(
         for turn, loop in track(runs, "loops", console=console, transient=True):
             by_loop[loop.name].append(bench.measure(loop, limit, turn))
     medians = [
-        own[0]._replace(seconds=median(each.seconds for each in own)) for own in by_loop.values()
+        own[0]._replace(seconds=median(timing.seconds for timing in own)) for own in by_loop.values()
     ]
-    timed = sorted(medians, key=lambda each: each.seconds, reverse=True)
+    timed = sorted(medians, key=lambda timing: timing.seconds, reverse=True)
     results.saved.update(gas=limit, loops=timed)
     slow_s = SLOW_S * limit / TRANSACTION_GAS
     rows = [
         (
             name,
-            summary((each.seconds for each in by_loop[name]), 2),
+            summary((timing.seconds for timing in by_loop[name]), 2),
             f"{seconds / limit * 1e9:,.1f}",
             "slow" * (seconds > slow_s),
             error or "",

@@ -244,7 +244,7 @@ def _misses() -> Iterator[Loop]:
         "STATICCALL": "PUSH0 PUSH0 PUSH0 PUSH0 {callee} GAS STATICCALL POP",
     }
     for name, body in bodies.items():
-        accesses = [body.format(number=each, callee=hex(first + each)) for each in range(1, 33)]
+        accesses = [body.format(number=number, callee=hex(first + number)) for number in range(1, 33)]
         missing = loop(f"{name}, never cached", undo + " ".join(accesses))
         yield missing._replace(program=lambda _: assemble("STOP"))
     for name, callee in (("what reverts", REVERTS), ("what is undone", UNDOES)):

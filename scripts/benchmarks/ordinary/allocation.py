@@ -70,7 +70,7 @@ class Allocation:
         factory, weth = self.new_address(), self.add_token(is_spread=self._is_weth_spread)
         deployed = deployed_v2("v2-periphery", "UniswapV2Router02")
         code = bytearray.fromhex(deployed["object"])
-        immutables = sorted(deployed["immutableReferences"].items(), key=lambda each: int(each[0]))
+        immutables = sorted(deployed["immutableReferences"].items(), key=lambda entry: int(entry[0]))
         for (_, places), value in zip(immutables, (factory, weth), strict=True):
             for place in places:
                 code[place["start"] : place["start"] + place["length"]] = words(value)

@@ -198,8 +198,8 @@ class Relayers(Dapp):
     def _deploy(self) -> None:
         own = wallets(b"holders")
         signing = [next(own) for _ in range(RELAYED_HOLDERS)]
-        self._holders = [each.recipient for each in signing]
-        self._signers = [signer_of(each.private_key) for each in signing]
+        self._holders = [wallet.recipient for wallet in signing]
+        self._signers = [signer_of(wallet.private_key) for wallet in signing]
         self._coin = self._create_coin()
         self._issue(self._coin, self._holders)
 

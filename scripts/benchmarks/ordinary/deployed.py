@@ -58,7 +58,7 @@ class DeployedTraffic:
             path = folder / "genesis.json"
             new_genesis.main([*words, f"--output={path}"], standalone_mode=False)
             fields = orjson.loads(path.read_bytes())
-        fields["alloc"] |= {data(each): FUNDED for each in self.users}
+        fields["alloc"] |= {data(user): FUNDED for user in self.users}
         return orjson.dumps(fields)
 
     async def set_up(self, client: RpcClient) -> None:
@@ -68,10 +68,10 @@ class DeployedTraffic:
         """
         nonces = itertools.count()
         for stage in self._dapp.set_up:
-            signed = [DEPLOYER.sign(unsigned(each, next(nonces), _COMMON)) for each in stage]
-            await client.all(("eth_sendRawTransaction", [data(each.raw)]) for each in signed)
-            for each in signed:
-                receipt = await wait_for_receipt(client, each.hash, POLL_S, RECEIPT_TIMEOUT_S)
+            signed = [DEPLOYER.sign(unsigned(step, next(nonces), _COMMON)) for step in stage]
+            await client.all(("eth_sendRawTransaction", [data(transaction.raw)]) for transaction in signed)
+            for transaction in signed:
+                receipt = await wait_for_receipt(client, transaction.hash, POLL_S, RECEIPT_TIMEOUT_S)
                 if receipt["status"] != "0x1":
                     raise Rejected(f"the set-up of {self.load.title} has failed")
 

@@ -37,11 +37,11 @@ class SeenBlock(NamedTuple):
 
 def rate_of(blocks: Sequence[SeenBlock]) -> float:
     """Transactions a second, from the first block to the last."""
-    return sum(len(each.waits_s) for each in blocks[1:]) / (blocks[-1].at_s - blocks[0].at_s)
+    return sum(len(block.waits_s) for block in blocks[1:]) / (blocks[-1].at_s - blocks[0].at_s)
 
 
 def median_wait_ms(blocks: Sequence[SeenBlock]) -> float:
-    waits_s = sorted(wait for each in blocks[1:] for wait in each.waits_s) or [0]
+    waits_s = sorted(wait for block in blocks[1:] for wait in block.waits_s) or [0]
     return 1_000 * waits_s[len(waits_s) // 2]
 
 
@@ -87,7 +87,7 @@ class Flood:
             await heads.receive()
             works = [self._follow(heads, reader, is_over)]
             works += [self._send(RpcClient(session, url)) for url in [*urls] * CONNECTIONS]
-            tasks = [asyncio.create_task(each) for each in works]
+            tasks = [asyncio.create_task(work) for work in works]
             try:
                 done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
             finally:
@@ -115,12 +115,12 @@ class Flood:
         """The next transactions, which count as sent from now on."""
         batch, now_s = list(islice(self._unsent, self._batch)), time.monotonic()
         self._sent += len(batch)
-        self._waiting.update((data(each.hash), (kind, now_s)) for kind, each in batch)
-        return [each for _, each in batch]
+        self._waiting.update((data(signed.hash), (kind, now_s)) for kind, signed in batch)
+        return [signed for _, signed in batch]
 
     def note_block(self, hashes: Sequence[str]) -> None:
         """Count a block's transactions as committed."""
-        now_s, found = time.monotonic(), [self._waiting.pop(each) for each in hashes]
+        now_s, found = time.monotonic(), [self._waiting.pop(transaction_hash) for transaction_hash in hashes]
         self._committed.update(kind for kind, _ in found)
         for place in range(0, len(hashes), len(hashes) // RECEIPTS + 1):
             self._to_check[hashes[place]] = found[place][0]
@@ -136,7 +136,7 @@ class Flood:
             if not (batch := self.take_batch()):
                 self.is_used_up = True
                 return
-            await client.all(("eth_sendRawTransaction", [data(each.raw)]) for each in batch)
+            await client.all(("eth_sendRawTransaction", [data(signed.raw)]) for signed in batch)
             self._unanswered.remove(first)
             self._progress.set()
 
@@ -164,11 +164,11 @@ class Flood:
         raise Unavailable("the gateway has ended the subscription")
 
     async def _check_receipts(self, reader: RpcClient) -> None:
-        receipts = await reader.all(("eth_getTransactionReceipt", [one]) for one in self._to_check)
+        receipts = await reader.all(("eth_getTransactionReceipt", [transaction_hash]) for transaction_hash in self._to_check)
         # A call of an address without code succeeds, too, but leaves no log.
         failed = sum(
-            each["status"] != "0x1" or (kind is not Kind.PAYMENT and not each["logs"])
-            for each, kind in zip(receipts, self._to_check.values(), strict=True)
+            receipt["status"] != "0x1" or (kind is not Kind.PAYMENT and not receipt["logs"])
+            for receipt, kind in zip(receipts, self._to_check.values(), strict=True)
         )
         if failed:
             raise Rejected(f"{failed} of {len(receipts)} checked transactions have failed")

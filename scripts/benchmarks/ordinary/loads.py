@@ -169,7 +169,7 @@ class Traffic:
             first = len(self._tokens)
             self._numbers[kind] = range(first, min(len(users), first + round(share * len(users))))
             markets = self._add_contracts(kind)
-            self._tokens.extend(self._equip(users[each], markets) for each in self._numbers[kind])
+            self._tokens.extend(self._equip(users[user], markets) for user in self._numbers[kind])
 
     @property
     def has_repeated(self) -> bool:
@@ -185,7 +185,7 @@ class Traffic:
     def next(self) -> Order:
         """The next transaction, of the kind that is furthest behind its share."""
         shares = self.load.shares
-        kind = min(shares, key=lambda each: self._made[each] / shares[each])
+        kind = min(shares, key=lambda candidate: self._made[candidate] / shares[candidate])
         nonce, place = divmod(self._made[kind], len(self._numbers[kind]))
         self._made[kind] += 1
         user = self._numbers[kind][place]

@@ -37,7 +37,7 @@ class SignedLoad:
     def __init__(self, traffic: Traffic | DeployedTraffic, count: int, backlog: int) -> None:
         orders = traffic.orders(count)
         self._traffic: Final = traffic
-        self._kinds: Final = [each.kind for each in orders]
+        self._kinds: Final = [order.kind for order in orders]
         self._signed: Final = sign_orders(orders)
         self._backlog: Final = backlog
 

@@ -56,18 +56,18 @@ def replication(results: Results, runs: int, losses: int, shards: int, transacti
     Exits with status 1 if three replicas have less than half the rate of one.
     """
     costs = [_measure(results, replicas, shards, transactions) for replicas in runs * REPLICAS]
-    costs.sort(key=lambda each: each.replicas)
+    costs.sort(key=lambda cost: cost.replicas)
     results.saved["cost"] = costs
     if runs:
         halves = costs[:runs], costs[runs:]
         _show_costs(
-            results, *(middle(own, lambda each: each.load.committed_per_s) for own in halves)
+            results, *(middle(own, lambda cost: cost.load.committed_per_s) for own in halves)
         )
     times = measure_recovery(shards, losses) if losses else {}
     results.saved["recovery"] = times
     if losses:
         rows = [
-            (kind, each.samples, each.p50_ms, each.max_ms) for kind, each in times.items() if each
+            (kind, latency.samples, latency.p50_ms, latency.max_ms) for kind, latency in times.items() if latency
         ]
         results.show(
             "failover: from a loss to a receipt",
@@ -100,15 +100,15 @@ def _show_costs(results: Results, one: ReplicaCost, three: ReplicaCost) -> None:
         f"payments in batches on {SLAVES} slaves",
         {"1 replica": one, "3 replicas": three},
         {
-            "committed/s": lambda each: each.load.committed_per_s,
-            "of the rate with one": lambda each: (
-                f"{each.load.committed_per_s / rate:.2f}" if rate else ""
+            "committed/s": lambda cost: cost.load.committed_per_s,
+            "of the rate with one": lambda cost: (
+                f"{cost.load.committed_per_s / rate:.2f}" if rate else ""
             ),
-            "latency under load, p50 / p99, ms": lambda each: percentiles(each.load.loaded),
-            "latency without load, p50 / p99, ms": lambda each: percentiles(each.load.idle),
-            "written to storage per epoch, kB": lambda each: each.bytes_per_epoch / 1e3,
-            "synced writes per epoch": lambda each: (
-                "no strace" if each.syncs_per_epoch is None else f"{each.syncs_per_epoch:,.1f}"
+            "latency under load, p50 / p99, ms": lambda cost: percentiles(cost.load.loaded),
+            "latency without load, p50 / p99, ms": lambda cost: percentiles(cost.load.idle),
+            "written to storage per epoch, kB": lambda cost: cost.bytes_per_epoch / 1e3,
+            "synced writes per epoch": lambda cost: (
+                "no strace" if cost.syncs_per_epoch is None else f"{cost.syncs_per_epoch:,.1f}"
             ),
         },
     )
@@ -125,7 +125,7 @@ def _show_costs(results: Results, one: ReplicaCost, three: ReplicaCost) -> None:
 def written_bytes(processes: Iterable[int]) -> int:
     """What the processes have written to storage so far."""
     lines = [Path(f"/proc/{pid}/io").read_text().splitlines() for pid in processes]
-    fields = [line.split(": ") for each in lines for line in each]
+    fields = [line.split(": ") for process_lines in lines for line in process_lines]
     return sum(int(count) for name, count in fields if name == "write_bytes")
 
 

@@ -57,7 +57,7 @@ def whole_host(view: View, _: int) -> Loss:
     """A slave, a master, an etcd member and a gateway. The master leads, and the slave leads a shard."""
     host = view["master"].removeprefix("master-")
     names = [f"{kind}-{host}" for kind in ("slave", "master", "etcd", "gateway")]
-    led = [number for number, one in enumerate(view["shards"]) if one["slave"] == names[0]]
+    led = [number for number, shard in enumerate(view["shards"]) if shard["slave"] == names[0]]
     return Loss(names, led[0])
 
 
@@ -96,8 +96,8 @@ class _Client:
         config = load_config(local.data_dir / "cluster.json")
         self._local: Final = local
         self._gateways: Final = {
-            one.name: RpcClient(session, f"http://{one.host}:{one.port}")
-            for one in config.gateways
+            gateway.name: RpcClient(session, f"http://{gateway.host}:{gateway.port}")
+            for gateway in config.gateways
         }
 
     async def whole_view(self) -> View:
@@ -113,7 +113,7 @@ class _Client:
 
     async def lose(self, loss: Loss) -> float:
         """Kill processes, and pay. Returns the time until the receipt in milliseconds."""
-        gateway = next(one for name, one in self._gateways.items() if name not in loss.names)
+        gateway = next(client for name, client in self._gateways.items() if name not in loss.names)
         payment = await self._sign(gateway, loss.shard_id)
         processes = self._local.processes
         with self._without_launcher():

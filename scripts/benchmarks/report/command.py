@@ -50,7 +50,7 @@ def report(names: tuple[str, ...], with_slow: bool) -> None:
     the README, and the number of cores that new-genesis advises, after each benchmark. One that fails or isn't run
     keeps its figures.
     """
-    chosen = [*(names or (each for each in SOURCES if each not in SLOW)), *(SLOW * with_slow)]
+    chosen = [*(names or (name for name in SOURCES if name not in SLOW)), *(SLOW * with_slow)]
     write_report(ROOT, {name: SOURCES[name] for name in chosen})
 
 
@@ -91,7 +91,7 @@ def run(command: str, folder: Path) -> list[Figures]:
     saved: dict[str, Any] = orjson.loads(path.read_bytes()) if path.exists() else {}
     if not saved.get("sound"):
         raise Rejected(f"it failed with status {status}")
-    return [Figures(**each) for each in saved["tables"]]
+    return [Figures(**table) for table in saved["tables"]]
 
 
 def write_manual(root: Path, command: str, source: Source, tables: Sequence[Figures]) -> None:
@@ -99,7 +99,7 @@ def write_manual(root: Path, command: str, source: Source, tables: Sequence[Figu
     parts = {}
     for name, part in source.parts.items():
         chosen = [
-            markdown(each, part.without) for each in tables if each.title.startswith(part.titles)
+            markdown(table, part.without) for table in tables if table.title.startswith(part.titles)
         ]
         if not chosen:
             raise Rejected(f"it has no table for the part {name!r}")

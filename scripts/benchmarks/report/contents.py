@@ -31,7 +31,7 @@ _MODELLED: Final = PagePart(without=("of linear", "master busy", "wait, p50, ms"
 
 def _further_model(name: str, loads: str, options: str) -> dict[str, Source]:
     """A short run of the model beside one shard. At half the usual pace, blocks are half as large."""
-    chosen = " ".join(f"--load {each}" for each in loads.split())
+    chosen = " ".join(f"--load {load}" for load in loads.split())
     words = f"{chosen} --slaves 1 {options} --min-epoch-ms 250 --warm 4 --epochs 4 --no-check"
     return {name: Source(words, {name: _MODELLED}, benchmark="scale")}
 
@@ -139,7 +139,7 @@ SLOW: Final = (
 )
 """What the report runs only if it is asked to."""
 
-PART_NAMES: Final = frozenset(name for each in SOURCES.values() for name in each.parts)
+PART_NAMES: Final = frozenset(name for source in SOURCES.values() for name in source.parts)
 
 
 def command_of(name: str, source: Source) -> str:

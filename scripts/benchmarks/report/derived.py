@@ -29,12 +29,12 @@ _COLUMNS: Final = {"committed/s": "4 shards", "one shard/s": "1 shard", "anvil/s
 def headlines(page: str) -> str:
     """The README's figures."""
     measured = rows_of(page, "sustained")
-    columns = [each for each in _COLUMNS if each in measured[0]]
-    rows = [(row["load"], *(row[each] for each in columns)) for row in measured]
+    columns = [column for column in _COLUMNS if column in measured[0]]
+    rows = [(row["load"], *(row[column] for column in columns)) for row in measured]
     processor, cores = re.findall(r": (.+), (\d+ cores)", parts_of(page)["sustained"])[-1]
     headings = (
         f"on {cores} ({processor}), committed per second",
-        *(_COLUMNS[each] for each in columns),
+        *(_COLUMNS[column] for column in columns),
     )
     (idle,) = (row for row in rows_of(page, "latency") if row["load"] == "none")
     median_ms = idle["receipt after p50 / p99, ms"].partition(" /")[0]

@@ -68,4 +68,4 @@ def fault_of(part: str, command: str, oldest_release: str) -> str | None:
 
 
 def _numbers(release: str) -> list[int]:
-    return [int(each) for each in release.split(".")]
+    return [int(number) for number in release.split(".")]

@@ -57,24 +57,24 @@ def reshard(
         doublings = asyncio.run(measure(local, times, ReshardPlan(**plan)))
     results.saved["reshard"] = doublings
     columns = {
-        f"{each.gaps.shard_count // 2} → {each.gaps.shard_count}": each for each in doublings
+        f"{doubling.gaps.shard_count // 2} → {doubling.gaps.shard_count}": doubling for doubling in doublings
     }
     results.show_columns(f"shards doubled under load, {accounts:,} accounts", columns, _ROWS)
-    if any(each.gaps.split_ratio > RATIO_MAX for each in doublings):
+    if any(doubling.gaps.split_ratio > RATIO_MAX for doubling in doublings):
         results.misses.append(f"the longest gap in a split is more than {RATIO_MAX:g} normal gaps")
 
 
 _ROWS: Final[dict[str, Callable[[Doubling], str]]] = {
-    "normal gap between root blocks, ms": lambda each: f"{each.gaps.normal_ms:,.0f}",
-    "longest gap before the split, ms": lambda each: f"{each.gaps.normal_max_ms:,.0f}",
-    "longest gap in the split, ms": lambda each: f"{each.gaps.split_max_ms:,.0f}",
-    "that of the split, in normal gaps": lambda each: f"{each.gaps.split_ratio:.1f}",
-    "longest gap in the sweep, ms": lambda each: f"{each.gaps.sweep_max_ms:,.0f}",
-    "that of the sweep, in normal gaps": lambda each: f"{each.gaps.sweep_ratio:.1f}",
-    "sweep, s": lambda each: f"{each.gaps.sweep_s:,.1f}",
-    "sweep, blocks": lambda each: f"{each.gaps.sweep_blocks:,}",
-    "committed/s in split and sweep": lambda each: f"{each.gaps.transactions_per_s:,.0f}",
-    "databases before, MB": lambda each: f"{each.bytes_before / 1e6:,.1f}",
-    "databases after the sweep, MB": lambda each: f"{each.bytes_swept / 1e6:,.1f}",
-    "databases once compacted, MB": lambda each: f"{each.bytes_settled / 1e6:,.1f}",
+    "normal gap between root blocks, ms": lambda run: f"{run.gaps.normal_ms:,.0f}",
+    "longest gap before the split, ms": lambda run: f"{run.gaps.normal_max_ms:,.0f}",
+    "longest gap in the split, ms": lambda run: f"{run.gaps.split_max_ms:,.0f}",
+    "that of the split, in normal gaps": lambda run: f"{run.gaps.split_ratio:.1f}",
+    "longest gap in the sweep, ms": lambda run: f"{run.gaps.sweep_max_ms:,.0f}",
+    "that of the sweep, in normal gaps": lambda run: f"{run.gaps.sweep_ratio:.1f}",
+    "sweep, s": lambda run: f"{run.gaps.sweep_s:,.1f}",
+    "sweep, blocks": lambda run: f"{run.gaps.sweep_blocks:,}",
+    "committed/s in split and sweep": lambda run: f"{run.gaps.transactions_per_s:,.0f}",
+    "databases before, MB": lambda run: f"{run.bytes_before / 1e6:,.1f}",
+    "databases after the sweep, MB": lambda run: f"{run.bytes_swept / 1e6:,.1f}",
+    "databases once compacted, MB": lambda run: f"{run.bytes_settled / 1e6:,.1f}",
 }

@@ -115,7 +115,7 @@ def _load(local: LocalCluster, plan: ReshardPlan) -> AbstractContextManager[obje
     command = [sys.executable, LOADTEST, "--url", local.url, "--transactions", plan.transactions]
     command += ["--cross-shard", plan.cross_shard, "--backlog", plan.backlog]
     command += ["--batch", 100, "--probes", 0, "--timeout-s", 3_600]
-    command += [f"--private-key={data(each.private_key)}" for each in local.payers]
+    command += [f"--private-key={data(payer.private_key)}" for payer in local.payers]
     return running("the load test", command)
 
 

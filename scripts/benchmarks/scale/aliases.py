@@ -39,7 +39,7 @@ def spread(sizes: tuple[int, ...], json_path: Path | None) -> None:
 
 
 def _run_scale(names: Iterable[str], sizes: Iterable[int], json_path: Path | None) -> None:
-    words = [*(f"--load={each}" for each in names), *(f"--slaves={each}" for each in sizes)]
+    words = [*(f"--load={name}" for name in names), *(f"--slaves={size}" for size in sizes)]
     words += ["--no-check", *([f"--json={json_path}"] if json_path else [])]
     console.print(f"This is now: scripts/bench scale {' '.join(words)}", soft_wrap=True)
     if ignored := click.get_current_context().args:

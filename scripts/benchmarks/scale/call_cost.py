@@ -95,4 +95,4 @@ def _modelled(setting: Setting, block: float) -> Cost:
         if costs[-1].difference_from(block) <= BLOCKS_DIFFERENCE_MAX:
             break
         backlog = usable * block / costs[-1].block
-    return min(costs, key=lambda each: each.difference_from(block))
+    return min(costs, key=lambda run: run.difference_from(block))

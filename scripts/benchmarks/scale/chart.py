@@ -20,10 +20,10 @@ def draw(rates: Mapping[str, Mapping[int, float]], path: Path) -> None:
     axes = figure.add_subplot(xscale="log", yscale="log")
     sizes = sorted({size for own in rates.values() for size in own})
     fewest = sizes[0]
-    for name in sorted(rates, key=lambda each: LOADS[each].dapp is None):
+    for name in sorted(rates, key=lambda load: LOADS[load].dapp is None):
         own, load = rates[name], LOADS[name]
         base = rates[load.whole] if load.whole and fewest == 1 else own
-        multiples = [each / base[fewest] for each in own.values()]
+        multiples = [rate / base[fewest] for rate in own.values()]
         if load.dapp and len(own) < len(
             sizes
         ):  # it has run only as the unit of its spread variant

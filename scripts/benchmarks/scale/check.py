@@ -79,7 +79,7 @@ def on_processes(setting: Setting, *, is_pinned: bool) -> Measured:
         run.send(is_over)
     if run.flood.is_used_up:
         raise Rejected(f"the users of {setting.load} were used up; raise --users")
-    committed = sum(len(each.waits_s) for each in seen[setting.warm :])
+    committed = sum(len(block.waits_s) for block in seen[setting.warm :])
     if not committed:
         raise Rejected(f"the counted blocks of {setting.load} were empty; raise --epochs")
     cpu_us = US_PER_S * (spent_s[1] - spent_s[0]) / committed

@@ -140,17 +140,17 @@ def scale(
     with checked_out(baseline) if baseline else nullcontext() as code:
         found = dict(zip(settings, run_all(settings, jobs, ROOT), strict=True))
         before = run_all(settings, jobs, code) if code else []
-    results.saved["scale"] = [each._asdict() | found[each]._asdict() for each in found]
+    results.saved["scale"] = [setting._asdict() | found[setting]._asdict() for setting in found]
     results.saved["baseline"] = before
     others = {baseline: dict(zip(settings, before, strict=True))} if baseline else {}
-    alone = {setting.load: each for setting, each in found.items() if setting.slaves == 1}
+    alone = {setting.load: modelled for setting, modelled in found.items() if setting.slaves == 1}
     for title in TITLE, SPREAD_TITLE, BEST_TITLE:
-        if some := {one: found[one] for one in found if _title_of(LOADS[one.load]) == title}:
+        if some := {setting: found[setting] for setting in found if _title_of(LOADS[setting.load]) == title}:
             _show(results, title, some, alone, others)
     if chart:
         rates: dict[str, dict[int, float]] = {}
-        for setting, each in found.items():
-            rates.setdefault(setting.load, {})[setting.slaves] = each.per_s
+        for setting, modelled in found.items():
+            rates.setdefault(setting.load, {})[setting.slaves] = modelled.per_s
         draw(rates, chart)
     if not no_check:
         _show_check(results, _checks(shared, found))
@@ -183,21 +183,21 @@ def _show(
     others: Mapping[str, Mapping[Setting, Modelled]],
 ) -> None:
     rows = []
-    for setting, each in found.items():
+    for setting, modelled in found.items():
         load = LOADS[setting.load]
         one = alone.get(load.whole or setting.load)
-        rates = each.per_s, *(own[setting].per_s for own in others.values())
-        busy = fmean(each.busy["slave"]), max(each.busy["slave"]), each.busy["master"][0]
+        rates = modelled.per_s, *(own[setting].per_s for own in others.values())
+        busy = fmean(modelled.busy["slave"]), max(modelled.busy["slave"]), modelled.busy["master"][0]
         cells = (
-            f"{each.per_s / one.per_s:.2f}" if one else "",
-            f"{each.per_s / one.per_s * one.busy['slave'][0]:.2f}" if one else "",
-            f"{each.per_s / one.per_s / setting.slaves:.0%}" if one else "",
-            each.spread,
-            f"{each.runs:.2f}",
+            f"{modelled.per_s / one.per_s:.2f}" if one else "",
+            f"{modelled.per_s / one.per_s * one.busy['slave'][0]:.2f}" if one else "",
+            f"{modelled.per_s / one.per_s / setting.slaves:.0%}" if one else "",
+            modelled.spread,
+            f"{modelled.runs:.2f}",
             *(f"{share:.0%}" for share in busy),
         )
-        rows.append((load.title, setting.slaves, *rates, *cells, each.wait_ms))
-        if each.has_repeated and not load.dapp:
+        rows.append((load.title, setting.slaves, *rates, *cells, modelled.wait_ms))
+        if modelled.has_repeated and not load.dapp:
             results.misses.append(f"users of {setting.load} have sent twice; raise --users")
     first = "load", "slaves", "committed/s", *others, "× one shard", "× a busy shard", "of linear"
     results.show(
@@ -217,14 +217,14 @@ def _show(
 
 def _show_check(results: Results, checks: Sequence[Checked]) -> None:
     results.saved["check"] = checks
-    alone = {each.setting.load: each for each in checks if each.setting.slaves == 1}
+    alone = {case.setting.load: case for case in checks if case.setting.slaves == 1}
     rates, multiples = [], []
-    for each in checks:
-        case = LOADS[each.setting.load].label, each.setting.slaves
-        rates.append((*case, *compared(each.model_per_s, each.real_per_s, ",.0f")))
-        if (one := alone.get(each.setting.load, each)) is not each:
-            rate = each.model_per_s / one.model_per_s, each.real_per_s / one.real_per_s
-            cost = each.model_cpu_us / one.model_cpu_us, each.real_cpu_us / one.real_cpu_us
+    for checked in checks:
+        case = LOADS[checked.setting.load].label, checked.setting.slaves
+        rates.append((*case, *compared(checked.model_per_s, checked.real_per_s, ",.0f")))
+        if (one := alone.get(checked.setting.load, checked)) is not checked:
+            rate = checked.model_per_s / one.model_per_s, checked.real_per_s / one.real_per_s
+            cost = checked.model_cpu_us / one.model_cpu_us, checked.real_cpu_us / one.real_cpu_us
             multiples.append((*case, "the rate", *compared(*rate, ".2f")))
             multiples.append((*case, "the slaves' time for each", *compared(*cost, ".2f")))
     results.show(

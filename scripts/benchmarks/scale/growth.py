@@ -50,10 +50,10 @@ def growth(
         for name in names
     ]
     found, rows = dict(zip(names, run_all(settings, jobs), strict=True)), []
-    for name, each in found.items():
-        for stage in each.stages:
-            multiple = f"{stage.per_s / each.stages[0].per_s:.2f}"
-            then = "declines to split" if each.waiting and stage is each.stages[-1] else ""
+    for name, result in found.items():
+        for stage in result.stages:
+            multiple = f"{stage.per_s / result.stages[0].per_s:.2f}"
+            then = "declines to split" if result.waiting and stage is result.stages[-1] else ""
             rows.append(
                 (
                     LOADS[name].title,
@@ -65,7 +65,7 @@ def growth(
                     then,
                 )
             )
-    results.saved["growth"] = {name: (each.stages, each.waiting) for name, each in found.items()}
+    results.saved["growth"] = {name: (result.stages, result.waiting) for name, result in found.items()}
     results.show(
         f"one slave, and {slaves - 1} more that are only started, in the model",
         (

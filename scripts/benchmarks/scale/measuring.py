@@ -55,7 +55,7 @@ def measure(world: World, folder: Path, setting: Setting, runs: Counter[int]) ->
     """Run a cluster in a folder. Raises Rejected, Unavailable."""
     allow_open_files()
     gc.disable()  # the world charges each process for its own collections
-    users = [Recipient(keccak(each.to_bytes(64))[12:]) for each in range(setting.users)]
+    users = [Recipient(keccak(number.to_bytes(64))[12:]) for number in range(setting.users)]
     traffic = traffic_of(LOADS[setting.load], setting.slaves, users, setting.min_epoch_ms)
     cluster = VirtualCluster(
         world,
@@ -77,14 +77,14 @@ async def _load(
     runs: Counter[int],
 ) -> Modelled:
     flood = Flood(_transactions(traffic), traffic.load.shares, setting.backlog, len(traffic.users))
-    processes = [each for kind in cluster.processes.values() for each in kind]
+    processes = [process for kind in cluster.processes.values() for process in kind]
     marks: list[_Mark] = []
     warming = Warming(flood, setting)
     growing = Growing(cluster, flood, warming, setting)
 
     def is_over() -> bool:
         if len(flood.blocks) in (warming.blocks, warming.blocks + setting.epochs):
-            busy_s = {each: each.busy_s for each in processes}
+            busy_s = {process: process.busy_s for process in processes}
             # a gateway would repeat its answer
             url = cluster.urls[0] if marks else cluster.watched
             marks.append(_Mark(flood.head, busy_s, asyncio.create_task(scrape(session, url))))
@@ -104,17 +104,17 @@ async def _load(
     counted = flood.blocks[warming.blocks - 1 : warming.blocks + setting.epochs]
     seconds, rate = counted[-1].at_s - counted[0].at_s, rate_of(counted)
     gains = {name: gain for name in after if (gain := after[name] - before.get(name, 0))}
-    counted_runs = sum(runs[each] for each in range(first.number + 1, last.number + 1))
+    counted_runs = sum(runs[number] for number in range(first.number + 1, last.number + 1))
     lane_3_share = gains.get(_IN_LANE_3, 0) / gains.get(_IN_ALL_LANES, 1)
     return Modelled(
         per_s=rate,
         wait_ms=median_wait_ms(counted),
         runs=counted_runs / max(1, rate * seconds) + lane_3_share,
         busy={
-            kind: [(last.busy_s[each] - first.busy_s[each]) / seconds for each in some]
+            kind: [(last.busy_s[process] - first.busy_s[process]) / seconds for process in some]
             for kind, some in cluster.processes.items()
         },
-        blocks=[len(each.waits_s) for each in flood.blocks],
+        blocks=[len(block.waits_s) for block in flood.blocks],
         has_repeated=traffic.has_repeated,
         metrics=gains,
         last_block=last.number,

@@ -28,9 +28,9 @@ def run_all(settings: Sequence[Setting], jobs: int, code: Path = ROOT) -> list[M
     async def together() -> list[Modelled]:
         cores = asyncio.Semaphore(jobs)
         # The longest begin first, so that all cores end at about the same time.
-        by_size = sorted(settings, key=lambda each: (each.slaves, each.users), reverse=True)
-        found = await asyncio.gather(*(_run(each, cores, code) for each in by_size))
-        return [found[by_size.index(each)] for each in settings]
+        by_size = sorted(settings, key=lambda setting: (setting.slaves, setting.users), reverse=True)
+        found = await asyncio.gather(*(_run(setting, cores, code) for setting in by_size))
+        return [found[by_size.index(setting)] for setting in settings]
 
     return asyncio.run(together())
 

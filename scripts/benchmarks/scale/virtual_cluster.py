@@ -64,12 +64,12 @@ class VirtualCluster:
         self._identity = self._whole._replace(config=config)
         self._tasks: Final[list[asyncio.Task[None]]] = []
         _, watching, *gateways = config.gateways
-        self.urls: Final = [f"http://{HOST}:{each.port}" for each in gateways]
+        self.urls: Final = [f"http://{HOST}:{gateway.port}" for gateway in gateways]
         self.watched: Final = f"http://{HOST}:{watching.port}"
         self.processes: Final = {
-            "master": [self._start(run_master, each.name) for each in config.masters],
-            "slave": [self._start(run_slave, each.name) for each in config.slaves],
-            "gateway": [self._start(run_gateway, each.name) for each in gateways],
+            "master": [self._start(run_master, master.name) for master in config.masters],
+            "slave": [self._start(run_slave, slave.name) for slave in config.slaves],
+            "gateway": [self._start(run_gateway, gateway.name) for gateway in gateways],
         }
         self._start(run_gateway, watching.name, is_free=True)
 
@@ -106,7 +106,7 @@ class VirtualCluster:
             await asyncio.sleep(0.1)
             with suppress(Rejected, Unavailable):
                 found = await RpcClient(session, self.watched).call("qp_getCluster")
-                if all(each["available"] for each in found["shards"]):
+                if all(shard["available"] for shard in found["shards"]):
                     return
         raise Unavailable("the virtual cluster did not start")
 
@@ -125,7 +125,7 @@ def totals_of(exposition: str) -> dict[str, float]:
         series, _, value = line.rpartition(" ")
         name, _, labels = series.removesuffix("}").partition("{")
         if name.startswith("quarkparsec_") and name.endswith(("_total", "_sum", "_count")):
-            kept = [one for one in labels.split(",") if not one.startswith(("process=", "shard="))]
+            kept = [label for label in labels.split(",") if not label.startswith(("process=", "shard="))]
             totals[" ".join([name, *kept]).strip()] += float(value)
     return dict(totals)
 
@@ -144,9 +144,9 @@ def _write_files(folder: Path, genesis: bytes, slaves: int, replicas: int, sourc
         "format": DATA_FORMAT,
         "replicas": replicas,
         "masters": [place(name="master-0")],
-        "slaves": [place(name=f"slave-{each}") for each in range(slaves)],
+        "slaves": [place(name=f"slave-{number}") for number in range(slaves)],
         "gateways": [
-            place(name=f"gateway-{each}", admin=place(), page=False) for each in range(slaves + 2)
+            place(name=f"gateway-{number}", admin=place(), page=False) for number in range(slaves + 2)
         ],
     }
     files = {

@@ -64,7 +64,7 @@ class Consortium:
         """Start a chain with these fields, and wait until its members sign. Raises Rejected, Unavailable."""
         for host in HOSTS:
             self._home(host).mkdir(parents=True)
-        keys = {it: add_key(self._home(it) / "key") for it in MEMBERS}
+        keys = {host: add_key(self._home(host) / "key") for host in MEMBERS}
         members = [{"address": data(key), "label": address(host)} for host, key in keys.items()]
         (self._folder / "genesis.json").write_bytes(orjson.dumps(genesis | {"members": members}))
         first, addresses = PRODUCERS[0], " ".join(map(address, PRODUCERS))
@@ -112,7 +112,7 @@ class Consortium:
     def logs_with_tracebacks(self) -> list[Path]:
         """The logs in which a process has met a bug, even if it has got over it."""
         logs = sorted(self._folder.glob("*/data/logs/*"))
-        return [it.relative_to(self._folder) for it in logs if b"Traceback" in it.read_bytes()]
+        return [log.relative_to(self._folder) for log in logs if b"Traceback" in log.read_bytes()]
 
     async def finish(self, host: int, words: str) -> None:
         """Run a command to its end. Raises Rejected if it fails."""
@@ -125,7 +125,7 @@ class Consortium:
         await self.until_well(hosts, finalized=0)
 
     def _boot(self, host: int) -> None:
-        sources = " ".join(f"--follow {url_of(each)}" for each in PRODUCERS)
+        sources = " ".join(f"--follow {url_of(producer)}" for producer in PRODUCERS)
         member = f"run {_SETTINGS} --slaves 1 --host {address(host)} {sources}"
         words = member if host in MEMBERS else "run-host --bundle cluster.tgz"
         self._launchers[host] = self._run(host, words)

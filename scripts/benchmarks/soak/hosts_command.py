@@ -86,8 +86,8 @@ def soak_hosts(
         with run.visitors.ledger.taking_errors():
             uvloop.run(run.load(seconds, faults, period))
             uvloop.run(run.check_the_end(seconds))
-        results.flaws.extend(f"{each} has a traceback" for each in hosts.logs_with_tracebacks())
-    repeated = Counter(each.reason for each in run.proxy.repeated)
+        results.flaws.extend(f"{log} has a traceback" for log in hosts.logs_with_tracebacks())
+    repeated = Counter(failure.reason for failure in run.proxy.repeated)
     results.saved.update(faults=run.outcomes, repeated=repeated)
     results.misses.extend(run.misses())
     _show_faults(results, run.outcomes)
@@ -100,7 +100,7 @@ class _Run:
     def __init__(self, hosts: Consortium, traffic: Traffic, rate: int) -> None:
         self._hosts: Final = hosts
         self._ledger: Final = Ledger()
-        self.proxy: Final = Proxy([url_of(each) for each in PRODUCERS], self._ledger)
+        self.proxy: Final = Proxy([url_of(host) for host in PRODUCERS], self._ledger)
         self.visitors: Final = Visitors(self.proxy.send_batch, self._ledger, traffic, rate)
         self.samples: Final[list[Sample]] = []
         self.outcomes: Final[list[Outcome]] = []
@@ -111,13 +111,13 @@ class _Run:
 
     def misses(self) -> list[str]:
         """The requests that failed while all hosts were well, and the processes that ended without being killed."""
-        failed = (it.reason for it in self.proxy.repeated if not it.overlaps(self._troubled_s))
+        failed = (failure.reason for failure in self.proxy.repeated if not failure.overlaps(self._troubled_s))
         found = Counter([*(f"without a fault: {why}" for why in failed), *self._restarts])
         return [f"{count:,} × {words}" for words, count in found.items()]
 
     async def load(self, seconds: int, faults: Iterator[Fault], period_s: int) -> None:
         async with asyncio.TaskGroup() as tasks:
-            checks = [tasks.create_task(self.proxy.check_health(url_of(it))) for it in PRODUCERS]
+            checks = [tasks.create_task(self.proxy.check_health(url_of(host))) for host in PRODUCERS]
             tasks.create_task(self._inflict(faults, period_s))
             tasks.create_task(sample_for(seconds, self._processes, self._ledger, self.samples))
             await self.visitors.run(seconds)
@@ -130,7 +130,7 @@ class _Run:
         self._notice_restarts()
         nonces, errors = self._ledger.nonces, self._ledger.errors
         for host in HOSTS:
-            found = await ask(host, [("eth_getTransactionCount", [it, "latest"]) for it in nonces])
+            found = await ask(host, [("eth_getTransactionCount", [sender, "latest"]) for sender in nonces])
             if found != list(map(hex, nonces.values())):
                 errors[f"the nonces are wrong at {address(host)}"] += 1
             (kept,) = await ask(host, [("eth_capabilities", [])])
@@ -167,7 +167,7 @@ class _Run:
     async def _compare_receipts(self) -> None:
         given = self._ledger.pop_receipts()
         await self._hosts.until_well(HOSTS, finalized=self._ledger.head)
-        calls = [("eth_getTransactionReceipt", [each["transactionHash"]]) for each in given]
+        calls = [("eth_getTransactionReceipt", [receipt["transactionHash"]]) for receipt in given]
         for host in HOSTS:
             self._ledger.check_receipts(address(host), given, await ask(host, calls))
 
@@ -196,9 +196,9 @@ def _show_faults(results: Results, outcomes: Sequence[Outcome]) -> None:
     rows = []
     for hosts in (PRODUCERS, MEMBERS):
         for kind in Kind:
-            if some := [it for it in outcomes if it.fault.host in hosts and it.fault.kind is kind]:
-                times = [it.longest_wait_s for it in some], [it.recovery_s for it in some]
-                cells = (f"{median(each):.0f} / {max(each):.0f}" for each in times)
+            if some := [outcome for outcome in outcomes if outcome.fault.host in hosts and outcome.fault.kind is kind]:
+                times = [outcome.longest_wait_s for outcome in some], [outcome.recovery_s for outcome in some]
+                cells = (f"{median(seconds):.0f} / {max(seconds):.0f}" for seconds in times)
                 rows.append((f"a {_owner(hosts[0])}'s host is {kind}", len(some), *cells))
     headings = "", "times", "longest wait for a receipt, s", "from its end until all is well, s"
     results.show("faults, with the median and the worst", headings, rows)

@@ -93,5 +93,5 @@ class Ledger:
 
 def _reasons(error: BaseException) -> list[str]:
     if isinstance(error, BaseExceptionGroup):
-        return [reason for each in error.exceptions for reason in _reasons(each)]
+        return [reason for inner in error.exceptions for reason in _reasons(inner)]
     return [str(error)]

@@ -60,7 +60,7 @@ class Proxy:
         began_s = time.monotonic()
         end = began_s + PATIENCE_S
         outcomes = await self._attempt(self._next_url(), calls)
-        while failed := [at for at, each in enumerate(outcomes) if isinstance(each, Unavailable)]:
+        while failed := [at for at, outcome in enumerate(outcomes) if isinstance(outcome, Unavailable)]:
             reason = f"{calls[failed[0]][0]}: {outcomes[failed[0]]}"
             if time.monotonic() > end:
                 raise Unavailable(f"no host has answered for {PATIENCE_S} s; {reason}")
@@ -76,7 +76,7 @@ class Proxy:
         return outcomes
 
     def _next_url(self) -> str:
-        urls = [each for each in self._urls if each not in self._failing] or self._urls
+        urls = [url for url in self._urls if url not in self._failing] or self._urls
         return urls[next(self._turns) % len(urls)]
 
     async def _attempt(self, url: str, calls: Sequence[Call]) -> list[Any]:
@@ -85,6 +85,6 @@ class Proxy:
                 outcomes = await send_batch(url, calls)
         except (Unavailable, TimeoutError) as error:
             outcomes = [Unavailable(str(error) or f"no answer in {ATTEMPT_S} s")] * len(calls)
-        if any(isinstance(each, Unavailable) for each in outcomes):
+        if any(isinstance(outcome, Unavailable) for outcome in outcomes):
             self._failing.add(url)
         return outcomes

@@ -83,9 +83,9 @@ def _levels(processes: Processes) -> tuple[dict[str, float], dict[str, int]]:
         with suppress(OSError, psutil.Error):  # it has just ended
             process = psutil.Process(pid)
             sandboxes = process.children(recursive=True) if "slave" in name else []
-            for each in (process, *sandboxes):
-                group = kind if each is process else f"{kind}'s largest sandbox"
-                files, mib = each.num_fds(), own_memory_kib(each.pid) / 1_024
+            for member in (process, *sandboxes):
+                group = kind if member is process else f"{kind}'s largest sandbox"
+                files, mib = member.num_fds(), own_memory_kib(member.pid) / 1_024
                 open_files[group] = max(open_files.get(group, 0), files)
                 memory_mib[group] = max(memory_mib.get(group, 0), mib)
     return memory_mib, open_files
@@ -133,14 +133,14 @@ def show_levels(
     first = 0 if had_faults else 2
     steps = [
         (b.committed - a.committed, b.at_s - a.at_s, b.cpu_s - a.cpu_s)
-        for a, b in pairwise(samples[(len(samples) - 1) * each // 4] for each in range(5))
+        for a, b in pairwise(samples[(len(samples) - 1) * quarter // 4] for quarter in range(5))
     ]
     rates = [count / seconds for count, seconds, _ in steps]
     costs = [US_PER_S * cpu_s / max(1, count) for count, _, cpu_s in steps]
     lines = {"committed/s": (rates, rates[-1] >= (1 - GROWTH_MAX) * sent_per_s)}
-    for name in sorted({name for each in samples for name in each.memory_mib}):
-        memory = by_quarter([each.memory_mib.get(name, 0) for each in samples[1:]])
-        files = by_quarter([each.open_files.get(name, 0) for each in samples[1:]])
+    for name in sorted({name for sample in samples for name in sample.memory_mib}):
+        memory = by_quarter([sample.memory_mib.get(name, 0) for sample in samples[1:]])
+        files = by_quarter([sample.open_files.get(name, 0) for sample in samples[1:]])
         lines[f"{name}: memory, MiB"] = memory, is_flat(memory[first:], SLACK_MIB)
         lines[f"{name}: open files"] = files, is_flat(files[first:], SLACK_FILES)
     rows = [(name, *levels, "yes" if flat else "no") for name, (levels, flat) in lines.items()]

@@ -86,8 +86,8 @@ class Visitors:
             await self._read([("eth_getBlockByNumber", [head, True]), ("eth_getLogs", [logs])])
 
     async def _read_as_wallets(self, orders: Sequence[Order]) -> None:
-        senders = [self._sender(each) for each in orders]
-        calls: list[Call] = [("eth_getTransactionCount", [each, "pending"]) for each in senders]
+        senders = [self._sender(order) for order in orders]
+        calls: list[Call] = [("eth_getTransactionCount", [sender, "pending"]) for sender in senders]
         for sender, (_, _, unsigned) in zip(senders, orders, strict=True):
             call = {"from": sender, "to": data(unsigned.to), "data": data(unsigned.data)}
             calls += [
@@ -104,7 +104,7 @@ class Visitors:
         """Send transactions. Returns the hash of the first."""
         signed = sign_orders(orders)
         for index in await self._ask(
-            [("eth_sendRawTransaction", [data(it.raw)]) for it in signed]
+            [("eth_sendRawTransaction", [data(transaction.raw)]) for transaction in signed]
         ):
             self.ledger.accept(data(signed[index].hash), self._sender(orders[index]), due_s)
         return data(signed[0].hash)

@@ -25,7 +25,7 @@ async def create(stage: Stage, codes: Sequence[tuple[Wallet, bytes]]) -> list[Re
         (owner, Action(CREATION, CREATION_GAS, call=code, listed=(owner.recipient,)))
         for owner, code in codes
     ]
-    return [last_address(each["contractAddress"]) for each in await stage.carry_out(steps)]
+    return [last_address(receipt["contractAddress"]) for receipt in await stage.carry_out(steps)]
 
 
 async def check_places(stage: Stage, owners: dict[Recipient, Wallet]) -> None:
@@ -49,8 +49,8 @@ def calldata(signature: str, *arguments: int | bytes) -> bytes:
 
 def words(*values: int | bytes) -> bytes:
     return b"".join(
-        (each % 2**256).to_bytes(32) if isinstance(each, int) else each.rjust(32, b"\0")
-        for each in values
+        (value % 2**256).to_bytes(32) if isinstance(value, int) else value.rjust(32, b"\0")
+        for value in values
     )
 
 
@@ -66,6 +66,6 @@ def assign(stage: Stage, contracts: Sequence[_Used], *, anywhere: bool) -> dict[
         for index, shard_id in enumerate(stage.funders)
     }
     return {
-        each.recipient: next(turns[home_shard(each.recipient, stage.shard_count)])
-        for each in stage.senders
+        sender.recipient: next(turns[home_shard(sender.recipient, stage.shard_count)])
+        for sender in stage.senders
     }

@@ -62,7 +62,7 @@ class Duel(Workload):
         return {first: 1, second: 1}
 
     def script(self, shard_id: ShardId, population: Population) -> Script:
-        (other,) = (each for each in population.senders if each != shard_id)
+        (other,) = (other for other in population.senders if other != shard_id)
         opponent = population.senders[other][0]
         return always(Action(opponent, TRANSFER_GAS, VALUE))
 

@@ -59,12 +59,12 @@ class Safes(Workload):
     async def set_up(self, stage: Stage) -> Workload:
         funder = next(iter(stage.funders.values()))
         singleton, factory = await create(stage, [(funder, code) for code in creation_codes()])
-        owners = [each.recipient for each in stage.senders]
+        owners = [sender.recipient for sender in stage.senders]
         receipts = await stage.carry_out(
-            [(funder, self._opening(factory, singleton, each)) for each in owners]
+            [(funder, self._opening(factory, singleton, owner)) for owner in owners]
         )
-        safes = [last_address(each["logs"][0]["address"]) for each in receipts]
-        await stage.carry_out([(funder, Action(each, self.gas_limit, SAVINGS)) for each in safes])
+        safes = [last_address(receipt["logs"][0]["address"]) for receipt in receipts]
+        await stage.carry_out([(funder, Action(safe, self.gas_limit, SAVINGS)) for safe in safes])
         return replace(self, safe_of=dict(zip(owners, safes, strict=True)))
 
     def script(self, shard_id: ShardId, population: Population) -> Script:

@@ -59,7 +59,7 @@ class SeparatePairs(UniswapV2):
         funders = list(stage.funders.values())
         code = creation_code("v2-periphery", "ERC20") + words(SUPPLY)
         creators = [funders[place] for place in self._places(len(funders))]
-        coins = await create(stage, [(each, code) for each in creators])
+        coins = await create(stage, [(creator, code) for creator in creators])
         minters, pairs = dict(zip(coins, creators, strict=True)), chunks(coins, 2)
         await check_places(stage, minters)
         owners = Owners(*[funders[0]] * len(Owners._fields))
@@ -102,7 +102,7 @@ async def _open(
         steps.append((owner, Action(factory, CREATION_GAS, call=call, listed=(place,))))
     # The data of the event PairCreated is the pair and its number.
     created = [
-        last_address(each["logs"][0]["data"][:-64]) for each in await stage.carry_out(steps)
+        last_address(receipt["logs"][0]["data"][:-64]) for receipt in await stage.carry_out(steps)
     ]
     await stage.carry_out(_giving(dict(zip(created, pairs, strict=True)), LIQUIDITY, minters))
     await stage.carry_out(
