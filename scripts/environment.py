@@ -66,7 +66,7 @@ def ensure(extras: tuple[str, ...] = ()) -> None:
     with _explained():
         requirements = pinned(requirements_of(extras), versions_in(CONSTRAINTS))
         if sys.prefix == sys.base_prefix:
-            _provide(VENV, requirements, CONSTRAINTS)
+            _ensure_environment(VENV, requirements, CONSTRAINTS)
             _run_again(VENV / "bin" / "python")
         _complete_running(Path(sys.prefix), requirements)
     if str(ROOT) not in sys.path:
@@ -78,12 +78,12 @@ def ensure(extras: tuple[str, ...] = ()) -> None:
 def _explain_missing_package(
     kind: type[BaseException], error: BaseException, trace: TracebackType | None
 ) -> None:
-    """A package can vanish from a complete environment, for example when somebody uninstalls it."""
+    """Explain the import error for a package that has vanished from a complete environment, and how to repair it."""
     if (
         isinstance(error, ModuleNotFoundError)
         and not (ROOT / str(error.name).split(".")[0]).exists()
     ):
-        _say(
+        _report(
             f"Error: {VENV} has lost {error.name}; remove it with `rm -r {_quoted(VENV)}`, and try again\n"
         )
     else:
@@ -94,12 +94,12 @@ def ensure_beside(name: str) -> None:
     """Create a second environment inside this one, with only the packages that scripts/<name>.txt pins."""
     pins = ROOT / "scripts" / f"{name}.txt"
     with _explained():
-        _provide(Path(sys.prefix) / name, _bare(pins.read_text()), pins)
+        _ensure_environment(Path(sys.prefix) / name, _without_comments(pins.read_text()), pins)
 
 
-def _provide(folder: Path, requirements: list[str], constraints: Path) -> None:
+def _ensure_environment(folder: Path, requirements: list[str], constraints: Path) -> None:
     """Make `folder` a working environment with these packages. If that fails, nothing incomplete is left."""
-    if _has(folder, requirements, constraints) and _works(folder):
+    if _is_installed(folder, requirements, constraints) and _works(folder):
         return
     if not _works(folder):
         _check_is_no_link(folder)
@@ -109,7 +109,7 @@ def _provide(folder: Path, requirements: list[str], constraints: Path) -> None:
         try:
             if (folder / INCOMPLETE).exists() or not _works(folder):
                 _create(folder, lock)
-            if not _has(folder, requirements, constraints):
+            if not _is_installed(folder, requirements, constraints):
                 _install(folder, lock, requirements, constraints)
         finally:
             if (folder / INCOMPLETE).exists() and not folder.is_symlink():
@@ -118,20 +118,20 @@ def _provide(folder: Path, requirements: list[str], constraints: Path) -> None:
 
 def _complete_running(folder: Path, requirements: list[str]) -> None:
     """Install into the environment in which this runs. It may be the user's own, so it is never removed."""
-    if (folder / KEEP).exists() or _has(folder, requirements, CONSTRAINTS):
+    if (folder / KEEP).exists() or _is_installed(folder, requirements, CONSTRAINTS):
         return
     if RUNNING not in PYTHONS:
         _fail(f"{_versions()}, but {folder} has {RUNNING}; leave it with `deactivate`")
     if not find_spec("pip"):
         _fail(f"{folder} has no pip; add it with `{sys.executable} -m ensurepip`")
     with _locked(folder) as lock:
-        if not _has(folder, requirements, CONSTRAINTS):
+        if not _is_installed(folder, requirements, CONSTRAINTS):
             repair = ("--force-reinstall",) if (folder / INCOMPLETE).exists() else ()
             _install(folder, lock, requirements, CONSTRAINTS, repair)
 
 
-def _has(folder: Path, requirements: list[str], constraints: Path) -> bool:
-    """Whether a finished installation with these constraints has listed these requirements, and perhaps more."""
+def _is_installed(folder: Path, requirements: list[str], constraints: Path) -> bool:
+    """Return whether a finished installation with these constraints included all `requirements`."""
     try:
         installed = [stamp.read_text().splitlines() for stamp in _stamps(folder, constraints)]
     except FileNotFoundError:  # another run is emptying the folder
@@ -143,12 +143,12 @@ def _has(folder: Path, requirements: list[str], constraints: Path) -> bool:
 
 
 def _stamps(folder: Path, constraints: Path) -> set[Path]:
-    """The records of the installations that were made with these constraints."""
+    """Return the records of the installations that were made with these constraints."""
     return set(folder.glob(f"{_stamp_prefix(constraints)}-*.installed"))
 
 
 def _stamp_prefix(constraints: Path) -> str:
-    return f"quarkparsec-{_digest(_bare(constraints.read_text()))}"
+    return f"quarkparsec-{_digest(_without_comments(constraints.read_text()))}"
 
 
 def _record(folder: Path, requirements: list[str], constraints: Path) -> None:
@@ -160,7 +160,10 @@ def _record(folder: Path, requirements: list[str], constraints: Path) -> None:
 
 
 def _works(folder: Path) -> bool:
-    """Whether its interpreter starts, is a supported one, and finds pip. An upgraded Python finds none."""
+    """Return whether the interpreter in `folder` starts, is supported, and finds pip.
+
+    An upgraded Python finds none.
+    """
     probe = (
         "import importlib.util, sys;"
         f"sys.exit('%d.%d' % sys.version_info[:2] not in {PYTHONS}"
@@ -181,7 +184,7 @@ def _choose_python() -> None:
     plain = []
     for python, is_optimised in _pythons_on_path():
         if is_optimised:
-            _say(f"Note: using {python}, which is an optimised build\n")
+            _report(f"Note: using {python}, which is an optimised build\n")
             _run_again(python)
         plain.append(python)
     if is_supported:
@@ -195,7 +198,10 @@ def _choose_python() -> None:
 
 
 def _pythons_on_path() -> Iterator[tuple[Path, bool]]:
-    """The interpreters that work, and whether each is optimised. The version that the user has called is first."""
+    """Yield the working interpreters, and whether each is optimised.
+
+    The version that the user has called is first.
+    """
     folders = dict.fromkeys(filter(os.path.isabs, os.get_exec_path()))
     for version in sorted(PYTHONS, key=lambda python: python != RUNNING):
         for python in (Path(folder, f"python{version}") for folder in folders):
@@ -214,14 +220,14 @@ def _pythons_on_path() -> Iterator[tuple[Path, bool]]:
 
 
 def _check_is_no_link(folder: Path) -> None:
-    """What a link leads to may be shared with others."""
+    """Exit if `folder` is a symbolic link, because its target may be shared with others."""
     if folder.is_symlink():
         _fail(f"{folder} is a link to a broken environment; remove it with `rm {_quoted(folder)}`")
 
 
 def _create(folder: Path, lock: int) -> None:
     _check_is_no_link(folder)
-    _say(f"Creating a virtual environment in {folder.name}/\n")
+    _report(f"Creating a virtual environment in {folder.name}/\n")
     _empty(folder)
     venv.create(folder, symlinks=True)
     command = [str(folder / "bin" / "python"), "-I", "-m", "ensurepip", "--default-pip"]
@@ -257,13 +263,16 @@ def _remove(folder: Path) -> None:
 
 @contextlib.contextmanager
 def _locked(folder: Path) -> Iterator[int]:
-    """The descriptor of the folder's lock. As pip's standard input, it stays locked while an orphaned pip runs."""
+    """Lock `folder`, and provide the lock's descriptor.
+
+    As pip's stdin, it stays locked while an orphaned pip runs.
+    """
     while True:
         folder.mkdir(exist_ok=True)
         with contextlib.ExitStack() as held:
             try:
                 lock = held.enter_context((folder / LOCK).open("a+b")).fileno()
-                _take(lock, folder)
+                _acquire(lock, folder)
                 if not os.path.samestat(os.fstat(lock), (folder / LOCK).stat()):
                     continue
             except FileNotFoundError:  # the last holder has failed, and removed the folder
@@ -272,11 +281,11 @@ def _locked(folder: Path) -> Iterator[int]:
             return
 
 
-def _take(lock: int, folder: Path) -> None:
+def _acquire(lock: int, folder: Path) -> None:
     try:
         fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
-        _say(f"Waiting for another command that installs into {folder.name}/\n")
+        _report(f"Waiting for another command that installs into {folder.name}/\n")
         fcntl.flock(lock, fcntl.LOCK_EX)
 
 
@@ -301,8 +310,8 @@ def _install(
                 if line.startswith("Installing collected"):  # until here, pip has changed nothing
                     (folder / INCOMPLETE).touch()
                 output.append(line)
-                seen |= _named(line)
-                _draw(len(seen), line)
+                seen |= _packages_named(line)
+                _draw_progress(len(seen), line)
         except KeyboardInterrupt:
             pip.kill()
             pip.wait()
@@ -311,11 +320,11 @@ def _install(
         _fail(_why_not_installed("".join(output)))
     _record(folder, requirements, constraints)
     (folder / INCOMPLETE).unlink(missing_ok=True)
-    _say(f"{_line_start()}Installed {len(seen)} packages\n")
+    _report(f"{_line_start()}Installed {len(seen)} packages\n")
 
 
 def _why_not_installed(output: str) -> str:
-    """One sentence for what pip has printed, with the command that mends it."""
+    """Return one sentence that explains pip's `output`, with the command that solves the problem."""
     if "No space left" in output:
         return _no_space()
     # Without an index, pip goes on to say that it has found no version.
@@ -351,7 +360,7 @@ def _explained() -> Iterator[None]:
     try:
         yield
     except KeyboardInterrupt:
-        _say("\n")
+        _report("\n")
         sys.exit(INTERRUPTED)
     except OSError as error:
         _fail(
@@ -376,43 +385,45 @@ def _quoted(path: Path) -> str:
     return shlex.quote(str(path))
 
 
-def _named(line: str) -> set[str]:
+def _packages_named(line: str) -> set[str]:
+    """Return the package that a `line` of pip's output names, as a set of at most one."""
     found = re.match(r"(?:Collecting|Requirement already satisfied:) ([\w.-]+)", line)
     return {found[1].lower()} if found else set()
 
 
-def _draw(count: int, line: str) -> None:
+def _draw_progress(count: int, line: str) -> None:
+    """Draw the progress bar, if standard error is a terminal."""
     if not sys.stderr.isatty():
         return
     stage = "installing" if line.startswith("Installing") else "collecting"
     filled = BAR_WIDTH if stage == "installing" else count % (BAR_WIDTH + 1)
     bar = "#" * filled + "-" * (BAR_WIDTH - filled)
-    _say(f"{CLEAR_LINE}[{bar}] {stage}, {count} packages")
+    _report(f"{CLEAR_LINE}[{bar}] {stage}, {count} packages")
 
 
-def _say(reason: str) -> None:
-    """Tell how it goes on standard error, because standard output may go to a file."""
+def _report(reason: str) -> None:
+    """Write progress to standard error, because standard output may go to a file."""
     sys.stderr.write(reason)
     sys.stderr.flush()
 
 
 def requirements_of(extras: tuple[str, ...]) -> list[str]:
-    """What setup.cfg requires, with these extras."""
+    """Return the requirements in setup.cfg, including those of `extras`."""
     parser = configparser.ConfigParser(interpolation=None)
     parser.read(ROOT / "setup.cfg")
     blocks = [parser["options"]["install_requires"]]
     blocks += [parser["options.extras_require"][extra] for extra in extras]
-    return _bare("\n".join(blocks))
+    return _without_comments("\n".join(blocks))
 
 
 def versions_in(pins: Path) -> dict[str, str]:
-    """The version of each package in a file of lines like `name==version`."""
-    found = map(PIN.match, _bare(pins.read_text()))
+    """Return the version of each package in a file of lines like `name==version`."""
+    found = map(PIN.match, _without_comments(pins.read_text()))
     return {canonical(match[1]): match[2] for match in found if match}
 
 
 def pinned(requirements: list[str], versions: dict[str, str]) -> list[str]:
-    """The requirements, with one of these versions in place of each range. Markers stay."""
+    """Return the requirements, with one of these versions in place of each range. Markers stay."""
 
     def pin(found: re.Match[str]) -> str:
         version = versions.get(canonical(found[1]))
@@ -422,12 +433,12 @@ def pinned(requirements: list[str], versions: dict[str, str]) -> list[str]:
 
 
 def canonical(name: str) -> str:
-    """A package's name as indexes compare it."""
+    """Return a package's name as indexes compare it."""
     return re.sub(r"[-_.]+", "-", name).lower()
 
 
-def _bare(pins: str) -> list[str]:
-    """A list of packages without its comments."""
+def _without_comments(pins: str) -> list[str]:
+    """Return a list of packages without its comments."""
     lines = (line.split("#")[0].strip() for line in pins.splitlines())
     return [line for line in lines if line]
 

@@ -6,7 +6,7 @@ from quarkparsec.runners.evm.instructions import opcodes
 
 
 def assemble(program: str) -> bytes:
-    """Numbers are pushed (as short as they go, at least one byte), names are opcodes."""
+    """Return the bytecode of `program`. A number becomes the shortest push of at least a byte, a name an opcode."""
     return b"".join([_encode(word) for word in program.split()])
 
 
@@ -17,6 +17,6 @@ def _encode(word: str) -> bytes:
 
 
 def push(number: int) -> bytes:
-    """PUSH1 to PUSH32."""
+    """Return the shortest of PUSH1 to PUSH32 that pushes `number`."""
     size = max(1, (number.bit_length() + 7) // 8)
     return bytes((opcodes.PUSH1 + size - 1,)) + number.to_bytes(size, "big")

@@ -20,7 +20,7 @@ FOLDERS: Final = ("cluster", "quarkparsec", "genesis")
 
 @contextmanager
 def checked_out(commit: str) -> Iterator[Path]:
-    """A temporary folder with the node of this commit. Raises InvalidInput, Unavailable."""
+    """Provide a temporary folder with the node's code at `commit`. Raises InvalidInput, Unavailable."""
     command = ["git", "archive", "--end-of-options", commit, *FOLDERS]
     try:
         done = subprocess.run(command, cwd=ROOT, capture_output=True, check=False)

@@ -24,7 +24,7 @@ from quarkparsec.errors import Rejected
 from quarkparsec.types import Recipient
 
 _Key = TypeVar("_Key")
-_Found = TypeVar("_Found")
+_Result = TypeVar("_Result")
 
 
 class Bursts:
@@ -47,7 +47,7 @@ class Bursts:
         )
 
     def take(self, count: int) -> list[Stream]:
-        """The next transactions, by sender."""
+        """Return the next `count` transactions, grouped by sender."""
         streams: dict[Recipient, Stream] = {}
         for nonce, sender, signed in islice(self._unsent, count):
             streams.setdefault(sender, Stream(sender, [], nonce)).transactions.append(signed)
@@ -62,14 +62,14 @@ class Bursts:
         return report
 
 
-def take_turns(
-    bursts: Mapping[_Key, Callable[[], _Found]], rounds: int
-) -> dict[_Key, list[_Found]]:
-    """What each node's bursts came to, after one more that warms its caches.
+def run_interleaved(
+    bursts: Mapping[_Key, Callable[[], _Result]], rounds: int
+) -> dict[_Key, list[_Result]]:
+    """Run each node's burst `rounds` times after a warm-up, alternating between the nodes. Return the results.
 
     Every other round runs backwards, so that a steady change of the machine's speed favours nobody.
     """
-    found: dict[_Key, list[_Found]] = {key: [] for key in bursts}
+    found: dict[_Key, list[_Result]] = {key: [] for key in bursts}
     for number in range(1 + rounds):
         for key in list(bursts)[:: -1 if number % 2 else 1]:
             found[key].append(bursts[key]())

@@ -18,41 +18,41 @@ US_PER_S: Final = 1_000_000
 IDLE_S: Final = 4
 """Several heartbeats."""
 QUIET_S: Final = 0.02
-QUIET_LOOKS_MAX: Final = 15_000
+QUIET_POLLS_MAX: Final = 15_000
 """Five minutes, which is enough to compact millions of accounts."""
 
 
 def cpu_times_s(processes: Mapping[str, int]) -> dict[str, float]:
-    """The seconds of each process, by name. Processes that it has started count as a part of it."""
+    """Return the CPU seconds of each process, including its descendants, by name."""
     return {name: _seconds(process) for name, process in processes.items()}
 
 
 def cpu_meter(processes: Mapping[str, int]) -> Callable[[], dict[str, float]]:
-    """A function that returns the seconds that each process has used from now until it is called."""
+    """Return a function that reports the CPU seconds that each process has used since this call."""
     before = cpu_times_s(processes)
     return lambda: {name: now - before[name] for name, now in cpu_times_s(processes).items()}
 
 
 def idle_shares(processes: Mapping[str, int]) -> dict[str, float]:
-    """The share of a core that each process takes without any request, by name."""
+    """Measure the share of a core that each process uses without any request, by name."""
     meter = cpu_meter(processes)
     time.sleep(IDLE_S)
     return {name: spent_s / IDLE_S for name, spent_s in meter().items()}
 
 
 def cpu_us(report: LoadReport, prefix: str = "") -> float:
-    """What a transaction of a load has cost the processes whose names begin with `prefix`."""
+    """Return the CPU time per transaction of the processes whose names begin with `prefix`."""
     spent_s = sum(seconds for name, seconds in report.cpu_s.items() if name.startswith(prefix))
     return US_PER_S * spent_s / report.transactions
 
 
 def own_memory_kib(pid: int) -> int:
-    """The memory of a process without the files that LevelDB maps, which are the system's cache."""
+    """Return the memory of a process without the files that LevelDB maps, which are the system's cache."""
     return _status(pid, "RssAnon")
 
 
 def peak_memory_kib(pid: int) -> int:
-    """The sum of the highest resident memory of a process and of each descendant, with mapped files."""
+    """Return the sum of the highest resident memory of a process and of each descendant, with mapped files."""
     return _status(pid, "VmHWM") + sum(map(peak_memory_kib, _children(pid)))
 
 
@@ -67,8 +67,8 @@ def _children(pid: int) -> list[int]:
 
 
 def wait_for_compactions() -> None:
-    """Wait until the other threads of this process rest, so that their time counts for the work that caused it."""
-    for _ in range(QUIET_LOOKS_MAX):
+    """Wait until this process's other threads are idle, so that their time counts for the work that caused it."""
+    for _ in range(QUIET_POLLS_MAX):
         before = time.process_time()
         time.sleep(QUIET_S)
         if time.process_time() - before < QUIET_S / 20:

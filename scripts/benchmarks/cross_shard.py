@@ -14,7 +14,7 @@ from benchmarks.charts import GRID, new_chart, save_chart
 from benchmarks.local_cluster import running_cluster
 from benchmarks.options import rounds_option, shards_option, slaves_option
 from benchmarks.results import Results, benchmark, console, percentiles
-from benchmarks.rounds import in_turn, middle, ratio, summary
+from benchmarks.rounds import interleave, middle, ratio, summary
 from benchmarks.workloads.hot_spots import Duel, OneAccount, OneContract
 from benchmarks.workloads.payouts import Payouts
 from cluster.commands.loadtest.options import (
@@ -59,7 +59,9 @@ PARTS: Final = {
         is_sweep=True,
     ),
     "hot-spots": Part(
-        "hot spots", "load", {workload.name: workload for workload in (OneAccount(), OneContract(), Duel())}
+        "hot spots",
+        "load",
+        {workload.name: workload for workload in (OneAccount(), OneContract(), Duel())},
     ),
 }
 
@@ -125,8 +127,8 @@ def cross_shard(
 def _measure(
     results: Results, name: str, load: Callable[[Workload], LoadReport], rounds: int
 ) -> Iterator[tuple[str, LoadReport]]:
-    """The loads of a part that count, each with its label."""
-    for (label, workload), counts in in_turn([*PARTS[name].loads.items()], rounds):
+    """Run the loads of the part `name`, and yield the label and the report of each, except for the warm-up."""
+    for (label, workload), counts in interleave([*PARTS[name].loads.items()], rounds):
         console.print(f"{name}: {label}", style="dim")
         report = results.check(f"{name}, {label}", load(workload))
         if counts:
@@ -138,9 +140,12 @@ def _middle(rounds: Sequence[LoadReport]) -> LoadReport:
 
 
 def show(results: Results, part: Part, measured: Mapping[str, Sequence[LoadReport]]) -> None:
-    """One row for each load, with its speed relative to the first one in the same rounds."""
+    """Print a row for each load, with its rate relative to that of the first load in the same rounds."""
     whole = min(map(len, measured.values()))  # Ctrl-C cuts a round short
-    rates = {label: [report.committed_per_s for report in own[:whole]] for label, own in measured.items()}
+    rates = {
+        label: [report.committed_per_s for report in own[:whole]]
+        for label, own in measured.items()
+    }
     first = next(iter(rates.values()))
     rows = [
         (

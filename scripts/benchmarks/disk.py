@@ -44,12 +44,12 @@ def disk(results: Results, counts: tuple[int, ...], blocks: int, transactions: i
 def _growth(
     shards: int, count: int, add: Callable[[LocalCluster, int], object], *flags: str
 ) -> float:
-    """The bytes for each of so many additions, after a tenth as many have been made."""
+    """Return the bytes on disk for each of `count` items that `add` makes, after a warm-up with a tenth as many."""
     sizes = []
     with scratch_folder() as folder:
         for amount in (count // 10, count):
             with running_cluster(
-                shards, None, "-q", *flags, data_dir=folder / "data", at_rest=False
+                shards, None, "-q", *flags, data_dir=folder / "data", wait_for_idle=False
             ) as local:
                 add(local, amount)
             sizes.append(_compacted_bytes(folder / "data"))

@@ -53,7 +53,7 @@ READS: Final[Mapping[str, Callable[[str], Call]]] = {
 
 
 def _prepare(shards: int, transactions: int) -> tuple[bytes, list[list[Signed]]]:
-    """The genesis file, and for each nonce the transfers of all senders."""
+    """Return the genesis file, and for each nonce the transfers of all senders."""
     allocation = Allocation(shards, random.Random(1), is_weth_spread=False)  # noqa: S311 - it is no secret
     users, tokens = dict(enumerate(addresses(16 * SENDERS_PER_SHARD * shards))), {}
     for shard_id in range(shards):
@@ -86,7 +86,7 @@ async def _fill_block(client: RpcClient, by_nonce: Sequence[Sequence[Signed]]) -
 
 
 async def _commit(client: RpcClient, signed: Sequence[Signed], expected: int) -> dict[str, int]:
-    """Send transactions, and wait until blocks have got so many. Returns how many each has."""
+    """Send `signed`, and wait until new blocks have `expected` transactions. Return each block's count."""
     number, counts = int(await client.call("eth_blockNumber"), 16) + 1, dict[str, int]()
     await client.all(("eth_sendRawTransaction", [data(transfer.raw)]) for transfer in signed)
     async with asyncio.timeout(RECEIPT_TIMEOUT_S):
@@ -100,7 +100,7 @@ async def _commit(client: RpcClient, signed: Sequence[Signed], expected: int) ->
 
 
 def _by_role(spent_s: Mapping[str, float], transactions: int) -> list[float]:
-    """The microseconds for a transaction."""
+    """Return the CPU microseconds per transaction for each of ROLES."""
     return [
         US_PER_S * sum(spent_s[name] for name in spent_s if name.startswith(role)) / transactions
         for role in ROLES
@@ -110,7 +110,7 @@ def _by_role(spent_s: Mapping[str, float], transactions: int) -> list[float]:
 def _read(
     local: LocalCluster, call: Call, transactions: int, idle: Mapping[str, float]
 ) -> list[float]:
-    """Each role's microseconds for a transaction, the answer's KB, and its milliseconds. Raises Rejected."""
+    """Send `call`. Return each role's µs per transaction, and the answer's KB and ms. Raises Rejected."""
     meter, began_s = cpu_meter(local.processes), time.perf_counter()
     answer = local.call(call[0], *call[1])
     taken_s = time.perf_counter() - began_s
@@ -147,7 +147,7 @@ def indexer(
         counts = local.run(_fill_block, by_nonce)
         measured[INTAKE].append(_by_role(meter(), sum(map(len, by_nonce))))
         count, block = max((count, block) for block, count in counts.items())
-        local.wait_until_at_rest()
+        local.wait_until_idle()
         idle = idle_shares(local.processes)
         for _ in range(rounds):
             for name, call_of in READS.items():

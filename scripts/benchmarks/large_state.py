@@ -68,14 +68,14 @@ def large_state(
 
 
 def coin_among(count: int) -> type[Coin]:
-    """The stablecoin with `count` holders, of whom the users are the first."""
+    """Return the stablecoin with `count` holders, of whom the users are the first."""
 
     class WidelyHeld(Coin):
         def _deploy(self) -> None:
             others = range(count - len(self._users))
             self._holders = [
                 *self._users,
-                *(Recipient(self._chance.randbytes(RECIPIENT_BYTES)) for _ in others),
+                *(Recipient(self._random.randbytes(RECIPIENT_BYTES)) for _ in others),
             ]
             self._coin = self._create_coin()
             for some in chunks(self._holders, HOLDERS_PER_STAGE):
@@ -83,6 +83,6 @@ def coin_among(count: int) -> type[Coin]:
                 self._wait()
 
         def _payee(self, holders: object) -> Recipient:
-            return self._chance.choice(self._holders)
+            return self._random.choice(self._holders)
 
     return WidelyHeld

@@ -27,8 +27,8 @@ from quarkparsec.codec.quantities import data
 from quarkparsec.types import Recipient
 
 BEFORE, AFTER = "before", "after"
-LOOK_BLOCKS: Final = 2
-"""The stage and the memory are read after so many blocks."""
+POLL_BLOCKS: Final = 2
+"""The stage and the memory are polled once in this many blocks."""
 
 
 @benchmark("live-spreading")
@@ -85,7 +85,7 @@ def live_spreading(
 def _transfers_of(token: Recipient) -> type[Dapp]:
     class Transfers(Dapp):
         def _deploy(self) -> None:
-            """The genesis file has the token."""
+            """Do nothing, because the genesis file has the token."""
 
         def action(self, user: int) -> Action:
             return Action(token, TRANSFER_GAS, call=self._transfer(self._users))
@@ -94,7 +94,7 @@ def _transfers_of(token: Recipient) -> type[Dapp]:
 
 
 class _Stages:
-    """Asks for the spreading, and notes the blocks and the memory of each stage. A thread does the asking."""
+    """Requests the spreading, and records the blocks and the memory of each stage. A thread polls the stage."""
 
     def __init__(
         self,
@@ -111,13 +111,13 @@ class _Stages:
         self._thread: Final = thread
         self._first_blocks: Final = {BEFORE: 0}
         self._peak_mb: Final[dict[str, int]] = {}
-        self._looking = thread.submit(lambda: BEFORE)
+        self._polling = thread.submit(lambda: BEFORE)
 
     def is_over(self) -> bool:
-        """Whether the load may end. Call this after every block."""
-        if len(self._blocks) % LOOK_BLOCKS or not self._looking.done():
+        """Return whether the load may end. Call this after every block."""
+        if len(self._blocks) % POLL_BLOCKS or not self._polling.done():
             return False
-        if (stage := self._looking.result()) not in self._first_blocks:
+        if (stage := self._polling.result()) not in self._first_blocks:
             self._first_blocks[stage] = len(self._blocks) - 1
             console.print(f"the next stage: {stage}", style="dim")
         self._peak_mb[stage] = max(self._peak_mb.get(stage, 0), self._largest_slave_mb())
@@ -125,11 +125,11 @@ class _Stages:
             self._blocks[-1].at_s - self._blocks[self._first_blocks[stage]].at_s >= self._seconds
         )
         if stage != BEFORE or has_lasted:
-            self._looking = self._thread.submit(self._stage, begins=stage == BEFORE)
+            self._polling = self._thread.submit(self._poll_stage, begins=stage == BEFORE)
         return stage == AFTER and has_lasted
 
     def rows(self) -> list[tuple[object, ...]]:
-        """The table's row for each stage."""
+        """Return the table's row for each stage."""
         firsts = [*self._first_blocks.values()]
         spans = [
             self._blocks[first : last + 1]
@@ -148,14 +148,15 @@ class _Stages:
             for stage, blocks in zip(self._first_blocks, spans, strict=True)
         ]
 
-    def _stage(self, *, begins: bool) -> str:
+    def _poll_stage(self, *, begins: bool) -> str:
+        """Return the stage of the spreading. With `begins`, request the spreading first."""
         if begins:
             ask_admin(self._cluster.data_dir, "admin_spreadContract", data(self._token))
         current = self._cluster.call("qp_getCluster")["spreading"]["current"]
         return str(current["stage"]) if current else AFTER
 
     def _largest_slave_mb(self) -> int:
-        """Mapped files don't count: LevelDB maps its tables, and the kernel can drop those pages."""
+        """Return the largest slave's memory, without LevelDB's mapped tables, whose pages the kernel can drop."""
         pids = [pid for name, pid in self._cluster.processes.items() if name.startswith("slave")]
         uses = [psutil.Process(pid).memory_info() for pid in pids]
         return int(max(use.rss - getattr(use, "shared", 0) for use in uses)) // 10**6

@@ -44,8 +44,8 @@ PORTS: Final = range(12_000, 30_000, 2)
 START_TIMEOUT_S: Final = 1_200
 """Enough for a million accounts in the genesis file."""
 READY_POLL_S: Final = 0.1
-REST_S: Final = 0.3
-REST_LOOKS_MAX: Final = 200
+IDLE_WINDOW_S: Final = 0.3
+IDLE_POLLS_MAX: Final = 200
 LOG_LINES: Final = 20
 """The lines of a node's output that are shown when it fails."""
 ETHER: Final = 10**18
@@ -53,7 +53,7 @@ ETHER: Final = 10**18
 _Given = ParamSpec("_Given")
 _Answer = TypeVar("_Answer")
 
-_given_out: Final[set[int]] = set()
+_used_ports: Final[set[int]] = set()
 
 
 class Node:
@@ -88,15 +88,15 @@ class Node:
         return connect(self.url)
 
     def call(self, method: str, *params: Any) -> Any:
-        """The result of one call. Raises Rejected, Unavailable."""
+        """Return the result of one JSON-RPC call. Raises Rejected, Unavailable."""
         return self.run(RpcClient.call, method, *params)
 
     def head(self) -> int:
-        """The number of the latest block."""
+        """Return the number of the latest block."""
         return int(self.call("eth_blockNumber"), 16)
 
     def mine(self, count: int) -> None:
-        """Make empty blocks on a development chain: so few at a time that each is stored, as on other chains."""
+        """Mine `count` empty blocks on a development chain, in batches so small that each block is stored."""
         for mined in range(0, count, CHAINED_BLOCKS_MAX):
             self.call("hardhat_mine", hex(min(CHAINED_BLOCKS_MAX, count - mined)))
 
@@ -132,18 +132,18 @@ class LocalCluster(Node):
     def is_ready(self) -> bool:
         return all(shard["available"] for shard in self.call("qp_getCluster")["shards"])
 
-    def wait_until_at_rest(self) -> None:
-        """Slaves load the EVM after their start. Wait for that, or it would count as the cost of a load."""
-        for _ in range(REST_LOOKS_MAX):
+    def wait_until_idle(self) -> None:
+        """Wait until the processes are idle. Slaves load the EVM after their start, which must not count as load."""
+        for _ in range(IDLE_POLLS_MAX):
             spent_s = cpu_meter(self.processes)
-            time.sleep(REST_S)
-            if max(spent_s().values()) < REST_S / 20:
+            time.sleep(IDLE_WINDOW_S)
+            if max(spent_s().values()) < IDLE_WINDOW_S / 20:
                 return
         raise Unavailable("the cluster stays busy without any load")
 
 
 def processes_in(data_dir: Path) -> dict[str, int]:
-    """The ids of the processes that a launcher has started, by names such as `slave-0`."""
+    """Return the ids of the processes that a launcher has started, by names such as `slave-0`."""
     pids = {}
     for path in (data_dir / "run").glob("*.pid"):
         with suppress(OSError, ValueError):  # it is just starting or ending
@@ -159,7 +159,7 @@ def running_cluster(
     accounts: int = 0,
     data_dir: Path | None = None,
     url: str | None = None,
-    at_rest: bool = True,
+    wait_for_idle: bool = True,
     genesis: bytes | None = None,
     code: Path | None = None,
 ) -> Iterator[LocalCluster]:
@@ -189,8 +189,8 @@ def running_cluster(
         with running("the cluster", command) as (pid, wait_until):
             local = LocalCluster(url or f"http://{HOST}:{port}", pid, payers, data_dir)
             wait_until(local.is_ready)
-            if at_rest:
-                local.wait_until_at_rest()
+            if wait_for_idle:
+                local.wait_until_idle()
             yield local
 
 
@@ -233,7 +233,7 @@ def _wait_until(
 
 
 def with_output(words: str, output: Path) -> str:
-    """A message, followed by the last lines that a program has written into a file."""
+    """Return the message `words`, followed by the last lines of the file `output`."""
     return "\n".join([words, *output.read_text().splitlines()[-LOG_LINES:]])
 
 
@@ -248,7 +248,7 @@ def stop(process: subprocess.Popen[bytes]) -> None:
 
 
 def funders(shards: int) -> list[Wallet]:
-    """The rich account of each shard, in the order of the shards. Raises InvalidInput."""
+    """Return the rich account of each shard, in the order of the shards. Raises InvalidInput."""
     if not is_shard_count(shards):
         raise InvalidInput(
             f"the number of shards must be a power of two up to {SHARDS_MAX}, not {shards}"
@@ -258,16 +258,16 @@ def funders(shards: int) -> list[Wallet]:
 
 
 def write_genesis(folder: Path, shards: int, accounts: int = 0, code: Path | None = None) -> Path:
-    """Write the development chain's genesis file, with the funders and so many more accounts at random places.
+    """Write the devnet's genesis file, with the funders and `accounts` further accounts at random addresses.
 
     With `code`, it is that of another commit, whose node would refuse newer fields.
     """
     devnet = code / "genesis" / DEVNET.name if code else DEVNET
-    chance = random.Random(1)  # noqa: S311 - whose accounts they are is no secret
+    rng = random.Random(1)  # noqa: S311 - whose accounts they are is no secret
     genesis = orjson.loads(devnet.read_bytes()) | {"shard_count": shards}
     rich, poor = {"balance": hex(10**9 * ETHER)}, {"balance": hex(ETHER)}
     genesis["alloc"] |= {data(funder.recipient): rich for funder in funders(shards)}
-    genesis["alloc"] |= {data(chance.randbytes(RECIPIENT_BYTES)): poor for _ in range(accounts)}
+    genesis["alloc"] |= {data(rng.randbytes(RECIPIENT_BYTES)): poor for _ in range(accounts)}
     path = folder / "genesis.json"
     path.write_bytes(orjson.dumps(genesis))
     return path
@@ -275,7 +275,7 @@ def write_genesis(folder: Path, shards: int, accounts: int = 0, code: Path | Non
 
 @asynccontextmanager
 async def connect(url: str) -> AsyncIterator[RpcClient]:
-    """A client with any number of connections."""
+    """Provide a client of `url` without a limit on its connections."""
     async with aiohttp.ClientSession(connector=aiohttp.TCPConnector(limit=0)) as session:
         yield RpcClient(session, url)
 
@@ -287,8 +287,8 @@ def scratch_folder() -> Iterator[Path]:
 
 
 def free_port() -> int:
-    """A port whose neighbour is free, too. Neither has been given out before."""
+    """Return a free port whose successor is free, too. Neither has been returned before."""
     with PortReservations() as ports:
-        row = ports.next_row(HOST, secrets.choice(PORTS), 2, _given_out)
-    _given_out.update(row)
+        row = ports.next_row(HOST, secrets.choice(PORTS), 2, _used_ports)
+    _used_ports.update(row)
     return row.start

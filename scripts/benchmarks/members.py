@@ -75,7 +75,7 @@ def members(results: Results, members: int, seconds: int, transactions: int, rou
 
 @contextmanager
 def _network(count: int, *, signs: bool) -> Iterator[LocalCluster]:
-    """A producer with so many followers, which may be its members."""
+    """Run a producer with `count` followers. With `signs`, they are its members."""
     keys = [secrets.token_bytes(32) for _ in range(count)]
     fields = orjson.loads(DEVNET.read_bytes()) | {"heartbeat_ms": HEARTBEAT_MS}
     if signs:
@@ -83,7 +83,9 @@ def _network(count: int, *, signs: bool) -> Iterator[LocalCluster]:
             {"address": data(recipient_of(key)), "label": f"member {index}"}
             for index, key in enumerate(keys)
         ]
-    start = partial(running_cluster, None, 1, "-q", at_rest=False, genesis=orjson.dumps(fields))
+    start = partial(
+        running_cluster, None, 1, "-q", wait_for_idle=False, genesis=orjson.dumps(fields)
+    )
     with ExitStack() as clusters:
         producer = clusters.enter_context(start())
         for key in keys:
@@ -98,6 +100,7 @@ def _network(count: int, *, signs: bool) -> Iterator[LocalCluster]:
 
 
 def _extra_cores(producer: LocalCluster, plain: LocalCluster, seconds: int) -> float:
+    """Return how many more cores `producer` uses than `plain`, over `seconds`."""
     meters = [cpu_meter(node.processes) for node in (producer, plain)]
     time.sleep(seconds)
     with_members, without = (sum(spent().values()) for spent in meters)
@@ -105,7 +108,7 @@ def _extra_cores(producer: LocalCluster, plain: LocalCluster, seconds: int) -> f
 
 
 async def _delays_ms(client: RpcClient, load: Callable[[], object]) -> list[float]:
-    """For each block of a load, how long after it was first the latest one it was finalized."""
+    """Run `load`, and return for each block the time from becoming `latest` to being finalized."""
     loading = asyncio.create_task(asyncio.to_thread(load))
     waiting: dict[int, float] = {}
     delays_ms: list[float] = []

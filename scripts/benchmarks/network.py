@@ -48,12 +48,15 @@ SERVING_GOAL: Final = 1.1
 def network(results: Results, transactions: int, rounds: int, followers: int, blocks: int) -> None:
     """Measure followers: their CPU time, their delay, their cost for the producer, and their first sync."""
     with running_cluster(SHARDS, 2, "-q") as producer:
-        _keeping_up(results, producer, transactions, rounds)
-        _serving(results, producer, transactions, rounds, followers)
-    _syncing(results, blocks)
+        _measure_following(results, producer, transactions, rounds)
+        _measure_serving(results, producer, transactions, rounds, followers)
+    _measure_sync(results, blocks)
 
 
-def _keeping_up(results: Results, producer: LocalCluster, transactions: int, rounds: int) -> None:
+def _measure_following(
+    results: Results, producer: LocalCluster, transactions: int, rounds: int
+) -> None:
+    """Measure the CPU time and the delay of one follower that keeps up with `producer`."""
     costs = []
     with _following(producer) as follower:
         for _ in range(rounds):
@@ -84,8 +87,8 @@ def _keeping_up(results: Results, producer: LocalCluster, transactions: int, rou
 
 
 async def _delays_ms(producer: LocalCluster, follower: LocalCluster, count: int) -> list[float]:
-    """How much later the follower's subscriber hears of a block, while payments arrive one at a time."""
-    heard: list[dict[str, float]] = [{}, {}]
+    """Send `count` payments one by one. Return how much later the follower announces each block."""
+    arrivals: list[dict[str, float]] = [{}, {}]
 
     async def listen(socket: aiohttp.ClientWebSocketResponse, times_s: dict[str, float]) -> None:
         await socket.send_json(
@@ -99,7 +102,9 @@ async def _delays_ms(producer: LocalCluster, follower: LocalCluster, count: int)
 
     async with aiohttp.ClientSession() as session:
         sockets = [await session.ws_connect(node.url) for node in (producer, follower)]
-        tasks = [asyncio.create_task(listen(*pair)) for pair in zip(sockets, heard, strict=True)]
+        tasks = [
+            asyncio.create_task(listen(*pair)) for pair in zip(sockets, arrivals, strict=True)
+        ]
         await asyncio.to_thread(
             producer.load, Transfers(), count, batch=1, backlog=1, in_flight=1, senders=4
         )
@@ -107,16 +112,16 @@ async def _delays_ms(producer: LocalCluster, follower: LocalCluster, count: int)
         for task in tasks:
             task.cancel()
     return [
-        1_000 * (then_s - heard[0][number])
-        for number, then_s in heard[1].items()
-        if number in heard[0]
+        1_000 * (then_s - arrivals[0][number])
+        for number, then_s in arrivals[1].items()
+        if number in arrivals[0]
     ]
 
 
-def _serving(
+def _measure_serving(
     results: Results, producer: LocalCluster, transactions: int, rounds: int, count: int
 ) -> None:
-    """Whole followers would take this machine's cores. These send a follower's requests, and drop the blocks."""
+    """Measure what `count` followers cost the producer. They only fetch blocks: real ones would take all cores."""
     costs: dict[int, list[float]] = {0: [], count: []}
     spawning = get_context("spawn")
     for asking in (0, count) * 3 * rounds:  # the difference is smaller than the noise of one load
@@ -125,7 +130,7 @@ def _serving(
         process = spawning.Process(target=_fetch_blocks, args=(*arguments, is_ready))
         process.start()
         try:
-            _wait(is_ready.is_set, "the followers don't start")
+            _wait(is_ready.is_set, "the followers did not start")
             spent = cpu_meter(producer.processes)
             producer.load(Transfers(), transactions)
             costs[asking].append(US_PER_S * sum(spent().values()) / transactions)
@@ -146,6 +151,7 @@ def _serving(
 
 
 def _fetch_blocks(url: str, genesis_file: Path, head: int, count: int, is_ready: Event) -> None:
+    """Send the requests of `count` followers from block `head` on, and discard the blocks."""
     genesis = load_genesis(genesis_file)
 
     async def follow() -> None:
@@ -168,7 +174,8 @@ def _fetch_blocks(url: str, genesis_file: Path, head: int, count: int, is_ready:
     asyncio.run(follow_all())
 
 
-def _syncing(results: Results, blocks: int) -> None:
+def _measure_sync(results: Results, blocks: int) -> None:
+    """Measure a new follower's sync of `blocks` blocks, and of ten times as many."""
     rows = []
     with running_cluster(SHARDS, 2, "-q", "--min-epoch-ms", "0") as producer:
         for goal in (blocks, 10 * blocks):
@@ -180,7 +187,7 @@ def _syncing(results: Results, blocks: int) -> None:
                     batch=PAYMENTS_IN_BLOCK // 2,
                 )
             began_s, head = time.monotonic(), producer.head()
-            with _following(producer, at_rest=False) as follower:
+            with _following(producer, wait_for_idle=False) as follower:
                 _catch_up(follower, producer)
                 took_s, memory = (
                     time.monotonic() - began_s,
@@ -203,15 +210,15 @@ def _syncing(results: Results, blocks: int) -> None:
 
 
 def _following(
-    source: LocalCluster, *, at_rest: bool = True
+    source: LocalCluster, *, wait_for_idle: bool = True
 ) -> AbstractContextManager[LocalCluster]:
     flags = "-q", "--genesis", str(source.data_dir / "genesis.json"), "--follow", source.url
-    return running_cluster(None, 2, *flags, at_rest=at_rest)
+    return running_cluster(None, 2, *flags, wait_for_idle=wait_for_idle)
 
 
 def _catch_up(follower: LocalCluster, producer: LocalCluster) -> None:
     head = producer.head()
-    _wait(lambda: follower.head() >= head, "the follower doesn't catch up")
+    _wait(lambda: follower.head() >= head, "the follower did not catch up")
 
 
 def _wait(is_done: Callable[[], bool], complaint: str) -> None:

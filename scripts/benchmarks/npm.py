@@ -27,7 +27,7 @@ def run_npm(command: str, package: str, *options: str, without_npm: str) -> None
 
 
 def packed(package: str, *, without_npm: str) -> Path:
-    """The archive of `[@scope/]name@version`, which is fetched if it is missing. Raises Unavailable."""
+    """Return the archive of `[@scope/]name@version`, which is fetched if it is missing. Raises Unavailable."""
     name = package.removeprefix("@").replace("/", "-").replace("@", "-")
     archive = Path(sys.prefix) / f"{name}.tgz"
     if not archive.exists():
@@ -38,7 +38,7 @@ def packed(package: str, *, without_npm: str) -> Path:
 
 
 def file_in(archive: Path, name: str) -> bytes:
-    """A file within a package. Raises Unavailable."""
+    """Return the contents of the file `name` in a package's `archive`. Raises Unavailable."""
     with tarfile.open(archive) as opened:
         file = opened.extractfile(f"package/{name}")
         if file is None:
@@ -47,10 +47,10 @@ def file_in(archive: Path, name: str) -> bytes:
 
 
 def artifact_in(archive: Path, artifact: str) -> Any:
-    """A compiler's JSON file within a package. Raises Unavailable."""
+    """Return the compiler's JSON file `artifact` in a package's `archive`. Raises Unavailable."""
     return orjson.loads(file_in(archive, artifact))
 
 
 def bytecode_in(archive: Path, artifact: str) -> bytes:
-    """The creation code in a compiler's JSON file within a package. Raises Unavailable."""
+    """Return the creation code in a compiler's JSON file within a package. Raises Unavailable."""
     return bytes.fromhex(artifact_in(archive, artifact)["bytecode"].removeprefix("0x"))

@@ -35,7 +35,7 @@ IN_FLIGHT: Final = 32
 
 
 class Inquiry(StrEnum):
-    """What is asked."""
+    """The method of a query."""
 
     BALANCE = "eth_getBalance"
     CALL = "eth_call"
@@ -46,7 +46,7 @@ class Served(NamedTuple):
 
     per_s: float
     cpu_us: float
-    """CPU time of the node for each."""
+    """The node's CPU time for each query."""
     latency: Latency | None
     """The latency of a request."""
 
@@ -58,7 +58,7 @@ class Holders(NamedTuple):
     recipients: Sequence[Recipient]
 
     def request(self, query: Inquiry, source: random.Random, *, is_new: bool) -> Call:
-        """A query about one of them, or about an account that is new to the node."""
+        """Return a query about one of the holders, or with `is_new` about an account that the node doesn't know."""
         holder = Recipient(source.randbytes(20)) if is_new else source.choice(self.recipients)
         if query is Inquiry.BALANCE:
             return query, [data(holder), "latest"]
@@ -106,7 +106,7 @@ async def ask_many(
 
 
 def _is_found(answer: object) -> bool:
-    """Whether an answer is a number, or a list with something in it."""
+    """Return whether `answer` is a number or a non-empty list."""
     if isinstance(answer, str):
         return answer != "0x"
     return isinstance(answer, list) and bool(answer)

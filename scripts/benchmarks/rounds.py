@@ -10,8 +10,8 @@ from typing import TypeVar
 _Case = TypeVar("_Case")
 
 
-def in_turn(cases: Sequence[_Case], rounds: int) -> Iterator[tuple[_Case, bool]]:
-    """Each case for each round, and whether it counts. Several rounds begin with a warm-up, which doesn't.
+def interleave(cases: Sequence[_Case], rounds: int) -> Iterator[tuple[_Case, bool]]:
+    """Yield each case for each round, and whether it counts. With several rounds, a warm-up comes first.
 
     Every second round goes backwards, so that a growing chain or a drifting machine favours no case.
     """
@@ -22,12 +22,12 @@ def in_turn(cases: Sequence[_Case], rounds: int) -> Iterator[tuple[_Case, bool]]
 
 
 def middle(rounds: Sequence[_Case], key: Callable[[_Case], float]) -> _Case:
-    """The round with the median figure. Of two in the middle, it is the lower one."""
+    """Return the round with the median figure. Of two in the middle, it is the lower one."""
     return sorted(rounds, key=key)[(len(rounds) - 1) // 2]
 
 
 def summary(values: Iterable[float], digits: int = 0) -> str:
-    """A median with its range, such as "1,200 (1,150 to 1,310)". There is no range if all rounds agree."""
+    """Return a median with its range, such as "1,200 (1,150 to 1,310)". There is no range if all rounds agree."""
     ordered = sorted(values)
     usual, least, most = (
         f"{value:,.{digits}f}" for value in (median(ordered), ordered[0], ordered[-1])
@@ -36,8 +36,11 @@ def summary(values: Iterable[float], digits: int = 0) -> str:
 
 
 def ratio(above: Iterable[float], below: Iterable[float]) -> str:
-    """The geometric mean of the rounds' ratios, with its standard error if they differ: "0.85 ± 0.02"."""
-    logs = [math.log(numerator / other) for numerator, other in zip(above, below, strict=True)]
+    """Return the geometric mean of the rounds' ratios, with its standard error if they differ: "0.85 ± 0.02"."""
+    logs = [
+        math.log(numerator / denominator)
+        for numerator, denominator in zip(above, below, strict=True)
+    ]
     mean = math.exp(fmean(logs))
     if len(set(logs)) == 1:
         return f"{mean:.2f}"

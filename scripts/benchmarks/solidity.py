@@ -35,7 +35,7 @@ process.stdout.write(compile(require("fs").readFileSync(0, "utf8"), 0, 0));
 
 @cache
 def compiled(source: Path, *, is_optimised: bool = True) -> dict[str, bytes]:
-    """The creation codes of a file's contracts, by name. Raises Unavailable."""
+    """Return the creation codes of a file's contracts, by name. Raises Unavailable."""
     inputs = orjson.dumps([SOLC, OPEN_ZEPPELIN, is_optimised, source.read_text()])
     kept = Path(sys.prefix) / f"{source.stem}-{sha256(inputs).hexdigest()[:12]}.json"
     if not kept.exists():
@@ -70,7 +70,7 @@ def _compile(source: Path, is_optimised: bool, folder: Path) -> dict[str, str]:
 
 
 def _with_imports(source: Path) -> dict[str, dict[str, str]]:
-    """The file, and only those of the library that it needs, because the compiler is slow."""
+    """Return `source` with only those files of the library that it imports, because the compiler is slow."""
     with tarfile.open(packed(OPEN_ZEPPELIN, without_npm=_ADVICE)) as archive:
         library = {
             member.name: file.read().decode()

@@ -27,7 +27,7 @@ from benchmarks.ordinary.keys import addresses, sign_orders
 from benchmarks.ordinary.loads import LOADS
 from benchmarks.reads import IN_FLIGHT, ask_many
 from benchmarks.results import Results, benchmark
-from benchmarks.rounds import in_turn, ratio
+from benchmarks.rounds import interleave, ratio
 from benchmarks.workloads.deploying import calldata, words
 from cluster.access.rpc_client import Call, RpcClient
 from cluster.commands.loadtest.funding import POLL_S, RECEIPT_TIMEOUT_S
@@ -47,7 +47,7 @@ SETTLING_S: Final = 0.1
 """The shards index those blocks meanwhile."""
 PLAIN, SPREAD = (create_address(DEPLOYER.recipient, nonce) for nonce in (1, 3))
 
-_chance: Final = random.Random(1)  # noqa: S311 - it is no secret
+_random: Final = random.Random(1)  # noqa: S311 - it is no secret
 
 
 class TwoCoins(Dapp):
@@ -63,21 +63,24 @@ class TwoCoins(Dapp):
         return Action(SPREAD if user % 2 else PLAIN, 90_000, call=self._transfer(self._users))
 
 
-def _stranger() -> Recipient:
-    return Recipient(_chance.randbytes(RECIPIENT_BYTES))
+def _random_address() -> Recipient:
+    return Recipient(_random.randbytes(RECIPIENT_BYTES))
 
 
 def _balance(coin: Recipient, _holders: Iterator[Recipient]) -> Call:
-    return "eth_call", [{"to": data(coin), "data": data(balance_call(_stranger()))}, "latest"]
+    return "eth_call", [
+        {"to": data(coin), "data": data(balance_call(_random_address()))},
+        "latest",
+    ]
 
 
 def _transfer(method: str, coin: Recipient, holders: Iterator[Recipient]) -> Call:
-    call = transfer_call(_stranger(), 1)
+    call = transfer_call(_random_address(), 1)
     return method, [{"from": data(next(holders)), "to": data(coin), "data": data(call)}, "latest"]
 
 
 def _multicall(coin: Recipient, _holders: Iterator[Recipient]) -> Call:
-    asked = [balance_call(_stranger()) for _ in range(BALANCES)]
+    asked = [balance_call(_random_address()) for _ in range(BALANCES)]
     calls = [words(coin, 0, 3 * 32, len(call)) + call.ljust(64, b"\0") for call in asked]
     offsets = [32 * BALANCES + number * len(calls[0]) for number in range(BALANCES)]
     head = calldata("aggregate3((address,bool,bytes)[])", 32, BALANCES, *offsets)
@@ -128,7 +131,7 @@ def _cost_of(
     ask: Callable[[], Coroutine[None, None, object]],
     reads: int,
 ) -> ReadCost:
-    """What `ask` costs for each of its reads, beyond the share of a core that each process takes when `idle`."""
+    """Run `ask`, and return its CPU time per read, beyond the share of a core that each process uses when `idle`."""
     meter, began_s = cpu_meter(local.processes), time.monotonic()
     uvloop.run(ask())
     spent_s, took_s = meter(), time.monotonic() - began_s
@@ -173,10 +176,10 @@ def spread_reads(
         running_cluster(None, slaves, genesis=traffic.genesis(shards), code=code) as local,
     ):
         local.run(traffic.set_up)
-        local.wait_until_at_rest()
+        local.wait_until_idle()
         idle = idle_shares(local.processes)
         for name, read in READS.items():
-            for coin, counts in [(SPREAD, False), *in_turn((PLAIN, SPREAD), rounds)]:
+            for coin, counts in [(SPREAD, False), *interleave((PLAIN, SPREAD), rounds)]:
                 local.run(_make_blocks, traffic)
                 time.sleep(SETTLING_S)
                 draw, batch = partial(read.draw, coin, holders), reads if read.is_batch else 1

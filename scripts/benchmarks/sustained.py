@@ -34,7 +34,7 @@ OURS, ONE_SHARD, ANVIL = "sustained", "one shard", "anvil"
 
 
 class Sustained(NamedTuple):
-    """What a load has come to."""
+    """The figures of one load on one node."""
 
     seconds: float
     per_s: float
@@ -116,7 +116,7 @@ def _sign(
 
 
 def measure(run: RealRun, seconds: int) -> Sustained | None:
-    """Send a load for so many seconds. None if there were too few blocks for a rate."""
+    """Send a load for `seconds`, and return its figures. None if there were too few blocks for a rate."""
     blocks, meter = run.flood.blocks, cpu_meter(run.node.processes)
     spent_s = []
 
@@ -153,7 +153,7 @@ def _show(results: Results, title: str) -> None:
 
 
 def slowest_rate(blocks: Sequence[SeenBlock]) -> float:
-    """The lowest rate in STRETCHES equal parts of the time."""
+    """Return the lowest rate in STRETCHES equal parts of the time."""
     began_s, counts = blocks[0].at_s, [0] * STRETCHES
     stretch_s = (blocks[-1].at_s - began_s) / STRETCHES
     for block in blocks[1:]:

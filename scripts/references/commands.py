@@ -24,7 +24,7 @@ _NEXT_START: Final = {
 
 
 def lifetimes() -> str:
-    """The flags of `run` by how long they last."""
+    """Return the flags of `run` by how long they last."""
     rows = [
         (
             lasts,
@@ -37,7 +37,7 @@ def lifetimes() -> str:
 
 
 def overview() -> str:
-    """A table with one row for each command, grouped as in `--help`."""
+    """Return a table with one row for each command, grouped as in `--help`."""
     rows = [
         ("" if index else f"**{task}**", f"[`{name}`](#quarkparsec-{name})", text)
         for task, commands in TASKS.items()
@@ -47,12 +47,12 @@ def overview() -> str:
 
 
 def details() -> str:
-    """A section for each command, with its usage and its options."""
+    """Return a section for each command, with its usage and its options."""
     return "\n".join(_section(name, command) for name, command in _commands(main, "quarkparsec"))
 
 
 def _commands(group: click.Group, prefix: str) -> Iterator[tuple[str, Command]]:
-    """The commands of a group and of its inner groups, each with its whole name."""
+    """Yield the commands of `group` and of its inner groups, each with its full name."""
     context = click.Context(group)
     for name in group.list_commands(context):
         command = group.get_command(context, name)
@@ -67,7 +67,9 @@ def _section(name: str, command: Command) -> str:
     usage = " ".join([name, *command.collect_usage_pieces(context)])
     parts = [f"## {name}", _code("\n".join(command.examples)), f"`{usage}`"]
     for paragraph in cleandoc(command.help or "").split("\n\n"):
-        parts.append(_code(paragraph.lstrip("\b\n")) if "\b" in paragraph else _prose(one_line(paragraph)))
+        parts.append(
+            _code(paragraph.lstrip("\b\n")) if "\b" in paragraph else _prose(one_line(paragraph))
+        )
     rows = []
     for heading, options in command.sections().items():
         rows += [] if heading == USUAL else [(f"**{heading}**", "", "")]
@@ -97,6 +99,6 @@ def _row(option: click.Option, context: click.Context) -> tuple[str, str, str]:
 
 
 def _prose(text: str) -> str:
-    """Help text as Markdown, with its commands as code."""
+    """Return help `text` as Markdown, with its commands as code."""
     text = re.sub(rf"(?<!`)\bquarkparsec ({'|'.join(SUBCOMMANDS)})(?![\w-])", r"`\g<0>`", text)
     return escaped(text)

@@ -26,7 +26,7 @@ from references.markdown import table
 
 
 def cluster_fields() -> str:
-    """A section for each kind of object in `cluster.json`."""
+    """Return a section for each kind of object in `cluster.json`."""
     sections: dict[str, type[msgspec.Struct]] = {
         "The top level": ClusterConfig,
         "A master or a slave": ProcessConfig,
@@ -40,7 +40,7 @@ def cluster_fields() -> str:
 
 
 def struct_table(kind: type[msgspec.Struct]) -> str:
-    """The fields of a struct, also inherited ones. Raises InvalidInput if one has no docstring."""
+    """Return the fields of a struct, also inherited ones. Raises InvalidInput if one has no docstring."""
     meanings = {
         name: meaning
         for base in reversed(kind.__mro__)
@@ -55,7 +55,7 @@ def struct_table(kind: type[msgspec.Struct]) -> str:
 
 
 def operator_limits() -> str:
-    """The limits that an operator sets."""
+    """Return the limits that an operator sets."""
     rows = [
         (
             f"`--{name}`",
@@ -73,7 +73,7 @@ def operator_limits() -> str:
 
 
 def genesis_fields() -> str:
-    """The fields of a genesis file, each with its value in the default chain."""
+    """Return the fields of a genesis file, each with its value in the default chain."""
     devnet = json.loads((ROOT / "genesis" / "devnet.json").read_text())
     values = {
         name: "…" if isinstance(value, dict) else f"`{json.dumps(value)}`"
@@ -84,7 +84,7 @@ def genesis_fields() -> str:
 
 
 def _field_docstrings(kind: type) -> dict[str, str]:
-    """The strings that follow the fields in the source of a class."""
+    """Return the strings that follow the fields in the source of a class."""
     (definition,) = ast.parse(inspect.getsource(kind)).body
     docstrings = {}
     for pair in pairwise(ast.iter_child_nodes(definition)):

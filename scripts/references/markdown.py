@@ -15,14 +15,14 @@ PART: Final = re.compile(r"(<!-- generated: ([\w-]+) -->\n).*?(<!-- /generated -
 
 
 def with_parts(page: str, writers: Mapping[str, Callable[[], str]]) -> str:
-    """The page with each part written anew. Raises InvalidInput unless it has exactly these parts."""
+    """Return the page with each part written anew. Raises InvalidInput unless it has exactly these parts."""
     if odd := {name for _, name, _ in PART.findall(page)} ^ writers.keys():
         raise InvalidInput(f"the page and its writers don't agree on {', '.join(sorted(odd))}")
     return PART.sub(lambda found: f"{found[1]}{writers[found[2]]()}{found[3]}", page)
 
 
 def table(headings: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
-    """A table. Its cells may have line breaks and vertical bars."""
+    """Return a Markdown table. Cells may contain line breaks and vertical bars."""
     head, *lines = (
         "| " + " | ".join(one_line(cell).replace("|", r"\|") for cell in row) + " |\n"
         for row in (headings, *rows)
@@ -31,20 +31,20 @@ def table(headings: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
 
 
 def one_line(text: str) -> str:
-    """The text without line breaks and indentation."""
+    """Return the text without line breaks and indentation."""
     return " ".join(text.split())
 
 
 def escaped(text: str) -> str:
-    """Plain text, in which Markdown finds no emphasis and no tags. What stands in backticks stays."""
+    """Escape `text` so that Markdown finds no emphasis and no tags in it. Code in backticks stays as it is."""
     return re.sub(r"(`[^`]*`)|([*<])", lambda found: found[1] or "\\" + found[2], text)
 
 
 def quoted(names: Iterable[str]) -> str:
-    """Names as code, with commas between them."""
+    """Return `names` as code, with commas between them."""
     return ", ".join(f"`{name}`" for name in names)
 
 
 def summary(docstring: str | None) -> str:
-    """The first paragraph of a docstring, in one line."""
+    """Return the first paragraph of a docstring, in one line."""
     return one_line((docstring or "").partition("\n\n")[0])

@@ -13,7 +13,10 @@ from references.markdown import escaped, quoted, summary, table
 
 
 def public_methods() -> str:
-    """The methods of the public port, by namespace. Those that only other clusters use have a table of their own."""
+    """Return the methods of the public port, by namespace.
+
+    Those that only other clusters use have a table of their own.
+    """
     for_clusters = {method.name for method in network.METHODS}
     methods = [method for method in METHODS.values() if method.name not in for_clusters]
     namespaces = [method.name.partition("_")[0] for method in methods]
@@ -22,12 +25,12 @@ def public_methods() -> str:
 
 
 def development_methods() -> str:
-    """The methods that a development chain adds or replaces."""
+    """Return the methods that a development chain adds or replaces."""
     return _table(DEVELOPMENT_METHODS.values())
 
 
 def _table(methods: Iterable[Method]) -> str:
-    """Methods that are one function under several names share a row."""
+    """Return a table of `methods`. Aliases of one function share a row."""
     names: dict[tuple[object, str, str, str], list[str]] = {}
     for method in methods:
         arguments = ", ".join(

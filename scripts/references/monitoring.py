@@ -12,7 +12,7 @@ from references.markdown import escaped, quoted, table
 
 
 def metrics() -> str:
-    """A table of all metrics."""
+    """Return a table of all metrics."""
     rows = [
         (f"`{metric.full_name}`", metric.kind, quoted(metric.labels), escaped(metric.meaning))
         for metric in Metric
@@ -21,7 +21,7 @@ def metrics() -> str:
 
 
 def alerts() -> str:
-    """A table of all alerts, with what to do."""
+    """Return a table of all alerts, with what to do."""
     file = yaml.safe_load((ROOT / "cluster" / "metrics" / "alerts.yml").read_text())
     rows = [
         (
@@ -37,6 +37,6 @@ def alerts() -> str:
 
 
 def _prose(template: str) -> str:
-    """An annotation with names in place of Prometheus' variables, and with links to the pages that it names."""
+    """Return an annotation with names in place of Prometheus' variables, and with links to the manual."""
     text = re.sub(r"\{\{ \$(?:labels\.)?(\w+).*?\}\}", r"[\1]", escaped(template))
     return re.sub(r"docs/([\w/-]+\.md)", r"[\1](../\1)", text)

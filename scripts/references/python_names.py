@@ -15,12 +15,12 @@ PROMISED: Final = Path(__file__).with_name("promised_names.txt")
 
 
 def promised_names() -> list[str]:
-    """Each with its module, such as `quarkparsec.chain.log.Log`."""
+    """Return the promised names, each with its module, such as `quarkparsec.chain.log.Log`."""
     return [line for line in PROMISED.read_text().splitlines() if not line.startswith("#")]
 
 
 def python_names() -> str:
-    """A table of the modules with promised names, each with the first line of its docstring and those names."""
+    """Return a table of the modules with promised names, each with its subject and those names."""
     by_module = defaultdict(list)
     for promised in promised_names():
         module_name, _, name = promised.rpartition(".")

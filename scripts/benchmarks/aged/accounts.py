@@ -50,5 +50,5 @@ CODES: Final = {
 
 
 def holder(number: int) -> Recipient:
-    """One of the many accounts that get airdrops."""
+    """Return the airdrop recipient with this `number`."""
     return _named(f"holder {number}")

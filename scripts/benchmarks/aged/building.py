@@ -6,7 +6,8 @@ chain, without pools, messages or syncs.
 
 The traffic is made up. There is a block each second, and most are empty. The others have an airdrop, and a token
 transfer or a payment. Nearly all logs are the airdrops' Transfer events, behind which there are no balances, so the
-state stays small. All transactions are calls of lane 2. The chain has no heartbeat, so it rests while it is measured.
+state stays small. All transactions are calls of lane 2. The chain has no heartbeat, so it is idle while it is
+measured.
 """
 
 from __future__ import annotations
@@ -45,7 +46,7 @@ from quarkparsec.types import Recipient, home_key
 from quarkparsec.wire.development import Settings
 
 BUSY_EVERY: Final = 25
-"""One of so many blocks has transactions."""
+"""One in this many blocks has transactions."""
 LOGS_PER_BLOCK: Final = 5
 """The average over all blocks."""
 LOGS_PER_HOLDER: Final = 20
@@ -80,7 +81,7 @@ class _Action(NamedTuple):
 
 
 def aged_chain(folder: Path, blocks: int) -> AgedChain:
-    """The chain of so many blocks in a folder. It is built unless it is there. Raises InvalidInput, Unavailable."""
+    """Return the chain of `blocks` blocks in `folder`, and build it if missing. Raises InvalidInput, Unavailable."""
     place = folder / str(blocks)
     data_dir = place / "data"
     if not (place / SIZE_FILE).exists():
@@ -91,16 +92,19 @@ def aged_chain(folder: Path, blocks: int) -> AgedChain:
 
 
 def rare_blocks(blocks: int) -> list[int]:
-    """The blocks with a rare call. That is their second transaction, and the airdrop is the third."""
+    """Return the blocks with a rare call. The call is their second transaction, and the airdrop the third."""
     busy = blocks // BUSY_EVERY
     turns = [1 + (2 * call + 1) * busy // (2 * RARE_CALLS) for call in range(RARE_CALLS)]
     return [BUSY_EVERY * turn for turn in turns]
 
 
 def _build(data_dir: Path, blocks: int) -> dict[str, float]:
+    """Build a chain of `blocks` blocks in `data_dir`, and return its size and the CPU time that it took."""
     with scratch_folder() as folder:
         genesis = _write_genesis(folder, int(time.time()) - blocks)
-        with running_cluster(None, 2, "--genesis", str(genesis), data_dir=data_dir, at_rest=False):
+        with running_cluster(
+            None, 2, "--genesis", str(genesis), data_dir=data_dir, wait_for_idle=False
+        ):
             pass  # the launcher has made the data directory
     identity, began_s = load_identity(data_dir / CONFIG_FILE), time.process_time()
     start_engine()
@@ -135,8 +139,8 @@ def _write_genesis(folder: Path, timestamp: int) -> Path:
 
 
 def _traffic(blocks: int) -> Iterator[Sequence[_Action]]:
-    """The transactions of each block from 1 on."""
-    chance = random.Random(0)  # noqa: S311 - who pays whom is no secret
+    """Yield the transactions of each block from 1 on."""
+    rng = random.Random(0)  # noqa: S311 - who pays whom is no secret
     holders = list(map(accounts.holder, range(blocks * LOGS_PER_BLOCK // LOGS_PER_HOLDER)))
     rare = rare_blocks(blocks)
     mint = token.mint_call([sender.recipient for sender in SENDERS], 10**6 * ETHER)
@@ -146,8 +150,8 @@ def _traffic(blocks: int) -> Iterator[Sequence[_Action]]:
         if rest:
             yield ()
             continue
-        dropper, payer, payee = chance.sample(SENDERS, 3)
-        chosen = chance.choices(holders, k=BUSY_EVERY * LOGS_PER_BLOCK)
+        dropper, payer, payee = rng.sample(SENDERS, 3)
+        chosen = rng.choices(holders, k=BUSY_EVERY * LOGS_PER_BLOCK)
         actions = [
             _Action(payer, accounts.TOKEN, token.transfer_call(payee.recipient, ETHER))
             if turn % 2
@@ -156,7 +160,7 @@ def _traffic(blocks: int) -> Iterator[Sequence[_Action]]:
         if number in rare:
             chosen[-1] = accounts.RARE_HOLDER
             actions.append(_Action(RARE_SENDER, accounts.ROUTER))
-        yield [*actions, _Action(dropper, chance.choice(accounts.AIRDROPS), b"".join(chosen))]
+        yield [*actions, _Action(dropper, rng.choice(accounts.AIRDROPS), b"".join(chosen))]
 
 
 class _Writer:

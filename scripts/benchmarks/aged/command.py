@@ -18,7 +18,7 @@ from cluster.command_line.options import UserPath
 SHORTER_BY: Final = 10
 GROWTH_FACTOR: Final = 2
 GROWTH_MS: Final = 2
-"""Something grows if its CPU time rises by that factor, and by so much. Less is within the noise."""
+"""Something grows if its CPU time rises by that factor, and by at least this much. Less is within the noise."""
 
 _CHAINS: Final = ("short", "long")
 
@@ -56,7 +56,7 @@ def aged(results: Results, blocks: int, keep: Path | None, page: bool) -> None:
 
 
 def grows(short: Timing, long: Timing) -> bool:
-    """Whether something costs clearly more on the long chain, or is refused there."""
+    """Return whether a request costs clearly more on the long chain, or is refused there."""
     least_ms = max(GROWTH_FACTOR * short.cpu_ms, short.cpu_ms + GROWTH_MS)
     return long.refusal is not None or long.cpu_ms >= least_ms
 

@@ -30,7 +30,7 @@ INDEX_TIMEOUT_S: Final = 3_000
 
 
 class Timing(NamedTuple):
-    """What something has cost. The CPU time is that of all the cluster's processes."""
+    """The cost of a request, a start or a page view. The CPU time is that of all the cluster's processes."""
 
     wall_ms: float
     cpu_ms: float
@@ -58,13 +58,13 @@ def measure(chain: AgedChain, *, with_page: bool) -> Measured:
     """Run the chain's cluster, and time everything. Raises Rejected, Unavailable."""
     _delete_index(chain.data_dir)
     began = time.perf_counter()
-    with running_cluster(None, data_dir=chain.data_dir, at_rest=False) as local:
+    with running_cluster(None, data_dir=chain.data_dir, wait_for_idle=False) as local:
         _wait_for_index(local)
         indexing = _since_launch(local, began)
     began = time.perf_counter()
-    with running_cluster(None, data_dir=chain.data_dir, at_rest=False) as local:
+    with running_cluster(None, data_dir=chain.data_dir, wait_for_idle=False) as local:
         others = {START: _since_launch(local, began)}
-        local.wait_until_at_rest()
+        local.wait_until_idle()
         with console.status(f"reading {chain.blocks:,} blocks"):
             samples = local.run(find_samples, chain.blocks)
             reads = local.run(_time_reads, local.processes, samples)
@@ -84,7 +84,7 @@ def _wait_for_index(local: LocalCluster) -> None:
     with console.status("") as shown:
         while not (status := local.call("qp_getIndexStatus"))["complete"]:
             if not status["enabled"] or time.monotonic() > deadline:
-                raise Unavailable(f"the index doesn't become complete: {status}")
+                raise Unavailable(f"the index is disabled, or wasn't completed in time: {status}")
             shown.update(f"indexing: {int(status['percent'], 16)}%")
             time.sleep(INDEX_POLL_S)
 
@@ -92,12 +92,14 @@ def _wait_for_index(local: LocalCluster) -> None:
 def _shard_databases(data_dir: Path) -> Iterator[Any]:
     """Open the shards of a stopped cluster in turn."""
     for path in data_dir.glob("*/shard-*/CURRENT"):
-        with closing(plyvel.DB(str(path.parent), compression=None, bloom_filter_bits=10)) as each:
-            yield each
+        with closing(
+            plyvel.DB(str(path.parent), compression=None, bloom_filter_bits=10)
+        ) as database:
+            yield database
 
 
 def _delete_index(data_dir: Path) -> None:
-    """A kept chain has its index already, but building that is to be timed."""
+    """Delete the index of a kept chain, so that building it can be timed."""
     for database in _shard_databases(data_dir):
         for key in database.iterator(prefix=INDEX, include_value=False):
             database.delete(key)
@@ -150,6 +152,7 @@ async def _time_page(local: LocalCluster, samples: Sequence[Sample]) -> dict[str
 
 
 async def _timed(processes: Mapping[str, int], work: Awaitable[object]) -> Timing:
+    """Await `work`, and return its wall time and the CPU time of `processes`."""
     answer, refusal = None, None
     spent_s, began = cpu_meter(processes), time.perf_counter()
     try:
@@ -163,7 +166,7 @@ async def _timed(processes: Mapping[str, int], work: Awaitable[object]) -> Timin
 
 
 def _median(timings: Sequence[Timing]) -> Timing:
-    """The median times, with the most results and the first refusal."""
+    """Return the median times, with the most results and the first refusal."""
     return Timing(
         median(timing.wall_ms for timing in timings),
         median(timing.cpu_ms for timing in timings),

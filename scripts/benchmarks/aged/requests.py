@@ -66,7 +66,7 @@ class Sample(NamedTuple):
 
 
 async def find_samples(client: RpcClient, blocks: int) -> list[Sample]:
-    """The samples of a chain that was built with so many blocks. Raises Rejected, Unavailable."""
+    """Return the samples of a chain that was built with `blocks` blocks. Raises Rejected, Unavailable."""
     samples = []
     for turn, number in enumerate(rare_blocks(blocks)):
         block = await client.call("eth_getBlockByNumber", hex(number), False)
@@ -79,7 +79,7 @@ async def find_samples(client: RpcClient, blocks: int) -> list[Sample]:
 
 
 def searches(sample: Sample) -> Requests:
-    """The searches of the whole chain."""
+    """Return the requests that search the whole chain."""
     whole = {"fromBlock": hex(sample.turn), "toBlock": "latest"}
     ten = [_topic(accounts.holder(10 * sample.turn + offset)) for offset in range(10)]
     transfer, sender = data(accounts.TRANSFER), _sender(sample)
@@ -104,7 +104,7 @@ def searches(sample: Sample) -> Requests:
 
 
 def requests(sample: Sample) -> Requests:
-    """All requests, in the order in which they are sent."""
+    """Return all requests, in the order in which they are sent."""
     return {
         **{name: [] for name in _WITHOUT_PARAMETERS.split()},
         **{name: [sample.transaction] for name in _BY_TRANSACTION.split()},

@@ -1,6 +1,6 @@
 """Compares a cluster with anvil, foundry's development node in Rust, and with a cluster of another commit.
 
 program      installs and runs anvil
-loads        what the nodes get
+loads        the loads that all nodes get, and the clients that send them
 command      the command line and the tables
 """

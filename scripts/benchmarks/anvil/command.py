@@ -12,7 +12,7 @@ import click
 from benchmarks.anvil.loads import CHOICES, BurstSizes, Load, chosen_loads
 from benchmarks.anvil.program import find_anvil, install_anvil, running_anvil
 from benchmarks.baseline import checked_out
-from benchmarks.bursts import take_turns
+from benchmarks.bursts import run_interleaved
 from benchmarks.cpu_time import peak_memory_kib
 from benchmarks.local_cluster import Node, running_cluster
 from benchmarks.options import count_option, shards_option, slaves_option
@@ -31,7 +31,7 @@ OURS, BASELINE, ANVIL = "ours", "baseline", "theirs"
 
 
 Rounds = Mapping[str, Sequence[Served]]
-"""What one load came to, by node."""
+"""The results of one load's rounds, by node."""
 
 
 @benchmark("against-anvil")
@@ -46,7 +46,7 @@ Rounds = Mapping[str, Sequence[Served]]
 @count_option("--questions", 3_000, "queries in a burst; a fifth without batches", 100)
 @count_option("--singles", 200, "requests in a lone client's burst; a tenth for one wallet")
 @count_option("--uses", 1_000, "transactions in an application's burst", 1, TRANSACTIONS_MAX)
-@number_option("--scale", 1, "Make every burst so many times as large.", 1, 100)
+@number_option("--scale", 1, "Make every burst this many times as large.", 1, 100)
 @shards_option()
 @slaves_option
 @click.option(
@@ -113,7 +113,7 @@ def _measure(results: Results, nodes: Mapping[str, Node], rounds: int, load: Loa
             for name, node in nodes.items()
             if not (name == ANVIL and load.waits_for_blocks)
         }
-        runs = take_turns(bursts, rounds)
+        runs = run_interleaved(bursts, rounds)
     saved = {"load": load.name, "batch": load.batch, **runs}
     results.saved.setdefault("against-anvil", []).append(saved)
     return runs
@@ -136,7 +136,7 @@ def _show(
     measured: Mapping[Load, Rounds],
     cells_of: Callable[[Rounds], Mapping[str, str]],
 ) -> None:
-    """A table with the columns that any of the loads has."""
+    """Print a table with the columns that any of the loads has."""
     cells = {load: cells_of(runs) for load, runs in measured.items()}
     columns = max(cells.values(), key=len)
     rows = [
@@ -147,15 +147,16 @@ def _show(
 
 
 def costs(runs: Rounds, baseline: str | None) -> dict[str, str]:
-    """The CPU time of each node, and how ours compares with the others, by heading."""
+    """Return the CPU time of each node, and how ours compares with the others, by heading."""
     spent = {node: [burst.cpu_us for burst in own] for node, own in runs.items()}
     return _compared(spent, baseline)
 
 
 def waits(runs: Rounds, baseline: str | None) -> dict[str, str]:
-    """The median latency of each node, and how ours compares with the others, by heading."""
+    """Return the median latency of each node, and how ours compares with the others, by heading."""
     medians = {
-        node: [burst.latency.p50_ms for burst in own if burst.latency] for node, own in runs.items()
+        node: [burst.latency.p50_ms for burst in own if burst.latency]
+        for node, own in runs.items()
     }
     return _compared(medians, baseline, digits=1)
 
@@ -172,7 +173,7 @@ def _compared(
 
 
 def rates(runs: Rounds) -> dict[str, str]:
-    """Our rate with the longest wait in any round, and anvil's rate, by heading."""
+    """Return our rate, our longest wait in any round, and anvil's rate, by heading."""
     longest_ms = max(burst.latency.max_ms for burst in runs[OURS] if burst.latency)
     cells = {
         "QuarkParsec/s": summary(burst.per_s for burst in runs[OURS]),

@@ -76,40 +76,40 @@ class Load(NamedTuple):
     size: int
     """The calls in a burst."""
     prepare: Callable[[Node, int, int], Burst]
-    """Sets a node up for bursts of a size, and for so many of them."""
+    """Sets a node up, given the size and the number of the bursts."""
     waits_for_blocks: bool = False
-    """Whether each request does. That leaves anvil out, since only its block time would be measured."""
+    """Whether each request waits for a block. That leaves anvil out, since only its block time would be measured."""
 
 
 def chosen_loads(
     only: Sequence[str], sizes: BurstSizes, plan: Mapping[str, Any]
 ) -> Iterator[Load]:
-    """The loads of these CHOICES, or all. `plan` is for the applications. Raises Unavailable."""
+    """Yield the loads that `only` names, or all. `plan` is for the applications. Raises Unavailable."""
     chosen = set(only or CHOICES)
     for (key, (name, workload)), batch in product(WRITES.items(), BATCHES):
         if chosen & {key, "writes"}:
-            writing = partial(_writing, workload, {"batch": batch, "backlog": BACKLOG})
+            writing = partial(_prepare_writes, workload, {"batch": batch, "backlog": BACKLOG})
             yield Load(name, batch, max(1, sizes.transactions // BATCHES[batch]), writing)
     if "reads" in chosen:
         for is_new, query, batch in product((False, True), Inquiry, BATCHES):
             name = f"{query}, never the same" if is_new else query
-            reading = partial(_reading, query, is_new, batch, IN_FLIGHT)
+            reading = partial(_prepare_reads, query, is_new, batch, IN_FLIGHT)
             yield Load(name, batch, sizes.questions // BATCHES[batch], reading)
     for key, (name, method, clients, divisor) in LONE_WRITES.items():
         if chosen & {key, "lone"}:
-            paying = partial(_paying, method, clients)
+            paying = partial(_prepare_payments, method, clients)
             yield Load(name, 1, max(1, sizes.singles // divisor), paying, method == SEND_AND_WAIT)
     for key, query in LONE_READS.items():
         if chosen & {key, "lone"}:
             name = f"one client's {query}, never the same"
-            yield Load(name, 1, sizes.singles, partial(_reading, query, True, 1, 1))
+            yield Load(name, 1, sizes.singles, partial(_prepare_reads, query, True, 1, 1))
     for name, workload in _applications(only):
-        using = partial(_writing, workload, {"senders": SENDERS, **plan})
+        using = partial(_prepare_writes, workload, {"senders": SENDERS, **plan})
         yield Load(name, CALLS_PER_BATCH, sizes.uses, using)
 
 
 def _applications(only: Sequence[str]) -> list[Application]:
-    """The chosen ones, with their contracts installed. Raises Unavailable if one that was named can't run."""
+    """Return the chosen applications, and install their contracts. Raises Unavailable if one in `only` can't run."""
     chosen = [use for name, use in USES.items() if not only or name in only]
     without_swaps = [use for use in chosen if not isinstance(use.workload, Uniswap)]
     try:
@@ -123,7 +123,7 @@ def _applications(only: Sequence[str]) -> list[Application]:
     return chosen
 
 
-def _writing(
+def _prepare_writes(
     workload: Workload, plan: Mapping[str, Any], node: Node, size: int, times: int
 ) -> Burst:
     sampled = ANVIL_RECEIPTS if isinstance(node, Anvil) else None
@@ -136,12 +136,12 @@ def _writing(
     return burst
 
 
-def _paying(method: str, clients: int, node: Node, size: int, times: int) -> Burst:
+def _prepare_payments(method: str, clients: int, node: Node, size: int, times: int) -> Burst:
     bursts = Bursts(node, APPLICATIONS["payment"].workload, size * times, senders=SENDERS)
     return lambda: node.run(send_singly, node, bursts.take(size), method, clients)
 
 
-def _reading(
+def _prepare_reads(
     query: Inquiry, is_new: bool, batch: int, clients: int, node: Node, size: int, _times: int
 ) -> Burst:
     source = random.Random()  # noqa: S311 - unseeded, or a load would repeat the accounts of another
@@ -154,15 +154,14 @@ def _holders(node: Node) -> Holders:
     return node.run(lambda _: create_holders(node))
 
 
-# Clients that send one transaction at a time, as scripts and wallets do.
-#
-# Unlike a load test, they don't follow the blocks: with so few transactions, that would be much of the node's work.
-
-
 async def send_singly(
     client: RpcClient, node: Node, streams: Sequence[Stream], method: str, clients: int
 ) -> Served:
-    """Divide the senders among clients that wait for every answer. Raises Rejected unless all succeed."""
+    """Send transactions one at a time, as scripts and wallets do. Raises Rejected unless all succeed.
+
+    The senders are divided among `clients`, which wait for every answer. Unlike a load test, they don't follow the
+    blocks: with so few transactions, that would be much of the node's work.
+    """
     taken_ms: list[float] = []
 
     async def send(own: Sequence[Signed]) -> None:

@@ -29,8 +29,8 @@ BLOCK_TIME_MIN_S: Final = 0.25
 """About what a busy cluster's epochs take, however short they may be. Each block costs anvil time."""
 _KEPT: Final = ("balance", "nonce", "code", "storage")
 """The fields of an account that say nothing about shards."""
-LULL_S: Final = 0.05
-"""After so long without a new transaction, anvil is told to mine. Or most of a short burst would be its wait."""
+QUIET_S: Final = 0.05
+"""After this long without a new transaction, anvil is told to mine. A short burst would otherwise mostly wait."""
 
 
 class Anvil(Node):
@@ -39,7 +39,7 @@ class Anvil(Node):
     @asynccontextmanager
     async def _client(self) -> AsyncIterator[RpcClient]:
         async with connect(self.url) as client:
-            mining = asyncio.create_task(_mine_in_lulls(client))
+            mining = asyncio.create_task(_mine_when_quiet(client))
             try:
                 yield client
             finally:
@@ -48,10 +48,10 @@ class Anvil(Node):
                     await mining
 
 
-async def _mine_in_lulls(client: RpcClient) -> None:
+async def _mine_when_quiet(client: RpcClient) -> None:
     waiting = 0
     while True:
-        await asyncio.sleep(LULL_S)
+        await asyncio.sleep(QUIET_S)
         before, waiting = waiting, int((await client.call("txpool_status"))["pending"], 16)
         if waiting and waiting == before:
             await client.call("evm_mine")
@@ -62,7 +62,11 @@ def running_anvil(program: Path, genesis: bytes | None = None) -> Iterator[Node]
     """Run anvil. With a genesis file of ours, it has that chain's id, accounts and pace."""
     port = free_port()
     with scratch_folder() as folder:
-        chain = _like(orjson.loads(genesis), folder) if genesis else ("--block-time", BLOCK_TIME_S)
+        chain = (
+            _chain_options(orjson.loads(genesis), folder)
+            if genesis
+            else ("--block-time", BLOCK_TIME_S)
+        )
         # It writes old states there, and would leave them in the user's home.
         cache = "--cache-path", folder / "cache"
         command = [program, "--host", HOST, "--port", port, *OPTIONS, *cache, *chain]
@@ -72,8 +76,8 @@ def running_anvil(program: Path, genesis: bytes | None = None) -> Iterator[Node]
             yield anvil
 
 
-def _like(fields: Mapping[str, Any], folder: Path) -> tuple[object, ...]:
-    """The options for a chain like that of a genesis file. Its accounts go into a file of geth's format."""
+def _chain_options(fields: Mapping[str, Any], folder: Path) -> tuple[object, ...]:
+    """Return anvil's options for a chain with our genesis `fields`. Its accounts go into a file in `folder`."""
     alloc = {
         address: {"balance": "0x0"} | {name: account[name] for name in _KEPT if name in account}
         for address, account in fields["alloc"].items()
@@ -89,7 +93,7 @@ def _like(fields: Mapping[str, Any], folder: Path) -> tuple[object, ...]:
 
 
 def find_anvil() -> Path | None:
-    """The program, if it is on the PATH or was installed for an earlier comparison."""
+    """Return anvil's path, if it is on the PATH or was installed for an earlier comparison."""
     if found := shutil.which("anvil"):
         return Path(found)
     return next(_npm_folder().glob("node_modules/@foundry-rs/anvil-*/bin/anvil"), None)

@@ -52,11 +52,12 @@ class Suite:
     def deploy(self) -> Any:
         return self._send(data=data(CREATION_CODE))
 
-    def try_out(self) -> None:
+    def pay_and_revert(self) -> None:
+        """Take a snapshot, pay, and revert to the snapshot."""
         snapshot = self._call("evm_snapshot")
         self.pay()
         if not self._call("evm_revert", snapshot):
-            raise Rejected("a snapshot is gone")
+            raise Rejected("evm_revert didn't find the snapshot")
 
     def _send(self, **fields: str) -> Any:
         # On a busy machine, anvil may lose a transaction that comes just after a revert.
@@ -87,7 +88,7 @@ STEPS: Final[dict[str, Callable[[Suite], object]]] = {
     "payment and receipt": Suite.pay,
     "ERC-20 transfer and receipt": Suite.transfer,
     "deployment and receipt": Suite.deploy,
-    "snapshot, payment, revert": Suite.try_out,
+    "snapshot, payment, revert": Suite.pay_and_revert,
 }
 
 
@@ -111,7 +112,9 @@ def development(results: Results, rounds: int, steps: int, shards: int, alone: b
         if not alone:
             commands["hardhat"] = [*hardhat_command(), "--port"]
             commands["anvil"] = [find_anvil() or install_anvil(), "--port"]
-        nodes = {name: stack.enter_context(_node(name, command)) for name, command in commands.items()}
+        nodes = {
+            name: stack.enter_context(_node(name, command)) for name, command in commands.items()
+        }
         costs = results.saved["development"] = {}
         for name, step in STEPS.items():
             with console.status(name):
@@ -119,7 +122,9 @@ def development(results: Results, rounds: int, steps: int, shards: int, alone: b
                     [_cpu_ms(node, step, steps) for node in nodes.values()] for _ in range(rounds)
                 ]
             costs[name] = dict(zip(nodes, zip(*turns, strict=True), strict=True))
-    rows = [[name, *(summary(ms, 1) for ms in by_node.values())] for name, by_node in costs.items()]
+    rows = [
+        [name, *(summary(ms, 1) for ms in by_node.values())] for name, by_node in costs.items()
+    ]
     results.show(
         f"a development chain with {shards} shards, {rounds} rounds", ("CPU, ms", *nodes), rows
     )
@@ -127,7 +132,7 @@ def development(results: Results, rounds: int, steps: int, shards: int, alone: b
 
 @contextmanager
 def _node(name: str, command: list[object]) -> Iterator[Node]:
-    """`command` ends with the option for the port."""
+    """Run a node for a `with` block. `command` must end with the option for the port."""
     port = free_port()
     with running(name, [*command, port]) as (pid, wait_until):
         node = Node(f"http://{HOST}:{port}", pid, ())
@@ -136,6 +141,7 @@ def _node(name: str, command: list[object]) -> Iterator[Node]:
 
 
 def _cpu_ms(node: Node, step: Callable[[Suite], object], steps: int) -> float:
+    """Run `step` `steps` times, and return the node's mean CPU time for it."""
     with closing(HTTPConnection(node.url.removeprefix("http://"))) as connection:
         suite = Suite(connection)
         spent_s = cpu_meter(node.processes)
@@ -145,11 +151,8 @@ def _cpu_ms(node: Node, step: Callable[[Suite], object], steps: int) -> float:
         return 1_000 * sum(spent_s().values()) / steps
 
 
-# Installs hardhat's node, with a Node.js that is new enough for it.
-
-
 def hardhat_command() -> list[object]:
-    """The command that starts the node. It is installed if it is missing. Raises Unavailable."""
+    """Return the command for hardhat's node. Installs it if missing, with a recent Node.js. Raises Unavailable."""
     folder = Path(sys.prefix) / f"hardhat-{VERSION}"
     system = f"linux-{'x64' if platform.machine() == 'x86_64' else 'arm64'}"
     config, modules = folder / "hardhat.config.js", folder / "node_modules"

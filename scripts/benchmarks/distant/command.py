@@ -18,7 +18,7 @@ from benchmarks.distant.namespaces import TIMEOUT_S, Network, address
 from benchmarks.local_cluster import READY_POLL_S, Node, scratch_folder, with_output
 from benchmarks.options import count_option, rounds_option
 from benchmarks.results import Results, benchmark
-from benchmarks.rounds import in_turn, middle, summary
+from benchmarks.rounds import interleave, middle, summary
 from benchmarks.workloads.one_token import OneToken, Payee, issue_spread
 from benchmarks.workloads.uniswap import UniswapV2
 from benchmarks.workloads.uniswap_code import install_uniswap
@@ -50,7 +50,8 @@ class _Gateway(Node):
     def processes(self) -> Mapping[str, int]:
         return {}
 
-    def is_whole(self) -> bool:
+    def is_healthy(self) -> bool:
+        """Return whether all slaves are connected, all shards are available, and the chain runs."""
         view = self.call("qp_getCluster")
         slaves = [slave["connected"] for slave in view["slaves"]]
         shards = [shard["available"] for shard in view["shards"]]
@@ -82,13 +83,16 @@ def distant(
     with scratch_folder() as folder, Network(HOSTS) as network:
         gateway = _start(network, folder)
         for name, load in LOADS.items():
-            for ms, counts in in_turn(round_trips_ms, rounds):
+            for ms, counts in interleave(round_trips_ms, rounds):
                 with network.delayed(ms) if ms else nullcontext():
                     report = gateway.load(load, transactions, timeout_s=LOAD_TIMEOUT_S, **plan)
                 if counts:
                     reports[name, ms].append(report)
     results.saved["distant"] = {
-        ms: {name: middle(reports[name, ms], lambda report: report.committed_per_s) for name in LOADS}
+        ms: {
+            name: middle(reports[name, ms], lambda report: report.committed_per_s)
+            for name in LOADS
+        }
         for ms in round_trips_ms
     }
     rows = [
@@ -128,23 +132,24 @@ def _start(network: Network, folder: Path) -> Node:
             finish(start(1, *etcdctl, *words, within="data/etcd"), output)
         for host in homes:
             start(host, *COMMAND, "run-host")
-    return until_whole(output)
+    return wait_until_healthy(output)
 
 
-def until_whole(output: Path) -> Node:
-    """The first host's port, once all three take part. Raises Unavailable with the end of their `output`."""
+def wait_until_healthy(output: Path) -> Node:
+    """Wait until all hosts take part, and return the first one's gateway. Raises Unavailable, quoting `output`."""
     hosts = range(1, HOSTS + 1)
     gateways = [_Gateway(f"http://{address(host)}:8545", 0, funded_wallets()) for host in hosts]
     deadline_s = time.monotonic() + TIMEOUT_S
     while time.monotonic() < deadline_s:
         with suppress(Rejected, Unavailable):
-            if all(gateway.is_whole() for gateway in gateways):
+            if all(gateway.is_healthy() for gateway in gateways):
                 return gateways[0]
         time.sleep(READY_POLL_S)
     raise _failure(output)
 
 
 def finish(process: subprocess.Popen[bytes], output: Path) -> None:
+    """Wait for `process`. Raises Unavailable with the end of `output` if it fails."""
     if process.wait():
         raise _failure(output)
 

@@ -10,7 +10,7 @@ import time
 from contextlib import suppress
 from typing import Final
 
-from benchmarks.distant.command import COMMAND, HOSTS, finish, until_whole
+from benchmarks.distant.command import COMMAND, HOSTS, finish, wait_until_healthy
 from benchmarks.distant.namespaces import TIMEOUT_S, Network, address
 from benchmarks.local_cluster import scratch_folder
 from benchmarks.options import count_option
@@ -52,7 +52,7 @@ def handover(results: Results, payments: int) -> None:
             shutil.copytree(folder / address(1), folder / address(host))
         for host in hosts:
             start(host, "run-host --etcd")
-        gateway = until_whole(output)
+        gateway = wait_until_healthy(output)
         gateway.run(_pay)  # the follower may not have reached its source yet
         before = [gateway.run(_pay) for _ in range(payments)]
         handing, during = start(OLD, f"handover --yes {gateway.url}"), []
@@ -84,4 +84,4 @@ async def _pay(client: RpcClient) -> float:
                 await client.call("eth_sendRawTransaction", data(signed.raw))
             )
         await asyncio.sleep(POLL_S)
-    raise Unavailable(f"payment {nonce} has got no receipt")
+    raise Unavailable(f"payment {nonce} got no receipt")

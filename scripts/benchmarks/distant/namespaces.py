@@ -1,7 +1,7 @@
 """A network of hosts on this machine, whose links can be cut or delayed.
 
 Each host is a network namespace, and a router connects them. The caller runs on a host of its own, so nothing
-changes outside, and several networks can use the same addresses at once. A cut drops packets without a word, as a
+changes outside, and several networks can use the same addresses at once. A cut drops packets silently, as a
 broken cable or a wrong firewall does. So no process learns of it, except by waiting.
 """
 
@@ -38,7 +38,7 @@ _CLONE_NEWNET: Final = 0x40000000
 
 
 def address(host: int) -> str:
-    """The address of a host, by its number."""
+    """Return the IP address of the host with the number `host`."""
     return f"10.0.0.{host}"
 
 
@@ -88,7 +88,7 @@ class Network:
         return process
 
     def switch_off(self, host: int) -> None:
-        """kill -9 every process of a host."""
+        """Kill every process of `host` with SIGKILL."""
         self._kill_all(self._space(host))
 
     @contextmanager
@@ -102,7 +102,7 @@ class Network:
 
     @contextmanager
     def on(self, host: int) -> Iterator[None]:
-        """Sockets that are made inside this context belong to another host."""
+        """Create the sockets of a `with` block on `host`."""
         self._enter(host)
         try:
             yield
@@ -160,7 +160,7 @@ class Network:
                 undoing.callback(self._in_router, "rule", "del", *rule)
             yield
 
-    # --- within
+    # --- internals
 
     def _space(self, host: int | str) -> str:
         return f"{self._prefix}{host}"

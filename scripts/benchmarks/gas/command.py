@@ -1,4 +1,4 @@
-"""The command line of the benchmark of gas."""
+"""The benchmark of gas: it runs each loop until its gas is gone, and lists the slowest."""
 
 from __future__ import annotations
 
@@ -88,7 +88,8 @@ def gas(
         for turn, loop in track(runs, "loops", console=console, transient=True):
             by_loop[loop.name].append(bench.measure(loop, limit, turn))
     medians = [
-        own[0]._replace(seconds=median(timing.seconds for timing in own)) for own in by_loop.values()
+        own[0]._replace(seconds=median(timing.seconds for timing in own))
+        for own in by_loop.values()
     ]
     timed = sorted(medians, key=lambda timing: timing.seconds, reverse=True)
     results.saved.update(gas=limit, loops=timed)
@@ -110,21 +111,18 @@ def gas(
     )
 
 
-# Runs one loop on a state in LevelDB until its gas is gone.
-
-
 class Result(NamedTuple):
-    """How long a loop took."""
+    """The time that a loop took."""
 
     name: str
     seconds: float
     """The processor time."""
     error: str | None
-    """What ended it: a loop that fails for another reason than gas was measured wrongly."""
+    """The error that ended the loop. A loop that fails for another reason than gas was measured wrongly."""
 
 
 class Bench:
-    """A shard with what the loops look for."""
+    """Runs loops on a shard's state in LevelDB, which has the accounts and contracts that they use."""
 
     def __init__(self, folder: Path) -> None:
         self._store: Final = LevelDBStore(folder)

@@ -61,7 +61,7 @@ COLD_CODES: Final = {
     "ADD": "DUP1 ADD",
     "MUL": "DUP1 MUL",
 }
-"""What fills contracts of nearly 24 KB."""
+"""The bodies that fill contracts of nearly 24 KB."""
 
 COLD_CONTRACTS: Final = 64
 """The contracts of each kind. They are called in turn, so none runs often enough to be compiled."""
@@ -106,7 +106,7 @@ class Loop(NamedTuple):
 
 
 def loop(name: str, body: str, before: str = "", size: int = CODE_BYTES) -> Loop:
-    """`before` runs once, `body` for ever."""
+    """Return a loop that runs `before` once, and then `body` until the gas is gone."""
     start, code = assemble(before), assemble(body)
     turns = max(1, size // len(code))
     back = push(len(start)) + assemble("JUMP")
@@ -119,7 +119,7 @@ NEGATIVE: Final = hex(2**255 + 12345)
 
 
 def loops() -> list[Loop]:
-    """All of them."""
+    """Return the loops of all opcodes and precompiles."""
     return [
         *_arithmetic(),
         *_environment(),
@@ -235,7 +235,7 @@ def _calls() -> Iterator[Loop]:
 
 
 def _misses() -> Iterator[Loop]:
-    """A frame that is undone empties the native interpreter's cache, so each warm access after it is a miss."""
+    """Yield loops of cache misses: a reverted frame empties the native interpreter's cache of warm accesses."""
     undo = f"0 0 0 0 0 0x{UNDOES.hex()} 200 CALL POP "
     first = int.from_bytes(PROGRAM, "big")
     bodies = {
@@ -244,7 +244,9 @@ def _misses() -> Iterator[Loop]:
         "STATICCALL": "PUSH0 PUSH0 PUSH0 PUSH0 {callee} GAS STATICCALL POP",
     }
     for name, body in bodies.items():
-        accesses = [body.format(number=number, callee=hex(first + number)) for number in range(1, 33)]
+        accesses = [
+            body.format(number=number, callee=hex(first + number)) for number in range(1, 33)
+        ]
         missing = loop(f"{name}, never cached", undo + " ".join(accesses))
         yield missing._replace(program=lambda _: assemble("STOP"))
     for name, callee in (("what reverts", REVERTS), ("what is undone", UNDOES)):
@@ -264,7 +266,7 @@ def _creations() -> Iterator[Loop]:
 
 
 def _cold_code() -> Iterator[Loop]:
-    """Loops over so much code that none of it runs often."""
+    """Yield loops over so much code that none of it runs often."""
     for kind, (name, body) in enumerate(COLD_CODES.items()):
         yield loop(f"{name}, 24 KB", body, "1", CODE_BYTES_LONG)
         first = hex(int.from_bytes(cold_contract(kind, 0), "big"))
@@ -274,7 +276,7 @@ def _cold_code() -> Iterator[Loop]:
 
 
 def _large_code() -> Iterator[Loop]:
-    """Codes of the largest sizes that rules can allow, which jump to their ends. No two are equal."""
+    """Yield loops over codes of the largest sizes that rules can allow. All differ, and jump to their ends."""
 
     def jumping(size: int, number: int) -> bytes:
         start = push(size - 1) + assemble("JUMP") + number.to_bytes(2, "big") + bytes(32)
@@ -308,7 +310,7 @@ def _numbers(*numbers: int, size: int = 32) -> bytes:
 
 
 def _powers(base: int, exponent: int, modulus: int) -> bytes:
-    """MODEXP's input for numbers of so many bytes: an exponent of ones, an even modulus."""
+    """Return MODEXP's input for numbers of these byte lengths: an exponent of ones, and an even modulus."""
     parts = b"\x77" * base + b"\xff" * (exponent + modulus - 1) + b"\xfe"
     return _numbers(base, exponent, modulus) + parts
 
@@ -412,4 +414,4 @@ _INPUTS: Final[dict[int, dict[str, bytes]]] = {
         )
     },
 }
-"""By number: what is called with what."""
+"""The inputs of each precompile, by its number and by the loop's name."""

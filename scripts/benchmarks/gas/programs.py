@@ -26,7 +26,7 @@ CALLER: Final = assemble(f"JUMPDEST 0 0 0 0 0 {_FIRST} GAS CALL POP 0 JUMP")
 
 
 def _caller_of(count: int) -> bytes:
-    """Calls so many programs in turn."""
+    """Return code that calls `count` programs in rotation."""
     return assemble(
         f"0 JUMPDEST 1 ADD 0 0 0 0 0 DUP6 {count - 1} AND {_FIRST} ADD GAS CALL POP 2 JUMP"
     )
@@ -44,7 +44,7 @@ FIELDS: Final = "local t = {} for i = 1, 100 do t['field' .. i] = i end "
 
 
 def programs() -> Iterator[Loop]:
-    """All of them."""
+    """Yield the loops of all that Lua contracts can do."""
     yield from _statements()
     yield from _operators()
     yield from _tables()
@@ -66,7 +66,7 @@ def program(
     copies: int = COPIES,
     outside: str = "",
 ) -> Loop:
-    """`before` runs once in each call, `body` often."""
+    """Return a loop whose Lua contract runs `before` once in each call, and `body` `turns` × `copies` times."""
     lines = "'fallback()', 'event E()', 'event S(string s)', 'event I(string indexed s)', 'error R(string s)'"
     loop = f"for i = 1, {turns} do {(body + ' ') * copies} end"
     source = f"contract {{ {lines} }} {outside} function fallback() {before} {loop} end"
@@ -440,7 +440,7 @@ FACTS: Final = [
 
 
 def _source(name: str, source: str) -> Loop:
-    """Calls contracts in turn whose sources differ, so that each has to be translated again."""
+    """Return a loop that calls contracts whose sources all differ, so that each has to be translated again."""
     lines = "contract { 'fallback()' } function fallback() end local n = "
     return Loop(
         f"Lua source: {name}",

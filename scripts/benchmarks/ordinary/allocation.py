@@ -30,9 +30,9 @@ _BALANCES, _ALLOWANCES = 1, 2
 class Allocation:
     """Accounts at random addresses."""
 
-    def __init__(self, shards: int, chance: random.Random, *, is_weth_spread: bool) -> None:
+    def __init__(self, shards: int, rng: random.Random, *, is_weth_spread: bool) -> None:
         self._shards: Final = shards
-        self._chance: Final = chance
+        self._random: Final = rng
         self._is_weth_spread: Final = is_weth_spread
         self._accounts: Final[dict[Recipient, dict[str, Any]]] = {}
         self.router: Final = self.new_address()
@@ -40,12 +40,15 @@ class Allocation:
         self._pairs = 0
 
     def genesis(self, shards: int) -> bytes:
-        """The genesis file. With fewer shards than the pairs were dealt out to, each shard has more of them."""
+        """Return the genesis file.
+
+        With fewer shards than the pairs were dealt out to, each shard has more of them.
+        """
         alloc = {data(address): account for address, account in self._accounts.items()}
         return orjson.dumps(CHAIN | {"shard_count": shards, "alloc": alloc})
 
     def new_address(self) -> Recipient:
-        return Recipient(self._chance.randbytes(RECIPIENT_BYTES))
+        return Recipient(self._random.randbytes(RECIPIENT_BYTES))
 
     def fund(self, user: Recipient) -> None:
         """Give a user ether."""
@@ -70,7 +73,9 @@ class Allocation:
         factory, weth = self.new_address(), self.add_token(is_spread=self._is_weth_spread)
         deployed = deployed_v2("v2-periphery", "UniswapV2Router02")
         code = bytearray.fromhex(deployed["object"])
-        immutables = sorted(deployed["immutableReferences"].items(), key=lambda entry: int(entry[0]))
+        immutables = sorted(
+            deployed["immutableReferences"].items(), key=lambda entry: int(entry[0])
+        )
         for (_, places), value in zip(immutables, (factory, weth), strict=True):
             for place in places:
                 code[place["start"] : place["start"] + place["length"]] = words(value)
@@ -81,11 +86,11 @@ class Allocation:
         """Add a pair with liquidity and new tokens, and return those. The shards get the pairs in turn."""
         new = [self.add_token() for _ in range(1 if with_weth else 2)]
         factory, weth = self._exchange
-        one, other = [weth, *new] if with_weth else new
-        low, high = sorted((one, other))
+        first, second = [weth, *new] if with_weth else new
+        low, high = sorted((first, second))
         code_hash = keccak(creation_code("v2-core", "UniswapV2Pair"))
         pair = Recipient(keccak(b"\xff" + factory + keccak(low + high) + code_hash)[12:])
-        shard_key = self._chance.getrandbits(24) << 8 | self._pairs % self._shards
+        shard_key = self._random.getrandbits(24) << 8 | self._pairs % self._shards
         self._pairs += 1
         code = deployed_v2("v2-core", "UniswapV2Pair")["object"]
         self._add_contract(pair, code, shard_key=shard_key)
@@ -103,7 +108,7 @@ class Allocation:
             self._store(pair, words(slot), value)
         self.give(low, pair, LIQUIDITY)
         self.give(high, pair, LIQUIDITY)
-        return one, other
+        return first, second
 
     def _add_contract(self, address: Recipient, code: str, **fields: object) -> Recipient:
         self._accounts[address] = {"code": code, "nonce": 1, "storage": {}, **fields}

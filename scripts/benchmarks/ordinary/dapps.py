@@ -1,6 +1,6 @@
 """Dapps as a team deploys them on Ethereum: one account sends the transactions, and none has an access list.
 
-So the node chooses every place. The addresses are computed, and the same transactions suit any node.
+So the node chooses every contract's shard. The addresses are computed, and the same transactions suit any node.
 
 In a spread variant, an access list spreads the tokens, the collection or the book. Pairs and Safes stay whole.
 """
@@ -67,7 +67,7 @@ class Dapp(ABC):
         """The deployer's transactions, in stages. Each waits for the receipts of the one before."""
         self._users: Final = users
         self._is_spread: Final = is_spread
-        self._chance: Final = random.Random(1)  # noqa: S311 - it is no secret
+        self._random: Final = random.Random(1)  # noqa: S311 - it is no secret
         self._deploy()
 
     @abstractmethod
@@ -76,12 +76,13 @@ class Dapp(ABC):
 
     @abstractmethod
     def action(self, user: int) -> Action:
-        """The next transaction of the user with this number."""
+        """Return the next transaction of the user with this number."""
 
     def _send(self, to: bytes, gas_limit: int, call: bytes) -> None:
         self.set_up[-1].append(Action(to, gas_limit, call=call))
 
     def _wait(self) -> None:
+        """Begin a new stage of the set-up, which waits for the receipts of this one."""
         self.set_up.append([])
 
     def _create(
@@ -91,6 +92,7 @@ class Dapp(ABC):
         gas: int = CREATION_GAS,
         may_spread: bool = False,
     ) -> Recipient:
+        """Add a contract creation to the set-up, and return the contract's address."""
         nonce = sum(map(len, self.set_up))
         listed = (SPREAD_ADDRESS,) if may_spread and self._is_spread else ()
         self.set_up[-1].append(Action(CREATION, gas, call=code + words(*arguments), listed=listed))
@@ -113,20 +115,24 @@ class Dapp(ABC):
         spender: bytes = b"",
         amount: int = HOLDING,
     ) -> None:
+        """Add calls to the set-up that give each of `holders` `amount` of `token`."""
         for some in chunks(holders, HOLDERS_PER_CALL):
             signature, holders_offset = "issue(uint256,address,address[])", 3 * 32
             call = calldata(signature, amount, spender, holders_offset, len(some), *some)
             self._send(token, GAS_PER_HOLDER * (len(some) + 2), call)
 
     def _payee(self, holders: Sequence[Recipient]) -> Recipient:
-        """A new address, or a holder. The square gives a tenth of the holders' payments to the busiest hundredth."""
-        if self._chance.random() < NEW_PAYEES:
-            return Recipient(self._chance.randbytes(RECIPIENT_BYTES))
-        return holders[int(min(len(holders), REGULARS) * self._chance.random() ** 2)]
+        """Return a new address, or a holder.
+
+        The square gives a tenth of the holders' payments to the busiest hundredth.
+        """
+        if self._random.random() < NEW_PAYEES:
+            return Recipient(self._random.randbytes(RECIPIENT_BYTES))
+        return holders[int(min(len(holders), REGULARS) * self._random.random() ** 2)]
 
     def _varied(self, usual: int) -> int:
-        """From half of an amount to twice as much. Equal amounts would be too easy to foresee."""
-        return self._chance.randrange(usual // 2, 2 * usual)
+        """Return a random amount from half to twice `usual`. Equal amounts would be too easy to predict."""
+        return self._random.randrange(usual // 2, 2 * usual)
 
     def _transfer(self, holders: Sequence[Recipient]) -> bytes:
         return transfer_call(self._payee(holders), self._varied(AMOUNT))
@@ -136,7 +142,7 @@ class Ether(Dapp):
     """Users pay ether."""
 
     def _deploy(self) -> None:
-        """There is no contract."""
+        """Do nothing, because there is no contract."""
 
     def action(self, user: int) -> Action:
         return Action(self._payee(self._users), PAYMENT_GAS, self._varied(PAYMENT))
@@ -157,8 +163,8 @@ class Shops(Coin):
     """Users pay the stablecoin, and often to one of a few merchants."""
 
     def _payee(self, holders: Sequence[Recipient]) -> Recipient:
-        if self._chance.random() < MERCHANTS_SHARE:
-            return Recipient(keccak(b"merchant %d" % self._chance.randrange(MERCHANTS))[12:])
+        if self._random.random() < MERCHANTS_SHARE:
+            return Recipient(keccak(b"merchant %d" % self._random.randrange(MERCHANTS))[12:])
         return super()._payee(holders)
 
 
@@ -180,7 +186,7 @@ class Payroll(Dapp):
     backlog_max = 16_000
 
     def _deploy(self) -> None:
-        self._staff = [Recipient(self._chance.randbytes(RECIPIENT_BYTES)) for _ in range(REGULARS)]
+        self._staff = [Recipient(self._random.randbytes(RECIPIENT_BYTES)) for _ in range(REGULARS)]
         self._coin = self._create_coin()
         self._issue(self._coin, self._users, amount=REGULARS * HOLDING)
         self._issue(self._coin, self._staff)
@@ -204,8 +210,8 @@ class Relayers(Dapp):
         self._issue(self._coin, self._holders)
 
     def action(self, user: int) -> Action:
-        holder = self._chance.randrange(RELAYED_HOLDERS)
-        terms = self._payee(self._holders), self._varied(AMOUNT), self._chance.randbytes(32)
+        holder = self._random.randrange(RELAYED_HOLDERS)
+        terms = self._payee(self._holders), self._varied(AMOUNT), self._random.randbytes(32)
         made = self._signers[holder](keccak(words(CHAIN["chain_id"], self._coin, *terms)))
         signature = "relay(address,address,uint256,bytes32,uint8,bytes32,bytes32)"
         v_r_s = 27 + made[64], made[:32], made[32:64]
@@ -241,7 +247,7 @@ class Factory(Dapp):
         self._singleton, self._factory = map(self._create, safes.creation_codes())
 
     def action(self, user: int) -> Action:
-        owner = Recipient(self._chance.randbytes(RECIPIENT_BYTES))
+        owner = Recipient(self._random.randbytes(RECIPIENT_BYTES))
         return Action(self._factory, safes.OPENING_GAS, call=safes.opening(self._singleton, owner))
 
 
@@ -277,8 +283,8 @@ class Swaps(Dapp):
         return PAIRS
 
     def _path(self, common: Recipient, others: Sequence[Recipient]) -> Sequence[Recipient]:
-        """The tokens of a user's swaps, from the one that it sells to the one that it buys."""
-        return (common, self._chance.choice(others))[:: self._chance.choice((1, -1))]
+        """Return the tokens of a user's swaps, from the one that it sells to the one that it buys."""
+        return (common, self._random.choice(others))[:: self._random.choice((1, -1))]
 
 
 class OnePair(Swaps):
@@ -292,7 +298,7 @@ class Hops(Swaps):
     """Users swap over two pairs, through the common token."""
 
     def _path(self, common: Recipient, others: Sequence[Recipient]) -> Sequence[Recipient]:
-        sold, bought = self._chance.sample(others, 2)
+        sold, bought = self._random.sample(others, 2)
         return sold, common, bought
 
 
@@ -327,7 +333,7 @@ class Book(Dapp):
         self._book = self._create(compiled(SOURCE)["Book"], may_spread=True)
 
     def action(self, user: int) -> Action:
-        market, buys = 100 + self._chance.randrange(MARKETS), self._chance.randrange(2)
+        market, buys = 100 + self._random.randrange(MARKETS), self._random.randrange(2)
         return Action(self._book, 140_000, call=calldata("order(uint256,bool)", market, buys))
 
 
@@ -346,7 +352,7 @@ class Lending(Dapp):
             self._send(self._pool, 250_000, calldata("supply(address,uint256)", asset, HOLDING))
 
     def action(self, user: int) -> Action:
-        if user in self._have_credit and self._chance.randrange(2):
+        if user in self._have_credit and self._random.randrange(2):
             self._have_credit.remove(user)
             name, reserve, usual = "borrow", user + 1, AMOUNT // 8  # the least supply covers it
         else:
@@ -369,5 +375,5 @@ class Market(Dapp):
             self._send(self._market, GAS_PER_HOLDER * len(some), head + listings)
 
     def action(self, user: int) -> Action:
-        item = self._chance.randrange(LISTINGS)
+        item = self._random.randrange(LISTINGS)
         return Action(self._market, 110_000, self._prices[item], calldata("buy(uint256)", item))

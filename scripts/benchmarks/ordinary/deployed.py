@@ -49,7 +49,7 @@ class DeployedTraffic:
         return self._made > len(self.users)
 
     def genesis(self, shards: int) -> bytes:
-        """The genesis file. The command itself writes it, so it follows every change of the defaults."""
+        """Return the genesis file. The command itself writes it, so it follows every change of the defaults."""
         words = [f"--chain-id={CHAIN['chain_id']}", f"--producer={CHAIN['producer']}"]
         words += [f"--shards={shards}", f"--fund={data(DEPLOYER.recipient)}=1000000"]
         words += [f"{name}={value}" for name, value in self._options.items() if value is not None]
@@ -69,21 +69,25 @@ class DeployedTraffic:
         nonces = itertools.count()
         for stage in self._dapp.set_up:
             signed = [DEPLOYER.sign(unsigned(step, next(nonces), _COMMON)) for step in stage]
-            await client.all(("eth_sendRawTransaction", [data(transaction.raw)]) for transaction in signed)
+            await client.all(
+                ("eth_sendRawTransaction", [data(transaction.raw)]) for transaction in signed
+            )
             for transaction in signed:
-                receipt = await wait_for_receipt(client, transaction.hash, POLL_S, RECEIPT_TIMEOUT_S)
+                receipt = await wait_for_receipt(
+                    client, transaction.hash, POLL_S, RECEIPT_TIMEOUT_S
+                )
                 if receipt["status"] != "0x1":
-                    raise Rejected(f"the set-up of {self.load.title} has failed")
+                    raise Rejected(f"the set-up of {self.load.title} failed")
 
     def next(self) -> Order:
-        """The next user's transaction."""
+        """Return the next user's transaction."""
         nonce, user = divmod(self._made, len(self.users))
         self._made += 1
         (kind,) = self.load.shares
         return Order(user, kind, unsigned(self._dapp.action(user), nonce, _COMMON))
 
     def orders(self, count: int) -> list[Order]:
-        """The next `count` transactions."""
+        """Return the next `count` transactions."""
         return [self.next() for _ in range(count)]
 
 
@@ -94,7 +98,7 @@ def traffic_of(
     min_epoch_ms: int | None = None,
     gas_limit: int | None = None,
 ) -> Traffic | DeployedTraffic:
-    """Any load among these users. A best case has more contracts for more `shards`."""
+    """Return the transaction generator for `load` among `users`. A best case has more contracts for more `shards`."""
     if load.dapp is None:
         return Traffic(load, shards, users)
     return DeployedTraffic(load, load.dapp, users[: load.dapp.users_max], min_epoch_ms, gas_limit)

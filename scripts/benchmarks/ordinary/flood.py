@@ -18,7 +18,7 @@ from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected, Unavailable
 
 CONNECTIONS: Final = 4
-"""To each gateway."""
+"""The connections to each gateway."""
 AHEAD_PER_SENDER_MAX: Final = 1_000
 """Batches overtake each other, and a txpool keeps only 1,024 transactions of an account behind a missing nonce."""
 STALL_S: Final = 60
@@ -36,7 +36,7 @@ class SeenBlock(NamedTuple):
 
 
 def rate_of(blocks: Sequence[SeenBlock]) -> float:
-    """Transactions a second, from the first block to the last."""
+    """Return the transactions per second from the first of `blocks` to the last."""
     return sum(len(block.waits_s) for block in blocks[1:]) / (blocks[-1].at_s - blocks[0].at_s)
 
 
@@ -55,13 +55,13 @@ class Flood:
         backlog: int,
         senders: int | None = None,
     ) -> None:
-        """`senders`: the accounts that take turns. By default, each transaction of the backlog has its own."""
+        """Prepare to send `unsent` from `senders` accounts; by default, one for each transaction of the backlog."""
         self.blocks: Final[list[SeenBlock]] = []
-        """From the first one with a transaction on."""
+        """The blocks seen so far, starting with the first that has a transaction."""
         self.head = 0
-        """The number of the last one."""
+        """The number of the last of `blocks`."""
         self.is_used_up = False
-        self.is_resting = False
+        self.is_paused = False
         self._unsent: Final = unsent
         self._shares: Final = shares
         self.backlog = backlog
@@ -99,28 +99,34 @@ class Flood:
             await heads.close()
             await self._check_receipts(reader)
 
-    def rest(self, is_resting: bool) -> None:
-        """Send nothing more, or go on."""
-        self.is_resting = is_resting
+    def set_paused(self, is_paused: bool) -> None:
+        """Pause sending, or resume it."""
+        self.is_paused = is_paused
         self._progress.set()
 
-    def has_room(self) -> bool:
-        """Whether another batch may be sent. The slowest kind sets the pace, so that a mixture keeps its shares."""
+    def can_send(self) -> bool:
+        """Return whether another batch may be sent.
+
+        The slowest kind sets the pace, so that a mixture keeps its shares.
+        """
         if self._sent - min(self._unanswered, default=self._sent) >= self._ahead_max:
             return False
         paced = min(self._committed[kind] / share for kind, share in self._shares.items())
         return not self._waiting or self._sent + self._batch <= paced + self.backlog
 
     def take_batch(self) -> list[Signed]:
-        """The next transactions, which count as sent from now on."""
+        """Return the next transactions, which count as sent from now on."""
         batch, now_s = list(islice(self._unsent, self._batch)), time.monotonic()
         self._sent += len(batch)
         self._waiting.update((data(signed.hash), (kind, now_s)) for kind, signed in batch)
         return [signed for _, signed in batch]
 
-    def note_block(self, hashes: Sequence[str]) -> None:
+    def record_block(self, hashes: Sequence[str]) -> None:
         """Count a block's transactions as committed."""
-        now_s, found = time.monotonic(), [self._waiting.pop(transaction_hash) for transaction_hash in hashes]
+        now_s, found = (
+            time.monotonic(),
+            [self._waiting.pop(transaction_hash) for transaction_hash in hashes],
+        )
         self._committed.update(kind for kind, _ in found)
         for place in range(0, len(hashes), len(hashes) // RECEIPTS + 1):
             self._to_check[hashes[place]] = found[place][0]
@@ -129,7 +135,7 @@ class Flood:
 
     async def _send(self, client: RpcClient) -> None:
         while True:
-            while self.is_resting or not self.has_room():
+            while self.is_paused or not self.can_send():
                 self._progress.clear()
                 await self._progress.wait()
             self._unanswered.add(first := self._sent)
@@ -151,24 +157,27 @@ class Flood:
                 async for head in heads:
                     number = head.json()["params"]["result"]["number"]
                     block = await reader.call("eth_getBlockByNumber", number, False)
-                    if block["transactions"] or self.is_resting:
+                    if block["transactions"] or self.is_paused:
                         stall.reschedule(asyncio.get_running_loop().time() + STALL_S)
                     elif not self.blocks:
                         continue
                     self.head = int(number, 16)
-                    self.note_block(block["transactions"])
+                    self.record_block(block["transactions"])
                     if is_over():
                         return
         except TimeoutError:
             raise Unavailable(f"nothing was committed for {STALL_S} s") from None
-        raise Unavailable("the gateway has ended the subscription")
+        raise Unavailable("the gateway closed the subscription")
 
     async def _check_receipts(self, reader: RpcClient) -> None:
-        receipts = await reader.all(("eth_getTransactionReceipt", [transaction_hash]) for transaction_hash in self._to_check)
+        receipts = await reader.all(
+            ("eth_getTransactionReceipt", [transaction_hash])
+            for transaction_hash in self._to_check
+        )
         # A call of an address without code succeeds, too, but leaves no log.
         failed = sum(
             receipt["status"] != "0x1" or (kind is not Kind.PAYMENT and not receipt["logs"])
             for receipt, kind in zip(receipts, self._to_check.values(), strict=True)
         )
         if failed:
-            raise Rejected(f"{failed} of {len(receipts)} checked transactions have failed")
+            raise Rejected(f"{failed} of {len(receipts)} checked transactions failed")

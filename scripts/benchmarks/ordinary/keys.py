@@ -20,7 +20,7 @@ _Made = TypeVar("_Made")
 
 
 def addresses(count: int) -> list[Recipient]:
-    """The addresses of the first users."""
+    """Return the addresses of the first `count` users."""
     return _map(_address_of, range(count))
 
 

@@ -63,7 +63,7 @@ class Load(NamedTuple):
     """The transactions without a block that keep one shard busy."""
     is_weth_spread: bool = True
     dapp: type[dapps.Dapp] | None = None
-    """Without one, it is a best case."""
+    """The dapp to deploy, or None for a best case."""
     whole: str | None = None
     """For a dapp's spread variant, the name of the load that spreads nothing."""
 
@@ -73,7 +73,7 @@ class Load(NamedTuple):
         return self.title if self.dapp else f"{self.title} (best case)"
 
     def backlog_for(self, shards: int, min_epoch_ms: int | None = None) -> int:
-        """The backlog of a whole cluster.
+        """Return the backlog of a whole cluster.
 
         A dapp's `backlog` is about one full block. A busy cluster begins an epoch before its clients have replaced
         the last block, so it commits at most half of its backlog in each. So up to four shards get two blocks each.
@@ -88,7 +88,7 @@ class Load(NamedTuple):
         return min(wanted, self.dapp.backlog_max or wanted)
 
     def users_for(self, epochs: int, backlog: int) -> int:
-        """The users for each shard. In a best case, nobody sends twice in so many epochs, however fast they are.
+        """Return the users for each shard. In a best case, nobody sends twice in `epochs` epochs, however fast.
 
         A dapp's users come back, but have about one transaction waiting.
         """
@@ -157,9 +157,9 @@ class Traffic:
         self.load: Final = load
         self.users: Final = users
         self._shards: Final = shards
-        self._chance: Final = random.Random(1)  # noqa: S311 - it is no secret
+        self._random: Final = random.Random(1)  # noqa: S311 - it is no secret
         self.allocation: Final = Allocation(
-            shards, self._chance, is_weth_spread=load.is_weth_spread
+            shards, self._random, is_weth_spread=load.is_weth_spread
         )
         self._numbers: Final[dict[Kind, range]] = {}
         self._tokens: Final[list[Sequence[Recipient]]] = []
@@ -180,10 +180,10 @@ class Traffic:
         return self.allocation.genesis(shards)
 
     async def set_up(self, client: RpcClient) -> None:
-        """The genesis file has left nothing to do."""
+        """Do nothing, because the genesis file has all contracts."""
 
     def next(self) -> Order:
-        """The next transaction, of the kind that is furthest behind its share."""
+        """Return the next transaction, of the kind that is furthest behind its share."""
         shares = self.load.shares
         kind = min(shares, key=lambda candidate: self._made[candidate] / shares[candidate])
         nonce, place = divmod(self._made[kind], len(self._numbers[kind]))
@@ -193,16 +193,16 @@ class Traffic:
         return Order(user, kind, DynamicFeeTransaction(*fields))
 
     def once_each(self) -> Iterator[Order]:
-        """The next transactions, until a user would have to send a second one."""
+        """Yield the next transactions, until a user would have to send a second one."""
         while (order := self.next()).unsigned.nonce == 0:
             yield order
 
     def orders(self, count: int) -> list[Order]:
-        """The next `count` transactions, or fewer if a user would have to send a second one."""
+        """Return the next `count` transactions, or fewer if a user would have to send a second one."""
         return list(islice(self.once_each(), count))
 
     def _action(self, user: int) -> tuple[int, bytes, int, bytes]:
-        """The gas limit, the destination, the value and the data."""
+        """Return the gas limit, the destination, the value and the data."""
         tokens, payee = self._tokens[user], self.allocation.new_address()
         if not tokens:
             return PAYMENT_GAS, payee, PAYMENT, b""
@@ -212,7 +212,7 @@ class Traffic:
         return SWAP_GAS, self.allocation.router, 0, call
 
     def _add_contracts(self, kind: Kind) -> Sequence[Sequence[Recipient]]:
-        """The tokens or the pairs among which the users of a kind choose."""
+        """Add and return the tokens or the pairs among which the users of `kind` choose."""
         add_token, add_pair = self.allocation.add_token, self.allocation.add_pair
         many = range(CONTRACTS_PER_SHARD * self._shards)
         match kind:
@@ -234,9 +234,9 @@ class Traffic:
     ) -> Sequence[Recipient]:
         """Choose a user's token, or its pair and direction, and give it what it needs for that."""
         self.allocation.fund(user)
-        tokens = self._chance.choice(markets) if markets else ()
+        tokens = self._random.choice(markets) if markets else ()
         if len(tokens) == 2:
-            tokens = tokens[:: self._chance.choice((1, -1))]
+            tokens = tokens[:: self._random.choice((1, -1))]
             self.allocation.approve_router(tokens[0], user)
         if tokens:
             self.allocation.give(tokens[0], user)

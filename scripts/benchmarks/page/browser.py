@@ -30,18 +30,18 @@ class Tab:
         self.process: Final = process
         self._socket: Final = socket
 
-    async def order(self, method: str, **params: object) -> Any:
-        """The result of a command. Only one may run at a time. Raises Rejected."""
+    async def send(self, method: str, **params: object) -> Any:
+        """Send a DevTools command, and return its result. Only one may run at a time. Raises Rejected."""
         await self._socket.send_json({"id": 1, "method": method, "params": params})
         while "id" not in (answer := await self._socket.receive_json(timeout=TIMEOUT_S)):
             pass
         if "error" in answer or "exceptionDetails" in answer["result"]:
-            raise Rejected(f"{method} has failed in the browser: {answer}")
+            raise Rejected(f"{method} failed in the browser: {answer}")
         return answer["result"]
 
     async def evaluate(self, expression: str) -> Any:
-        """The value of some JavaScript, or what it promises."""
-        answer = await self.order(
+        """Return the value of the JavaScript `expression`, awaiting it if it is a promise."""
+        answer = await self.send(
             "Runtime.evaluate", expression=expression, awaitPromise=True, returnByValue=True
         )
         return answer["result"].get("value")
@@ -50,17 +50,17 @@ class Tab:
         """Open the live page with probe.js in it, and wait until it has counted the supply."""
         probe = Path(__file__).with_name("probe.js").read_text()
         dark = {"name": "prefers-color-scheme", "value": "dark"}
-        await self.order("Page.enable")
-        await self.order("Page.addScriptToEvaluateOnNewDocument", source=probe)
-        await self.order("Emulation.setEmulatedMedia", features=[dark])
-        await self.order(
+        await self.send("Page.enable")
+        await self.send("Page.addScriptToEvaluateOnNewDocument", source=probe)
+        await self.send("Emulation.setEmulatedMedia", features=[dark])
+        await self.send(
             "Emulation.setDeviceMetricsOverride",
             width=WIDTH_PX,
             height=HEIGHT_PX,
             deviceScaleFactor=1,
             mobile=False,
         )
-        await self.order("Page.navigate", url=url)
+        await self.send("Page.navigate", url=url)
         await self.evaluate("probe.until('#supply .good')")
 
     async def explore(self, path: str) -> None:

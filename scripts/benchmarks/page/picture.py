@@ -41,5 +41,5 @@ async def _take_picture(local: LocalCluster) -> bytes:
         await asyncio.sleep(3)
         await tab.evaluate("probe.freeze()")
         clip = {"x": 0, "y": 0, "width": WIDTH_PX, "height": HEIGHT_PX, "scale": 1.5}
-        taken = await tab.order("Page.captureScreenshot", format="webp", quality=88, clip=clip)
+        taken = await tab.send("Page.captureScreenshot", format="webp", quality=88, clip=clip)
         return b64decode(taken["data"])

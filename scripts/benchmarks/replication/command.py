@@ -1,4 +1,4 @@
-"""What replicas cost, and how fast a cluster goes on after a loss."""
+"""What replicas cost, and how fast a cluster recovers from a loss."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ class ReplicaCost(NamedTuple):
 @shards_option()
 @transactions_option(10_000)
 def replication(results: Results, runs: int, losses: int, shards: int, transactions: int) -> None:
-    """Measure what three replicas cost, and how fast the cluster goes on after a loss.
+    """Measure what three replicas cost, and how fast the cluster recovers from a loss.
 
     Clusters with one and with three replicas take the same load in turn; the run with the median rate counts. Then
     processes are killed and stay dead until a payment has its receipt.
@@ -67,7 +67,9 @@ def replication(results: Results, runs: int, losses: int, shards: int, transacti
     results.saved["recovery"] = times
     if losses:
         rows = [
-            (kind, latency.samples, latency.p50_ms, latency.max_ms) for kind, latency in times.items() if latency
+            (kind, latency.samples, latency.p50_ms, latency.max_ms)
+            for kind, latency in times.items()
+            if latency
         ]
         results.show(
             "failover: from a loss to a receipt",
@@ -78,7 +80,7 @@ def replication(results: Results, runs: int, losses: int, shards: int, transacti
 
 def _measure(results: Results, replicas: int, shards: int, transactions: int) -> ReplicaCost:
     with (
-        running_cluster(shards, SLAVES, "--replicas", str(replicas), at_rest=False) as local,
+        running_cluster(shards, SLAVES, "--replicas", str(replicas), wait_for_idle=False) as local,
         scratch_folder() as folder,
     ):
         report = results.check(
@@ -116,14 +118,11 @@ def _show_costs(results: Results, one: ReplicaCost, three: ReplicaCost) -> None:
         results.misses.append("three replicas have less than half the rate of one")
 
 
-# What processes do to the disks.
-#
-# The kernel counts the bytes that each of them sends to storage, which are more than the rows: LevelDB and etcd write
-# logs first, and rewrite their tables. strace shows the synced writes, for each of which a process waits.
-
-
 def written_bytes(processes: Iterable[int]) -> int:
-    """What the processes have written to storage so far."""
+    """Return the bytes that `processes` have sent to storage so far, as the kernel counts them.
+
+    That is more than the rows: LevelDB and etcd write logs first, and rewrite their tables.
+    """
     lines = [Path(f"/proc/{pid}/io").read_text().splitlines() for pid in processes]
     fields = [line.split(": ") for process_lines in lines for line in process_lines]
     return sum(int(count) for name, count in fields if name == "write_bytes")
@@ -131,7 +130,7 @@ def written_bytes(processes: Iterable[int]) -> int:
 
 @contextmanager
 def traced(processes: Sequence[int], trace: Path) -> Iterator[None]:
-    """Write down the synced writes of processes in the file `trace`. Without strace, there is no such file."""
+    """Record the synced writes of `processes` in the file `trace`. Without strace, no file is written."""
     if shutil.which("strace") is None:
         yield
         return
@@ -148,7 +147,7 @@ def traced(processes: Sequence[int], trace: Path) -> Iterator[None]:
 
 
 def count_syncs(trace: Path) -> int:
-    """How often the traced processes have waited for the disk."""
+    """Return the number of synced writes in the file `trace`."""
     with trace.open() as lines:
         return sum(any(f"{call}(" in line for call in SYNCS) for line in lines)
 

@@ -29,32 +29,32 @@ from quarkparsec.errors import Rejected, Unavailable
 GWEI: Final = 10**9
 POLL_S: Final = 0.005
 CALL_TIMEOUT_S: Final = 10.0
-PATIENCE_S: Final = 60.0
-"""The time to wait for a receipt, and until everybody is back after a round."""
+TIMEOUT_S: Final = 60.0
+"""The time to wait for a receipt, and for all processes to recover after a round."""
 
 View = dict[str, Any]
 
 
 class Loss(NamedTuple):
-    """The processes to kill, and a shard that has to go on."""
+    """The processes to kill, and the shard whose recovery is timed."""
 
     names: Sequence[str]
     shard_id: int
 
 
 def shard_leader(view: View, number: int) -> Loss:
-    """The slave that leads a shard; another one in each round."""
+    """Choose the slave that leads a shard. The round's `number` selects the shard."""
     shard_id = number % len(view["shards"])
     return Loss([view["shards"][shard_id]["slave"]], shard_id)
 
 
 def leading_master(view: View, number: int) -> Loss:
-    """The master that leads."""
+    """Choose the leading master."""
     return Loss([view["master"]], number % len(view["shards"]))
 
 
 def whole_host(view: View, _: int) -> Loss:
-    """A slave, a master, an etcd member and a gateway. The master leads, and the slave leads a shard."""
+    """Choose the leading master with the slave, the etcd member and the gateway of its host."""
     host = view["master"].removeprefix("master-")
     names = [f"{kind}-{host}" for kind in ("slave", "master", "etcd", "gateway")]
     led = [number for number, shard in enumerate(view["shards"]) if shard["slave"] == names[0]]
@@ -69,8 +69,8 @@ LOSSES: Final[dict[str, Callable[[View, int], Loss]]] = {
 
 
 def measure_recovery(shards: int, rounds: int) -> dict[str, Latency | None]:
-    """The times until the cluster went on, for each kind of loss."""
-    with running_cluster(shards, None, "--replicas", "3", at_rest=False) as local:
+    """Return the time from a loss to the next receipt, for each kind of loss."""
+    with running_cluster(shards, None, "--replicas", "3", wait_for_idle=False) as local:
         return asyncio.run(_lose_all(local, rounds))
 
 
@@ -82,7 +82,7 @@ async def _lose_all(local: LocalCluster, rounds: int) -> dict[str, Latency | Non
         for kind, choose in LOSSES.items():
             times_ms = []
             for number in range(rounds):
-                view = await client.whole_view()
+                view = await client.wait_until_healthy()
                 times_ms.append(await client.lose(choose(view, number)))
                 console.print(f"{kind}: {times_ms[-1]:,.0f} ms", style="dim")
             results[kind] = measure_latency(times_ms)
@@ -100,16 +100,16 @@ class _Client:
             for gateway in config.gateways
         }
 
-    async def whole_view(self) -> View:
-        """The cluster's view, once everybody is there and the first replicas lead. Raises Unavailable."""
-        deadline = time.monotonic() + PATIENCE_S
+    async def wait_until_healthy(self) -> View:
+        """Wait until the cluster is healthy, and return its `qp_getCluster`. Raises Unavailable."""
+        deadline = time.monotonic() + TIMEOUT_S
         while time.monotonic() < deadline:
             with contextlib.suppress(Rejected, Unavailable):
                 view: View = await next(iter(self._gateways.values())).call("qp_getCluster")
-                if is_whole(view):
+                if is_healthy(view):
                     return view
             await asyncio.sleep(0.1)
-        raise Unavailable(f"the cluster isn't whole again after {PATIENCE_S:g} s")
+        raise Unavailable(f"the cluster hasn't recovered after {TIMEOUT_S:g} s")
 
     async def lose(self, loss: Loss) -> float:
         """Kill processes, and pay. Returns the time until the receipt in milliseconds."""
@@ -124,7 +124,7 @@ class _Client:
             return (time.perf_counter() - began_s) * 1_000
 
     async def _sign(self, gateway: RpcClient, shard_id: int) -> Signed:
-        """A payment within a shard."""
+        """Sign a payment within the shard `shard_id`."""
         chain_id = int(await gateway.call("eth_chainId"), 16)
         payer = self._local.payers[shard_id]
         nonce = int(
@@ -144,7 +144,7 @@ class _Client:
 
 async def _pay(gateway: RpcClient, payment: Signed) -> None:
     """Send a transaction, again if it fails, and wait for its receipt. Raises Unavailable."""
-    deadline = time.monotonic() + PATIENCE_S
+    deadline = time.monotonic() + TIMEOUT_S
     is_sent = False
     while time.monotonic() < deadline:
         try:
@@ -160,11 +160,11 @@ async def _pay(gateway: RpcClient, payment: Signed) -> None:
         except Unavailable:
             pass
         await asyncio.sleep(POLL_S)
-    raise Unavailable(f"no receipt after {PATIENCE_S:g} s")
+    raise Unavailable(f"no receipt after {TIMEOUT_S:g} s")
 
 
-def is_whole(view: View) -> bool:
-    """Whether everybody is there, every replica works, and the first ones lead."""
+def is_healthy(view: View) -> bool:
+    """Return whether all processes are connected, every replica works, and each shard's first replica leads."""
     return not view["trouble"] and not any(
         [
             *(process["awaySince"] for process in view["processes"]),

@@ -1,6 +1,6 @@
 """What it costs to double the shards of a cluster under load.
 
-watching   when each root block was heard of
-measuring  a cluster, a load, one doubling after the other
+watching   records when each root block arrives
+measuring  doubles the shards under load, and computes the gaps between root blocks
 command    the command line
 """

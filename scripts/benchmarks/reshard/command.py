@@ -38,10 +38,13 @@ RATIO_MAX: Final = 3.0
     "--settle-s",
     type=NumberRange(0),
     default=10,
-    help="Time to wait after each sweep before measuring the databases.",
+    help="Time to wait after each split's garbage collection, before measuring the databases.",
 )
 @click.option(
-    "--timeout-s", type=NumberRange(1), default=1_800, help="Stop if a sweep takes longer."
+    "--timeout-s",
+    type=NumberRange(1),
+    default=1_800,
+    help="Stop if a split's garbage collection takes longer.",
 )
 def reshard(
     results: Results, accounts: int, shards: int, slaves: int, times: int, **plan: Any
@@ -53,11 +56,12 @@ def reshard(
 
     Exits with status 1 if the longest gap in a split is more than three times the normal one.
     """
-    with running_cluster(shards, slaves, accounts=accounts, at_rest=False) as local:
+    with running_cluster(shards, slaves, accounts=accounts, wait_for_idle=False) as local:
         doublings = asyncio.run(measure(local, times, ReshardPlan(**plan)))
     results.saved["reshard"] = doublings
     columns = {
-        f"{doubling.gaps.shard_count // 2} → {doubling.gaps.shard_count}": doubling for doubling in doublings
+        f"{doubling.gaps.shard_count // 2} → {doubling.gaps.shard_count}": doubling
+        for doubling in doublings
     }
     results.show_columns(f"shards doubled under load, {accounts:,} accounts", columns, _ROWS)
     if any(doubling.gaps.split_ratio > RATIO_MAX for doubling in doublings):

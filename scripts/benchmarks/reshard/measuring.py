@@ -16,7 +16,7 @@ from statistics import median
 from typing import Any, Final, NamedTuple
 
 from benchmarks.local_cluster import LocalCluster, running
-from benchmarks.reshard.watching import Heard, Watch
+from benchmarks.reshard.watching import BlockArrival, BlockRecorder
 from benchmarks.results import console
 from cluster import ROOT
 from cluster.bus.identity import load_identity
@@ -40,16 +40,16 @@ class ReshardPlan(NamedTuple):
     """What to measure, and for how long."""
 
     transactions: int
-    """As many as the load may need."""
+    """The most transactions that the load may need."""
     cross_shard: int
-    """Percent of them."""
+    """The percentage of the transactions that go to another shard."""
     backlog: int
     normal_s: float
-    """Watched before each split."""
+    """The time for which normal gaps are measured before each split."""
     settle_s: float
-    """The pause after each sweep, before the databases are looked at."""
+    """The pause after garbage collection, before the databases' size is measured."""
     timeout_s: float
-    """The time that one sweep may take."""
+    """The time that the garbage collection after one split may take."""
 
 
 class Doubling(NamedTuple):
@@ -67,51 +67,53 @@ class Doubling(NamedTuple):
 
 
 async def measure(local: LocalCluster, times: int, plan: ReshardPlan) -> list[Doubling]:
-    """Double the shards so many times under load. Raises Rejected, Unavailable."""
-    watch = Watch(load_identity(local.data_dir / "cluster.json"))
-    task = asyncio.create_task(watch.run())
+    """Double the shards `times` times under load. Raises Rejected, Unavailable."""
+    recorder = BlockRecorder(load_identity(local.data_dir / "cluster.json"))
+    task = asyncio.create_task(recorder.run())
     try:
         with _load(local, plan):
-            await watch.until(lambda: _busy_blocks(watch) > BUSY_BLOCKS, LOAD_TIMEOUT_S)
-            return [await _double(local, watch, plan) for _ in range(times)]
+            await recorder.until(lambda: _busy_blocks(recorder) > BUSY_BLOCKS, LOAD_TIMEOUT_S)
+            return [await _double(local, recorder, plan) for _ in range(times)]
     finally:
         task.cancel()
 
 
-async def _double(local: LocalCluster, watch: Watch, plan: ReshardPlan) -> Doubling:
-    first = len(watch.heard) - 1
-    before = watch.heard[-1].shard_count
+async def _double(local: LocalCluster, recorder: BlockRecorder, plan: ReshardPlan) -> Doubling:
+    first = len(recorder.arrivals) - 1
+    before = recorder.arrivals[-1].shard_count
     console.print(f"{before} → {2 * before} shards", style="dim")
     await asyncio.sleep(plan.normal_s)
-    bytes_before = bytes_of(_databases(local.data_dir, watch))
+    bytes_before = bytes_of(_databases(local.data_dir, recorder))
     async with admin_client(local.data_dir) as admin:
         await admin.call("admin_reshard", 2 * before)
-    split = len(watch.heard)
-    await watch.until(lambda: len(watch.heard) > split + SETTLING_BLOCKS + 1, plan.timeout_s)
-    gaps = split_gaps(watch.heard, first)
+    split = len(recorder.arrivals)
+    await recorder.until(
+        lambda: len(recorder.arrivals) > split + SETTLING_BLOCKS + 1, plan.timeout_s
+    )
+    gaps = split_gaps(recorder.arrivals, first)
     console.print(
         f"the split: {gaps.split_max_ms:,.0f} ms, {gaps.split_ratio:.1f} normal gaps", style="dim"
     )
-    await watch.until(lambda: watch.heard[-1].is_swept, plan.timeout_s)
-    bytes_swept = bytes_of(_databases(local.data_dir, watch))
+    await recorder.until(lambda: recorder.arrivals[-1].is_swept, plan.timeout_s)
+    bytes_swept = bytes_of(_databases(local.data_dir, recorder))
     await asyncio.sleep(plan.settle_s)
-    bytes_settled = bytes_of(_databases(local.data_dir, watch))
-    return Doubling(split_gaps(watch.heard, first), bytes_before, bytes_swept, bytes_settled)
+    bytes_settled = bytes_of(_databases(local.data_dir, recorder))
+    return Doubling(split_gaps(recorder.arrivals, first), bytes_before, bytes_swept, bytes_settled)
 
 
-def _databases(data_dir: Path, watch: Watch) -> list[Path]:
+def _databases(data_dir: Path, recorder: BlockRecorder) -> list[Path]:
     return [
         data_dir / holder / shard_folder(ShardId(number))
-        for number, holder in enumerate(watch.holders)
+        for number, holder in enumerate(recorder.holders)
     ]
 
 
-def _busy_blocks(watch: Watch) -> int:
-    return sum(block.transactions > 0 for block in watch.heard[-2 * BUSY_BLOCKS :])
+def _busy_blocks(recorder: BlockRecorder) -> int:
+    return sum(block.transactions > 0 for block in recorder.arrivals[-2 * BUSY_BLOCKS :])
 
 
 def _load(local: LocalCluster, plan: ReshardPlan) -> AbstractContextManager[object]:
-    """A load test that runs as long as the context."""
+    """Run a load test for the time of a `with` block."""
     command = [sys.executable, LOADTEST, "--url", local.url, "--transactions", plan.transactions]
     command += ["--cross-shard", plan.cross_shard, "--backlog", plan.backlog]
     command += ["--batch", 100, "--probes", 0, "--timeout-s", 3_600]
@@ -120,7 +122,7 @@ def _load(local: LocalCluster, plan: ReshardPlan) -> AbstractContextManager[obje
 
 
 def bytes_of(databases: Iterable[Path]) -> int:
-    """The room that some databases take together: a table that two of them share counts once."""
+    """Return the total size of `databases`. A table that two of them share counts once."""
     sizes: dict[int, int] = {}
     for database in databases:
         for path in database.iterdir():
@@ -130,14 +132,12 @@ def bytes_of(databases: Iterable[Path]) -> int:
     return sum(sizes.values())
 
 
-# What the times of root blocks say of a split.
-#
-# The *normal* gap between two root blocks is the median of those before, under the same load. The split is the
-# block that splits and some more, until its halves have come up and taken part; then they are swept.
-
-
 class SplitGaps(NamedTuple):
-    """One doubling, in milliseconds between two root blocks."""
+    """The gaps between consecutive root blocks around one split, in milliseconds.
+
+    The *normal* gap is the median before the split, under the same load. The split comprises the splitting block and
+    SETTLING_BLOCKS more, until both halves take part. The *sweep* is the garbage collection that follows.
+    """
 
     shard_count: int
     """The number of shards after the doubling."""
@@ -146,10 +146,10 @@ class SplitGaps(NamedTuple):
     split_max_ms: float
     sweep_max_ms: float
     sweep_s: float
-    """The time from the block that splits to the one after which everything is swept."""
+    """The time from the block that splits to the one that ends garbage collection."""
     sweep_blocks: int
     transactions_per_s: float
-    """Committed during the split and the sweep, as long as the load lasted."""
+    """The rate during the split and the garbage collection, as long as the load lasted."""
 
     @property
     def split_ratio(self) -> float:
@@ -164,32 +164,34 @@ class SplitGaps(NamedTuple):
         return self._asdict() | {"split_ratio": self.split_ratio, "sweep_ratio": self.sweep_ratio}
 
 
-def split_gaps(heard: Sequence[Heard], first: int) -> SplitGaps:
-    """What became of the split after the normal blocks from number `first` of those that were heard.
+def split_gaps(arrivals: Sequence[BlockArrival], first: int) -> SplitGaps:
+    """Return the gaps of the first split after `arrivals[first]`. Raises Unavailable if there are too few blocks.
 
-    Of a sweep that is still under way, so far. Raises Unavailable if there are too few blocks.
+    If garbage collection is still running, its figures are those so far.
     """
-    before = heard[first].shard_count
-    split = next(i for i, block in enumerate(heard) if i >= first and block.shard_count > before)
-    swept = (i for i, block in enumerate(heard) if i >= split and block.is_swept)
-    end, settled = next(swept, len(heard) - 1), split + SETTLING_BLOCKS
-    if split - first < 2 or len(heard) <= max(settled, end):
+    before = arrivals[first].shard_count
+    split = next(
+        i for i, block in enumerate(arrivals) if i >= first and block.shard_count > before
+    )
+    swept = (i for i, block in enumerate(arrivals) if i >= split and block.is_swept)
+    end, settled = next(swept, len(arrivals) - 1), split + SETTLING_BLOCKS
+    if split - first < 2 or len(arrivals) <= max(settled, end):
         raise Unavailable("too few blocks to compare")
-    normal = _gaps_ms(heard[first:split])
-    sweep_s = heard[end].at_s - heard[split].at_s
-    busy = [block for block in heard[split + 1 : end + 1] if block.transactions]
-    busy_s = busy[-1].at_s - heard[split].at_s if busy else 0.0
+    normal = _gaps_ms(arrivals[first:split])
+    sweep_s = arrivals[end].at_s - arrivals[split].at_s
+    busy = [block for block in arrivals[split + 1 : end + 1] if block.transactions]
+    busy_s = busy[-1].at_s - arrivals[split].at_s if busy else 0.0
     return SplitGaps(
-        heard[split].shard_count,
+        arrivals[split].shard_count,
         median(normal),
         max(normal),
-        max(_gaps_ms(heard[split - 1 : settled + 1])),
-        max(_gaps_ms(heard[split : max(settled, end) + 1])),
+        max(_gaps_ms(arrivals[split - 1 : settled + 1])),
+        max(_gaps_ms(arrivals[split : max(settled, end) + 1])),
         sweep_s,
         end - split,
         sum(block.transactions for block in busy) / busy_s if busy_s else 0.0,
     )
 
 
-def _gaps_ms(blocks: Sequence[Heard]) -> list[float]:
+def _gaps_ms(blocks: Sequence[BlockArrival]) -> list[float]:
     return [(later.at_s - earlier.at_s) * 1_000 for earlier, later in pairwise(blocks)]

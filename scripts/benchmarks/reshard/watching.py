@@ -15,8 +15,8 @@ from quarkparsec.root.topology import Topology
 from quarkparsec.wire.session import Role
 
 
-class Heard(NamedTuple):
-    """A root block, as far as it matters here."""
+class BlockArrival(NamedTuple):
+    """The arrival of a root block."""
 
     at_s: float
     """Seconds of time.perf_counter."""
@@ -25,15 +25,17 @@ class Heard(NamedTuple):
     transactions: int
 
 
-class Watch:
-    """Listens as long as its task runs."""
+class BlockRecorder:
+    """Subscribes to the cluster's root blocks, as long as `run` runs."""
 
     def __init__(self, identity: Identity) -> None:
-        self.heard: Final[list[Heard]] = []
+        self.arrivals: Final[list[BlockArrival]] = []
         self._holders: tuple[str, ...] = ()
         credentials = identity.credentials(Role.GATEWAY, "watch")
         self._root: Final = RootTracker(
-            identity.config.masters, credentials, RootNotices(self._take, self._look)
+            identity.config.masters,
+            credentials,
+            RootNotices(self._record_block, self._record_topology),
         )
 
     @property
@@ -45,18 +47,20 @@ class Watch:
         await self._root.run()
 
     async def until(self, holds: Callable[[], bool], timeout_s: float) -> None:
-        """Wait for something that depends on what is heard. Raises Unavailable."""
+        """Wait until `holds` returns true. Raises Unavailable after `timeout_s`."""
         try:
             async with asyncio.timeout(timeout_s):
-                while not holds():  # noqa: ASYNC110 - a look now and then is enough
+                while not holds():  # noqa: ASYNC110 - polling is enough
                     await asyncio.sleep(0.05)
         except TimeoutError as error:
             raise Unavailable(f"timed out after {timeout_s:g} s") from error
 
-    def _take(self, block: RootBlock) -> None:
+    def _record_block(self, block: RootBlock) -> None:
         is_swept = all(summary.sweep == SWEPT for summary in block.summaries)
         transactions = sum(summary.transaction_count for summary in block.summaries)
-        self.heard.append(Heard(time.perf_counter(), block.shard_count, is_swept, transactions))
+        self.arrivals.append(
+            BlockArrival(time.perf_counter(), block.shard_count, is_swept, transactions)
+        )
 
-    def _look(self, topology: Topology) -> None:
+    def _record_topology(self, topology: Topology) -> None:
         self._holders = topology.holders

@@ -58,7 +58,7 @@ class Sizing(NamedTuple):
         return Setting(name, slaves, users * slaves, backlog * slaves, *rest, replicas=replicas)
 
     def settings(self, names: Sequence[str], sizes: Sequence[int]) -> list[Setting]:
-        """Each load at each size, and the single shards that spread variants are compared with."""
+        """Return a setting for each load at each size, and one shard as the baseline of each spread variant."""
         cases = [(name, size) for name in names for size in sorted(sizes)]
         cases += [(LOADS[name].whole or name, 1) for name in names if 1 in sizes]
         return [self.setting(*case) for case in dict.fromkeys(cases)]
@@ -145,7 +145,9 @@ def scale(
     others = {baseline: dict(zip(settings, before, strict=True))} if baseline else {}
     alone = {setting.load: modelled for setting, modelled in found.items() if setting.slaves == 1}
     for title in TITLE, SPREAD_TITLE, BEST_TITLE:
-        if some := {setting: found[setting] for setting in found if _title_of(LOADS[setting.load]) == title}:
+        if some := {
+            setting: found[setting] for setting in found if _title_of(LOADS[setting.load]) == title
+        }:
             _show(results, title, some, alone, others)
     if chart:
         rates: dict[str, dict[int, float]] = {}
@@ -169,7 +171,7 @@ def _checks(shared: Sizing, found: Mapping[Setting, Modelled]) -> list[Checked]:
 
 
 def _title_of(load: Load) -> str:
-    """The title of the load's table."""
+    """Return the title of the load's table."""
     if load.dapp is None:
         return BEST_TITLE
     return SPREAD_TITLE if load.whole else TITLE
@@ -185,13 +187,17 @@ def _show(
     rows = []
     for setting, modelled in found.items():
         load = LOADS[setting.load]
-        one = alone.get(load.whole or setting.load)
+        single = alone.get(load.whole or setting.load)
         rates = modelled.per_s, *(own[setting].per_s for own in others.values())
-        busy = fmean(modelled.busy["slave"]), max(modelled.busy["slave"]), modelled.busy["master"][0]
+        busy = (
+            fmean(modelled.busy["slave"]),
+            max(modelled.busy["slave"]),
+            modelled.busy["master"][0],
+        )
         cells = (
-            f"{modelled.per_s / one.per_s:.2f}" if one else "",
-            f"{modelled.per_s / one.per_s * one.busy['slave'][0]:.2f}" if one else "",
-            f"{modelled.per_s / one.per_s / setting.slaves:.0%}" if one else "",
+            f"{modelled.per_s / single.per_s:.2f}" if single else "",
+            f"{modelled.per_s / single.per_s * single.busy['slave'][0]:.2f}" if single else "",
+            f"{modelled.per_s / single.per_s / setting.slaves:.0%}" if single else "",
             modelled.spread,
             f"{modelled.runs:.2f}",
             *(f"{share:.0%}" for share in busy),
@@ -222,9 +228,12 @@ def _show_check(results: Results, checks: Sequence[Checked]) -> None:
     for checked in checks:
         case = LOADS[checked.setting.load].label, checked.setting.slaves
         rates.append((*case, *compared(checked.model_per_s, checked.real_per_s, ",.0f")))
-        if (one := alone.get(checked.setting.load, checked)) is not checked:
-            rate = checked.model_per_s / one.model_per_s, checked.real_per_s / one.real_per_s
-            cost = checked.model_cpu_us / one.model_cpu_us, checked.real_cpu_us / one.real_cpu_us
+        if (single := alone.get(checked.setting.load, checked)) is not checked:
+            rate = checked.model_per_s / single.model_per_s, checked.real_per_s / single.real_per_s
+            cost = (
+                checked.model_cpu_us / single.model_cpu_us,
+                checked.real_cpu_us / single.real_cpu_us,
+            )
             multiples.append((*case, "the rate", *compared(*rate, ".2f")))
             multiples.append((*case, "the slaves' time for each", *compared(*cost, ".2f")))
     results.show(
@@ -240,5 +249,5 @@ def _show_check(results: Results, checks: Sequence[Checked]) -> None:
 
 
 def compared(model: float, real: float, form: str) -> tuple[str, str, str]:
-    """The cells for two figures, and for the error of the first."""
+    """Return the cells for `model`, for `real`, and for the model's error."""
     return f"{model:{form}}", f"{real:{form}}", f"{model / real - 1:+.0%}"

@@ -29,7 +29,7 @@ from benchmarks.scale.running import run_all
 @click.option(
     "--hurried",
     is_flag=True,
-    help="Save most of the model's time: the master acts after 15 s instead of a minute, and the clients rest "
+    help="Save most of the model's time: the master acts after 15 s instead of a minute, and the clients pause "
     "while shards or slots move.",
 )
 @pace_option
@@ -65,7 +65,9 @@ def growth(
                     then,
                 )
             )
-    results.saved["growth"] = {name: (result.stages, result.waiting) for name, result in found.items()}
+    results.saved["growth"] = {
+        name: (result.stages, result.waiting) for name, result in found.items()
+    }
     results.show(
         f"one slave, and {slaves - 1} more that are only started, in the model",
         (

@@ -16,11 +16,11 @@ import aiohttp
 from benchmarks.ordinary.deployed import DeployedTraffic, traffic_of
 from benchmarks.ordinary.flood import Flood, median_wait_ms, rate_of
 from benchmarks.ordinary.loads import LOADS, Kind, Order, Traffic
+from benchmarks.scale.patches import SIGNATURE_MARK
 from benchmarks.scale.setting import Modelled, Setting, Stage
-from benchmarks.scale.stand_ins import SIGNATURE_MARK
 from benchmarks.scale.virtual.world import VirtualProcess, World
 from benchmarks.scale.virtual_cluster import VirtualCluster, scrape
-from benchmarks.scale.warming import Warming
+from benchmarks.scale.warming import WarmUp
 from cluster.access.rpc_client import RpcClient
 from cluster.commands.loadtest.signing import DYNAMIC_FEE, Signed
 from cluster.disk.open_files import allow_open_files
@@ -44,7 +44,7 @@ STAGE_S_MAX: Final = 300
 
 
 class _Mark(NamedTuple):
-    """The counts when a block was seen."""
+    """The counters at the moment when a block was seen."""
 
     number: int
     busy_s: dict[VirtualProcess, float]
@@ -79,8 +79,8 @@ async def _load(
     flood = Flood(_transactions(traffic), traffic.load.shares, setting.backlog, len(traffic.users))
     processes = [process for kind in cluster.processes.values() for process in kind]
     marks: list[_Mark] = []
-    warming = Warming(flood, setting)
-    growing = Growing(cluster, flood, warming, setting)
+    warming = WarmUp(flood, setting)
+    growing = GrowthMonitor(cluster, flood, warming, setting)
 
     def is_over() -> bool:
         if len(flood.blocks) in (warming.blocks, warming.blocks + setting.epochs):
@@ -91,7 +91,7 @@ async def _load(
         return len(marks) == 2 and growing.is_over(session)
 
     async with aiohttp.ClientSession() as session:
-        await cluster.until_ready(session)
+        await cluster.wait_until_ready(session)
         await asyncio.sleep(SETTLING_S)
         await traffic.set_up(RpcClient(session, cluster.watched))
         world.is_timed = True
@@ -125,14 +125,14 @@ async def _load(
 
 
 def _transactions(traffic: Traffic | DeployedTraffic) -> Iterator[tuple[Kind, Signed]]:
-    chance = random.Random(2)  # noqa: S311 - it is no secret
+    rng = random.Random(2)  # noqa: S311 - it is no secret
     while True:
         order = traffic.next()
-        yield order.kind, _with_stand_in_signature(order, chance)
+        yield order.kind, _with_fake_signature(order, rng)
 
 
-def _with_stand_in_signature(order: Order, chance: random.Random) -> Signed:
-    """Real keys would make a run take half as long again. The signature has the size of a real one."""
+def _with_fake_signature(order: Order, rng: random.Random) -> Signed:
+    """Encode `order` with a fake signature of the real size. Real keys would make a run take half as long again."""
     own = order.unsigned
     numbers = own.chain_id, own.nonce, own.tip, own.fee_cap, own.gas_limit
     fields = [
@@ -142,21 +142,18 @@ def _with_stand_in_signature(order: Order, chance: random.Random) -> Signed:
         rlp.encode_bytes(own.data),
         rlp.encode_sequence([]),
         rlp.encode_scalar(1),
-        rlp.encode_bytes(b"\x55" + chance.randbytes(27) + order.user.to_bytes(4)),
-        rlp.encode_bytes(SIGNATURE_MARK + chance.randbytes(28)),
+        rlp.encode_bytes(b"\x55" + rng.randbytes(27) + order.user.to_bytes(4)),
+        rlp.encode_bytes(SIGNATURE_MARK + rng.randbytes(28)),
     ]
     raw = DYNAMIC_FEE + rlp.encode_sequence(fields)
     return Signed(raw, keccak(raw))
 
 
-# Starts the further slaves of a virtual cluster under load, and then only watches what the autopilot does.
-
-
-class Growing:
-    """The stages of one run."""
+class GrowthMonitor:
+    """Starts the further slaves of a virtual cluster under load, and records the stages of the autopilot's work."""
 
     def __init__(
-        self, cluster: VirtualCluster, flood: Flood, warming: Warming, setting: Setting
+        self, cluster: VirtualCluster, flood: Flood, warming: WarmUp, setting: Setting
     ) -> None:
         self.stages: Final[list[Stage]] = []
         self.waiting = ""
@@ -169,7 +166,7 @@ class Growing:
             self._offer(setting.slaves)
 
     def is_over(self, session: aiohttp.ClientSession) -> bool:
-        """Whether the cluster has stopped growing. The first call lets it begin. Raises Unavailable."""
+        """Return whether the cluster has stopped growing. The first call starts the slaves. Raises Unavailable."""
         if not self._setting.joining:
             return True
         if self._task is None:
@@ -185,7 +182,7 @@ class Growing:
         await self._cluster.start_joining()
         await self._count(0, shards)
         while (shards := 2 * shards) <= self._setting.slaves + self._setting.joining:
-            if not await self._reaches(client, shards):
+            if not await self._wait_for_leaders(client, shards):
                 break
             await self._count(time.monotonic() - began_s, shards)
         if not self._is_settled():
@@ -194,7 +191,7 @@ class Growing:
             await self._count(time.monotonic() - began_s, self.stages[-1].shards)
 
     def _is_settled(self) -> bool:
-        """Whether the master has nothing more to spread. A candidate may be missing from a single look."""
+        """Return whether the master has had nothing to spread for a while. One poll may miss a candidate."""
         return time.monotonic() > self._warming.unsettled_s + WARM_S
 
     def _offer(self, shards: int) -> None:
@@ -204,6 +201,7 @@ class Growing:
         self._flood.backlog = round(share * setting.backlog)
 
     async def _count(self, since_s: float, shards: int) -> None:
+        """Measure the rate after a warm-up, and record it as a stage."""
         self._offer(shards)
         await asyncio.sleep(WARM_S)
         first = len(self._flood.blocks)
@@ -212,17 +210,19 @@ class Growing:
             Stage(since_s, shards, rate_of(self._flood.blocks[first:]), len(self._warming.spread))
         )
 
-    async def _reaches(self, client: RpcClient, leaders: int) -> bool:
-        """Wait until so many slaves lead a shard, or the autopilot declines to split."""
+    async def _wait_for_leaders(self, client: RpcClient, leaders: int) -> bool:
+        """Wait until `leaders` slaves lead a shard. Return False if the autopilot declines to split."""
         for _ in range(STAGE_S_MAX):
             await asyncio.sleep(1)
             view = await client.call("qp_getCluster")
             if (
                 len({shard["slave"] for shard in view["shards"]}) == leaders
-                and not self._flood.is_resting
+                and not self._flood.is_paused
             ):
                 return True
             if "wouldn't help" in (view["autopilot"]["waiting"] or ""):
                 self.waiting = view["autopilot"]["waiting"]
                 return False
-        raise Unavailable(f"the autopilot has neither split nor said why not: {view['autopilot']}")
+        raise Unavailable(
+            f"the autopilot neither split the shards nor reported a reason: {view['autopilot']}"
+        )

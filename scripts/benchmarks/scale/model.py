@@ -10,8 +10,8 @@ from pathlib import Path
 
 import msgspec
 
+from benchmarks.scale.patches import replace_in_node, replace_library
 from benchmarks.scale.setting import Setting
-from benchmarks.scale.stand_ins import replace_in_node, replace_library
 from benchmarks.scale.virtual.world import World
 
 

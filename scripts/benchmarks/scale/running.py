@@ -23,12 +23,14 @@ TIMEOUT_S: Final = 3_600
 
 
 def run_all(settings: Sequence[Setting], jobs: int, code: Path = ROOT) -> list[Modelled]:
-    """Model the node in the folder `code`, with so many runs at once. Raises Unavailable if one fails."""
+    """Model the node in the folder `code` for each setting, `jobs` at a time. Raises Unavailable if a run fails."""
 
     async def together() -> list[Modelled]:
         cores = asyncio.Semaphore(jobs)
         # The longest begin first, so that all cores end at about the same time.
-        by_size = sorted(settings, key=lambda setting: (setting.slaves, setting.users), reverse=True)
+        by_size = sorted(
+            settings, key=lambda setting: (setting.slaves, setting.users), reverse=True
+        )
         found = await asyncio.gather(*(_run(setting, cores, code) for setting in by_size))
         return [found[by_size.index(setting)] for setting in settings]
 
@@ -51,7 +53,7 @@ async def _run(setting: Setting, cores: asyncio.Semaphore, code: Path) -> Modell
 async def run_in(folder: Path, name: str, code: Path, module: str = "model") -> None:
     """Run a module of this package on the setting in a folder. Raises Unavailable if it fails."""
     if await _status_of_run(folder, code, module):
-        raise Unavailable(with_output(f"the model of {name} has failed:", folder / "output"))
+        raise Unavailable(with_output(f"the model of {name} failed:", folder / "output"))
 
 
 async def _status_of_run(folder: Path, code: Path, module: str) -> int:

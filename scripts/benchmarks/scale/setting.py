@@ -1,4 +1,4 @@
-"""What a run of the model is given, and what the run returns."""
+"""The parameters and the results of a run of the model."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ class Setting(NamedTuple):
     slaves: int
     users: int
     backlog: int
-    """Like the users, for all shards together."""
+    """The pending transactions of all shards together. `users` is a total, too."""
     warm: int
     """The epochs before those that count."""
     epochs: int
@@ -34,7 +34,7 @@ class Stage(NamedTuple):
     """A time in which a growing cluster had the same leaders."""
 
     since_s: float
-    """Since the further slaves were started."""
+    """The time since the further slaves were started."""
     shards: int
     per_s: float
     spread: int = 0
@@ -42,12 +42,12 @@ class Stage(NamedTuple):
 
 
 class Modelled(NamedTuple):
-    """What the counted epochs have come to."""
+    """The results of the counted epochs."""
 
     per_s: float
     wait_ms: float
     runs: float
-    """For each committed transaction."""
+    """The mean number of executions of a committed transaction."""
     busy: dict[str, list[float]]
     """By kind of process, the share of the time for which each has worked."""
     blocks: list[int]
@@ -59,11 +59,11 @@ class Modelled(NamedTuple):
     last_block: int = 0
     """The number of the last block that counts."""
     cpu_s: float = 0
-    """What the run has really taken."""
+    """The real CPU time of the run."""
     stages: Sequence[Stage] = ()
     """If further slaves have joined: the time before, and then each one in which every shard had its own slave."""
     waiting: str = ""
-    """Why the autopilot went no further, if it didn't use all slaves."""
+    """The autopilot's reason for not splitting again, if it didn't use all slaves."""
     spread: int = 0
     """The contracts that the node has spread by itself."""
 
@@ -78,7 +78,7 @@ PREFETCHED_BLOCKS: Final = 3
 
 
 class CaughtUp(NamedTuple):
-    """What a follower's import of the counted blocks has come to."""
+    """The results of a follower's import of the counted blocks."""
 
     per_s: float
     busy: dict[str, list[float]]

@@ -31,7 +31,7 @@ HOST: Final = "127.0.0.1"
 FIRST_PORT: Final = 2_000
 FIRST_FOLLOWER_PORT: Final = 4_000
 """No real port is opened."""
-START_LOOKS_MAX: Final = 600
+START_POLLS_MAX: Final = 600
 
 
 class VirtualCluster:
@@ -50,7 +50,9 @@ class VirtualCluster:
         replicas: int = 1,
         source: str = "",
     ) -> None:
-        """`joining`: further slaves, for `start_joining`. Their gateways run from the start.
+        """Start the processes.
+
+        `joining`: further slaves, for `start_joining`. Their gateways run from the start.
 
         `source`: the URL of a cluster that this one follows.
         """
@@ -80,7 +82,7 @@ class VirtualCluster:
         async with admin_client(self._whole.folder) as admin:
             for slave in joining:
                 self._start(run_slave, slave.name)
-                await add_slave(admin, slave, START_LOOKS_MAX / 10, lambda: 0)
+                await add_slave(admin, slave, START_POLLS_MAX / 10, lambda: 0)
 
     def _start(
         self,
@@ -93,16 +95,16 @@ class VirtualCluster:
             await run(self._identity, name, asyncio.Event())
 
         def ended(task: asyncio.Task[None]) -> None:
-            process.call_exception_handler({"message": "has ended", "exception": task.exception()})
+            process.call_exception_handler({"message": "exited", "exception": task.exception()})
 
         process = VirtualProcess(self._world, name, is_free=is_free)
         self._tasks.append(process.start(forever()))
         self._tasks[-1].add_done_callback(ended)
         return process
 
-    async def until_ready(self, session: aiohttp.ClientSession) -> None:
+    async def wait_until_ready(self, session: aiohttp.ClientSession) -> None:
         """Wait until all shards take part. Raises Unavailable."""
-        for _ in range(START_LOOKS_MAX):
+        for _ in range(START_POLLS_MAX):
             await asyncio.sleep(0.1)
             with suppress(Rejected, Unavailable):
                 found = await RpcClient(session, self.watched).call("qp_getCluster")
@@ -112,20 +114,24 @@ class VirtualCluster:
 
 
 async def scrape(session: aiohttp.ClientSession, url: str) -> dict[str, float]:
-    """The totals among the cluster's metrics, from one gateway."""
+    """Return the totals among the metrics of the gateway at `url`."""
     async with session.get(f"{url}/metrics") as answer:
         answer.raise_for_status()
         return totals_of(await answer.text())
 
 
 def totals_of(exposition: str) -> dict[str, float]:
-    """The counters, and the sums and counts of the histograms, without the labels of processes and shards."""
+    """Return the counters, and the sums and counts of the histograms, without the labels of processes and shards."""
     totals = defaultdict[str, float](float)
     for line in exposition.splitlines():
         series, _, value = line.rpartition(" ")
         name, _, labels = series.removesuffix("}").partition("{")
         if name.startswith("quarkparsec_") and name.endswith(("_total", "_sum", "_count")):
-            kept = [label for label in labels.split(",") if not label.startswith(("process=", "shard="))]
+            kept = [
+                label
+                for label in labels.split(",")
+                if not label.startswith(("process=", "shard="))
+            ]
             totals[" ".join([name, *kept]).strip()] += float(value)
     return dict(totals)
 
@@ -146,7 +152,8 @@ def _write_files(folder: Path, genesis: bytes, slaves: int, replicas: int, sourc
         "masters": [place(name="master-0")],
         "slaves": [place(name=f"slave-{number}") for number in range(slaves)],
         "gateways": [
-            place(name=f"gateway-{number}", admin=place(), page=False) for number in range(slaves + 2)
+            place(name=f"gateway-{number}", admin=place(), page=False)
+            for number in range(slaves + 2)
         ],
     }
     files = {

@@ -1,7 +1,7 @@
 """The warm-up of a virtual cluster, which lasts until the node has spread the contracts that it chooses.
 
 A minute of 16 busy slaves takes the model many minutes. So the master decides after a few seconds, and the clients
-rest while slots or shards move.
+pause while slots or shards move.
 """
 
 from __future__ import annotations
@@ -19,15 +19,15 @@ from cluster.access.rpc_client import RpcClient
 DECISION_MS: Final = 3_000
 GROWING_DECISION_MS: Final = 15_000
 """Long enough to count the rate between two splits."""
-LOOK_S: Final = 0.25
+POLL_S: Final = 0.25
 SETTLING_BLOCKS: Final = 4
-"""After a rest, the backlog and the caches need a few blocks."""
+"""After a pause, the backlog and the caches need a few blocks."""
 UNDECIDED_BLOCKS_MAX: Final = 16
-"""The warm-up ends after so many further blocks if a contract is only a candidate now and then."""
+"""The warm-up ends after this many further blocks if a contract is only a candidate now and then."""
 
 
-class Warming:
-    """Watches what the node spreads, and says when the blocks begin to count."""
+class WarmUp:
+    """Monitors which contracts the node spreads, and determines the block at which the warm-up ends."""
 
     def __init__(self, flood: Flood, setting: Setting) -> None:
         self.blocks = setting.warm
@@ -55,19 +55,19 @@ class Warming:
             )
             self.unsettled_s = time.monotonic() if current or candidates else self.unsettled_s
             self.spread.update([current["contract"]] if current else [])
-            spreads = bool(current or (flood.is_resting and candidates))
+            spreads = bool(current or (flood.is_paused and candidates))
             if self._setting.joining:
-                flood.rest(self._setting.is_hurried and (spreads or _is_rearranging(view)))
+                flood.set_paused(self._setting.is_hurried and (spreads or _is_rearranging(view)))
             elif seen < self.blocks:
-                flood.rest(spreads)
+                flood.set_paused(spreads)
                 if spreads:
                     least = self.blocks = max(self.blocks, seen + SETTLING_BLOCKS)
                 elif candidates:
                     self.blocks = max(self.blocks, min(seen + 3, least + UNDECIDED_BLOCKS_MAX))
-            await asyncio.sleep(LOOK_S)
+            await asyncio.sleep(POLL_S)
 
 
 def _is_rearranging(view: dict[str, Any]) -> bool:
-    """Whether a split is still being swept, or two shards still share a slave."""
+    """Return whether garbage collection after a split still runs, or two shards still share a slave."""
     leaders = {shard["slave"] for shard in view["shards"]}
     return int(view["sweptPercent"], 16) < 100 or len(leaders) < len(view["shards"])

@@ -1,6 +1,6 @@
 """The loads that only benchmarks send. The ordinary ones are those of the load test.
 
-hot_spots, payouts         transactions that want the same accounts or slots
+hot_spots, payouts         transactions that contend for the same accounts or slots
 one_token                  transfers of a token that senders of other shards use
 uniswap, uniswap_code      swaps with Uniswap's own contracts
 separate_pairs, safes      independent children of one factory

@@ -59,7 +59,10 @@ def last_address(text: str) -> Recipient:
 
 
 def assign(stage: Stage, contracts: Sequence[_Used], *, anywhere: bool) -> dict[Recipient, _Used]:
-    """The contract that each sender uses: one of its own shard, or any. The shards have the contracts in turn."""
+    """Return the contract that each sender uses: one of its own shard, or any.
+
+    The shards have the contracts in turn.
+    """
     shared, count = cycle(contracts), len(stage.funders)
     turns = {
         shard_id: shared if anywhere else cycle(contracts[index::count] or contracts)

@@ -68,5 +68,5 @@ class Duel(Workload):
 
 
 def always(action: Action) -> Script:
-    """A script that repeats one action."""
+    """Return a script that repeats `action`."""
     return lambda *_: action

@@ -70,5 +70,5 @@ class OneToken(Workload):
 
 
 def issue_spread(holders: Sequence[Recipient]) -> Contract:
-    """The token in Solidity, spread over all shards."""
+    """Return the token in Solidity, spread over all shards."""
     return issue(holders)._replace(listed=(SPREAD_ADDRESS,))

@@ -3,6 +3,9 @@
 Two shards have a till contract each. The senders on the first of these shards call the second till; all others call
 the first. So every call goes to another shard. A share of the calls to the first till pays money to an account on its
 shard. That account is locked by a call of its own, so the two calls conflict.
+
+A till counts its calls in its only slot. Called with a recipient as a word, it also sends that recipient a wei, and
+reverts if it has none.
 """
 
 from __future__ import annotations
@@ -40,7 +43,7 @@ CALL_GAS: Final = 90_000
 """21,000; 22,100 for a slot that was zero; 36,600 for a payout to somebody new; and its data."""
 
 PAYOUT: Final = 1
-"""Wei."""
+"""The wei that a till pays out."""
 
 
 @dataclass(frozen=True)
@@ -73,12 +76,6 @@ class Payouts(Workload):
         return call
 
 
-# A contract that counts its calls and pays out what they brought: all that a remote call needs to meet others.
-#
-# Called without data it adds one to its only slot. Called with a recipient, as a word, it also sends that one
-# a wei, and fails if it hasn't got it.
-
-
 def payout_call(payee: Recipient) -> bytes:
-    """Calldata that has a wei sent to `payee`."""
+    """Return calldata that makes a till send a wei to `payee`."""
     return payee.rjust(32, b"\0")

@@ -84,18 +84,18 @@ class Safes(Workload):
 
 
 def creation_codes() -> tuple[bytes, bytes]:
-    """The singleton's code, which all Safes run, and the factory's."""
+    """Return the singleton's code, which all Safes run, and the factory's."""
     return code_of("Safe.sol/Safe"), code_of("proxies/SafeProxyFactory.sol/SafeProxyFactory")
 
 
 def opening(singleton: Recipient, owner: Recipient) -> bytes:
-    """Calldata for the factory, which creates a Safe with this one owner."""
+    """Return calldata for the factory, which creates a Safe with this one owner."""
     head = calldata("createProxyWithNonce(address,bytes,uint256)", singleton, 3 * 32, 0)
     return head + _sized(_setup(owner))
 
 
 def address_of(factory: Recipient, singleton: Recipient, owner: Recipient) -> Recipient:
-    """The Safe that `opening` creates."""
+    """Return the Safe that `opening` creates."""
     salt = int.from_bytes(keccak(words(keccak(_setup(owner)), 0)))
     code = code_of("proxies/SafeProxy.sol/SafeProxy") + words(singleton)
     return create2_address(factory, salt, code)
@@ -109,7 +109,10 @@ def _setup(owner: Recipient) -> bytes:
 
 
 def execution(owner: Recipient, to: Recipient, value: int, call: bytes = b"") -> bytes:
-    """Calldata that a Safe's owner sends. Given no gas limit and no gas price, the Safe reverts if its call fails."""
+    """Return calldata that a Safe's owner sends.
+
+    Given no gas limit and no gas price, the Safe reverts if its call fails.
+    """
     signature = "execTransaction(address,uint256,bytes,uint8,uint256,uint256,uint256,address,address,bytes)"
     data_offset, content = 10 * 32, _sized(call)
     signatures_offset = data_offset + len(content)
@@ -123,7 +126,7 @@ def _sized(content: bytes) -> bytes:
 
 @cache
 def code_of(name: str) -> bytes:
-    """The creation code of one of Safe's contracts."""
+    """Return the creation code of one of Safe's contracts."""
     archive = packed(
         PACKAGE, without_npm="Safe's contracts come from npm; install Node.js with npm"
     )

@@ -67,7 +67,7 @@ class SeparatePairs(UniswapV2):
         await _open(stage, factory, pairs, minters)
         coins_of = assign(stage, pairs, anywhere=self.anywhere)
         allowing = calldata("approve(address,uint256)", router, UNLIMITED)
-        steps = _giving(coins_of, HOLDING, minters)
+        steps = _transfer_steps(coins_of, HOLDING, minters)
         for trader in stage.senders:
             for coin in coins_of[trader.recipient]:
                 steps += calls_of(trader, coin, COIN_CALL_GAS, [allowing])
@@ -80,7 +80,10 @@ class SeparatePairs(UniswapV2):
         return self._swapping(self.router, self.coins_of[population.sender], population.sender)
 
     def _places(self, shards: int) -> list[int]:
-        """The shard of each coin, pair by pair. Scattered pairs of one shard reach into different other ones."""
+        """Return the shard of each coin, pair by pair.
+
+        Scattered pairs of one shard reach into different other ones.
+        """
         places = []
         for pair in range(self.pairs):
             distance = 1 + pair // shards % max(1, shards - 1) if self.scattered else 0
@@ -104,7 +107,9 @@ async def _open(
     created = [
         last_address(receipt["logs"][0]["data"][:-64]) for receipt in await stage.carry_out(steps)
     ]
-    await stage.carry_out(_giving(dict(zip(created, pairs, strict=True)), LIQUIDITY, minters))
+    await stage.carry_out(
+        _transfer_steps(dict(zip(created, pairs, strict=True)), LIQUIDITY, minters)
+    )
     await stage.carry_out(
         [
             (owner, Action(pair, LIQUIDITY_GAS, call=calldata("mint(address)", owner.recipient)))
@@ -113,7 +118,7 @@ async def _open(
     )
 
 
-def _giving(
+def _transfer_steps(
     wanted: Mapping[Recipient, Sequence[Recipient]],
     amount: int,
     minters: Mapping[Recipient, Wallet],

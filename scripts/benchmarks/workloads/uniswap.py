@@ -53,7 +53,7 @@ LIQUIDITY_GAS: Final = 900_000
 
 
 class Owners(NamedTuple):
-    """Who creates which contracts."""
+    """The creators of the four kinds of contracts."""
 
     router: Wallet
     factory: Wallet
@@ -76,7 +76,7 @@ class Uniswap(Workload):
     deployers: int = 1
     pairs: int = 1
     market: Market | None = None
-    """Known after the set-up."""
+    """The deployed contracts; None before the set-up."""
 
     gas_limit = 220_000
     set_up_calls = 2
@@ -98,7 +98,7 @@ class Uniswap(Workload):
         placed = {router: owners.router, factory: owners.factory}
         placed |= dict(zip((hub, *coins), minters, strict=True))
         await check_places(stage, placed)
-        await stage.carry_out(_handing_out(stage, owners, market, lender))
+        await stage.carry_out(_distribution_steps(stage, owners, market, lender))
         await self._open_pairs(stage, owners, market, factory, lender)
         return replace(self, market=market)
 
@@ -128,7 +128,7 @@ class Uniswap(Workload):
 
     @abstractmethod
     def _swap_call(self, sold: Recipient, bought: Recipient, amount: int, to: Recipient) -> bytes:
-        """Calldata for the router."""
+        """Return calldata for the router."""
 
 
 class UniswapV2(Uniswap):
@@ -156,19 +156,19 @@ class UniswapV2(Uniswap):
         return swap_on_v2(sold, bought, amount, to)
 
 
-def adding_liquidity(one: Recipient, other: Recipient, owner: Wallet) -> bytes:
-    """Calldata for the router of v2, which fills a pair with the owner's coins."""
+def adding_liquidity(first: Recipient, second: Recipient, owner: Wallet) -> bytes:
+    """Return calldata for the router of v2, which fills a pair with the owner's coins."""
     signature = "addLiquidity(address,address,uint256,uint256,uint256,uint256,address,uint256)"
-    return calldata(signature, one, other, *_deposit(owner))
+    return calldata(signature, first, second, *_deposit(owner))
 
 
 def swap_on_v2(sold: Recipient, bought: Recipient, amount: int, to: Recipient) -> bytes:
-    """Calldata for the router of v2, which swaps on one pair."""
+    """Return calldata for the router of v2, which swaps on one pair."""
     return swap_along((sold, bought), amount, to)
 
 
 def swap_along(path: Sequence[Recipient], amount: int, to: Recipient) -> bytes:
-    """Calldata for the router of v2, which swaps each token of the path for the next."""
+    """Return calldata for the router of v2, which swaps each token of the path for the next."""
     signature = "swapExactTokensForTokens(uint256,uint256,address[],address,uint256)"
     path_offset = 5 * 32
     return calldata(signature, amount, 1, path_offset, to, UNLIMITED, len(path), *path)
@@ -212,8 +212,10 @@ class UniswapV3(Uniswap):
         return calldata(signature, sold, bought, POOL_FEE, to, UNLIMITED, amount, 1, 0)
 
 
-def _handing_out(stage: Stage, owners: Owners, market: Market, lender: Recipient) -> list[Step]:
-    """The steps that give everybody coins, and let the exchange take them."""
+def _distribution_steps(
+    stage: Stage, owners: Owners, market: Market, lender: Recipient
+) -> list[Step]:
+    """Return the steps that give everybody coins, and let the exchange take them."""
     holdings = [
         (owners.router, coin, SUPPLY // 100, lender) for coin in (market.hub, *market.coins)
     ]
@@ -231,10 +233,10 @@ def _handing_out(stage: Stage, owners: Owners, market: Market, lender: Recipient
 
 
 def _coin_of(sender: Recipient, market: Market) -> Recipient:
-    """The first bytes of an address say nothing about its shard, so each pair has senders everywhere."""
+    """Choose the coin of `sender` by bytes that don't determine its shard, so each pair has senders everywhere."""
     return market.coins[int.from_bytes(sender[:4]) % len(market.coins)]
 
 
 def _deposit(owner: Wallet) -> tuple[int | bytes, ...]:
-    """The arguments with which both versions take liquidity: two amounts, two minimums, owner and deadline."""
+    """Return the arguments with which both versions take liquidity: two amounts, two minimums, owner and deadline."""
     return LIQUIDITY, LIQUIDITY, 0, 0, owner.recipient, UNLIMITED

@@ -24,14 +24,17 @@ def install_uniswap() -> None:
 
 @cache
 def creation_code(package: str, name: str) -> bytes:
-    """The code of a contract in a package, which is fetched if it is missing. Raises Unavailable."""
+    """Return the code of a contract in a package, which is fetched if it is missing. Raises Unavailable."""
     folder = "build" if package.startswith("v2") else f"artifacts/contracts/{name}.sol"
     return bytecode_in(_archive(package), f"{folder}/{name}.json")
 
 
 @cache
 def deployed_v2(package: str, name: str) -> Any:
-    """solc's `deployedBytecode` of a contract of v2: its code, and where its immutables are. Raises Unavailable."""
+    """Return solc's `deployedBytecode` of a contract of v2: its code, and where its immutables are.
+
+    Raises Unavailable.
+    """
     return artifact_in(_archive(package), f"build/{name}.json")["evm"]["deployedBytecode"]
 
 

@@ -20,7 +20,7 @@ def results_of(command: str, folder: Path) -> Any:
     """What it has saved."""
     path = folder / "results.json"
     # Tests don't look at times, so they needn't wait for a cluster to rest.
-    with patch.object(LocalCluster, "wait_until_at_rest"):
+    with patch.object(LocalCluster, "wait_until_idle"):
         done = CliRunner().invoke(main, f"{command} --json '{path}'", catch_exceptions=False)
     assert done.exit_code == 0, done.output
     return orjson.loads(path.read_bytes())
@@ -30,7 +30,7 @@ def results_of(command: str, folder: Path) -> Any:
 def one_cluster(module: str) -> Iterator[None]:
     """Let a benchmark use the same real cluster whenever it would start another one."""
     with (
-        running_cluster(4, 2, at_rest=False) as local,
+        running_cluster(4, 2, wait_for_idle=False) as local,
         patch(f"{module}.running_cluster", lambda *_: nullcontext(local)),
     ):
         yield

@@ -81,6 +81,6 @@ def test_a_baseline_runs_the_code_and_the_devnet_of_its_commit() -> None:
             file.write('RELEASE = "9.8.7"\n')
         devnet = code / "genesis" / "devnet.json"
         devnet.write_text(json.dumps(json.loads(devnet.read_text()) | {"chain_id": 987}))
-        with running_cluster(2, 1, code=code, at_rest=False) as local:
+        with running_cluster(2, 1, code=code, wait_for_idle=False) as local:
             assert local.call("eth_chainId") == hex(987)
             assert "9.8.7" in local.call("web3_clientVersion")

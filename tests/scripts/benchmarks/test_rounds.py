@@ -1,6 +1,6 @@
 """The figures of several rounds become one."""
 
-from benchmarks.rounds import in_turn, middle, ratio, summary
+from benchmarks.rounds import interleave, middle, ratio, summary
 
 
 def test_a_median_has_its_range_unless_all_rounds_agree():
@@ -18,7 +18,8 @@ def test_a_ratio_of_one_round_has_no_error():
 
 
 def test_several_rounds_begin_with_a_warm_up_and_change_their_direction():
-    assert list(in_turn("ab", 1)) == [("a", True), ("b", True)]
+    assert list(interleave("ab", 1)) == [("a", True), ("b", True)]
     assert (
-        "".join(case.upper() if counts else case for case, counts in in_turn("ab", 3)) == "aABBAAB"
+        "".join(case.upper() if counts else case for case, counts in interleave("ab", 3))
+        == "aABBAAB"
     )

@@ -49,13 +49,13 @@ async def _follow(world: World, folder: Path, slaves: int, counted: range) -> Ca
     genesis = (folder / "genesis.json").read_bytes()
     producer = VirtualCluster(world, folder, genesis, slaves)
     async with aiohttp.ClientSession() as session:
-        await producer.until_ready(session)
+        await producer.wait_until_ready(session)
         await asyncio.sleep(SETTLING_S)
         (own := folder / "follower").mkdir()
         follower = VirtualCluster(world, own, genesis, slaves, source=producer.urls[0])
         # From the start, because the follower would otherwise have fetched its first ranges in no time.
         world.is_timed = True
-        await follower.until_ready(session)
+        await follower.wait_until_ready(session)
         client = RpcClient(session, follower.watched)
         first = await _mark(client, counted[0] - 1, producer, follower)
         last = await _mark(client, counted[-1], producer, follower)
@@ -85,11 +85,11 @@ async def _mark(client: RpcClient, number: int, *clusters: VirtualCluster) -> _M
         if latest > head:
             head, since_s = latest, time.monotonic()
         elif time.monotonic() > since_s + STALL_S:
-            raise Unavailable(f"the follower has stayed at block {head} for {STALL_S} s")
+            raise Unavailable(f"the follower is stuck at block {head} for {STALL_S} s")
         await asyncio.sleep(POLL_S * min(number - latest, POLL_FACTOR_MAX))
     if latest > number:
         raise Unavailable(
-            f"the follower has passed block {number} unseen; raise --warm or --backlog"
+            f"the follower passed block {number} between two polls; raise --warm or --backlog"
         )
     kinds = [processes for cluster in clusters for processes in cluster.processes.values()]
     return _Mark(time.monotonic(), {process: process.busy_s for kind in kinds for process in kind})

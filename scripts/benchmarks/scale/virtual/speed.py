@@ -1,4 +1,8 @@
-"""Measures how fast this machine is at the moment. The speed of a shared one changes within seconds."""
+"""The model's cost constants, and a meter of this machine's present speed, which can change within seconds.
+
+The constants are the costs of operations that the model replaces, in seconds of the reference core. Their CPU times
+were measured over loopback.
+"""
 
 from __future__ import annotations
 
@@ -16,13 +20,13 @@ STEPS, WARMING_STEPS = 400, 60
 WRITE_S: Final = 12e-6
 READ_S: Final = 8e-6
 BYTE_S: Final = 1e-9
-"""At each end of a connection."""
+"""The cost of a byte at each end of a connection."""
 WAKE_S: Final = 5e-6
-"""For a process that was asleep."""
+"""The cost of waking a sleeping process."""
 JOB_S: Final = 40e-6
-"""The way to a thread and back."""
+"""The cost of handing a job to a thread, and its result back."""
 RECOVERY_S: Final = 63e-6
-"""Finding the key of a signature."""
+"""The cost of recovering a signature's public key."""
 SYNC_S: Final = 100e-6
 COLLECTION_S: Final = 35e-3
 """A collection of the garbage collector's youngest generation, in a busy slave."""
@@ -33,21 +37,21 @@ BYTES_PER_S: Final = 1.25e9
 CLIENT_DELAY_S: Final = 50e-6
 
 
-class Speedometer:
+class SpeedMeter:
     """Compares this core with the reference core."""
 
     def __init__(self) -> None:
         self._recent_s: Final = deque[float](maxlen=3)
 
     def measure(self) -> float:
-        """The seconds of the reference core for one of this core."""
+        """Return how many seconds the reference core needs for one second of this core's work."""
         _fixed_work_s(WARMING_STEPS)
         self._recent_s.append(_fixed_work_s(STEPS))
         return REFERENCE_S / median_high(self._recent_s)
 
 
 def _fixed_work_s(steps: int) -> float:
-    """The time of a mixture of allocation, lookups and hashing."""
+    """Run a mixture of allocation, lookups and hashing, and return its CPU time."""
     was_collecting, began_s = gc.isenabled(), thread_time()
     gc.disable()
     table: dict[bytes, list[tuple[bytes, int] | int]] = {}
@@ -61,6 +65,3 @@ def _fixed_work_s(steps: int) -> float:
     if was_collecting:
         gc.enable()
     return took_s
-
-
-# What the stand-ins cost, in seconds of the reference core (speed.py). CPU times were measured over loopback.

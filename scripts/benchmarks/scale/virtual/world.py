@@ -23,7 +23,7 @@ from types import FrameType, SimpleNamespace
 from typing import Any, Final, TypeVar, cast
 
 from benchmarks.scale.virtual import speed
-from benchmarks.scale.virtual.speed import Speedometer
+from benchmarks.scale.virtual.speed import SpeedMeter
 
 CALIBRATION_S: Final = 0.012
 """The CPU time between two measurements of the machine's speed."""
@@ -53,14 +53,14 @@ class World:
         self.job: Job | None = None
         """The thread's work that is running, if it isn't the event loop's."""
         self.listeners: Final[dict[int, tuple[VirtualProcess, Callable[[], Any]]]] = {}
-        """By port: who listens, and what makes the protocol of a connection."""
+        """By port: the listening process, and its protocol factory."""
         self.order: Final = itertools.count()
         """Breaks ties between equal times."""
         self.errors: Final[list[str]] = []
-        """What no callback or task has caught. The first one ends the run."""
+        """The exceptions that no callback or task has caught. The first one ends the run."""
         self._cpu_time: Final = cpu_time
         self._queue: Final[list[tuple[float, int, VirtualProcess]]] = []
-        self._speedometer: Final = Speedometer()
+        self._speed_meter: Final = SpeedMeter()
         self._speed = 1.0
         self._base_s = 1_000.0
         """The virtual time when the CPU time was `_began_s`, and what has been charged since."""
@@ -79,13 +79,13 @@ class World:
         return self.process
 
     def now(self) -> float:
-        """The clock of the running piece."""
+        """Return the virtual time of the running piece of work."""
         if not self._is_running:
             return self._base_s
         return self._base_s + (self._cpu_time() - self._began_s) * self._speed
 
     def charge(self, seconds: float) -> None:
-        """Count CPU time that a stand-in has saved."""
+        """Count CPU time for an operation that the model skips."""
         if self._is_running:
             self._base_s += seconds
 
@@ -136,7 +136,7 @@ class World:
         return until.result()
 
     def scale_to_reference_core(self) -> None:
-        """From now on, convert CPU times into those of the reference core. This takes the signal SIGPROF."""
+        """Convert CPU times into those of the reference core from now on. This uses the signal SIGPROF."""
         signal.signal(signal.SIGPROF, self._calibrate)
         signal.setitimer(signal.ITIMER_PROF, CALIBRATION_S, CALIBRATION_S)
 
@@ -144,15 +144,12 @@ class World:
         """Measure the speed off the clock. It may interrupt any work, except this module's arithmetic."""
         if self.is_timed and frame is not None and frame.f_globals is not globals():
             self._base_s = self.now()
-            self._speed = self._speedometer.measure()
+            self._speed = self._speed_meter.measure()
             self._began_s = self._cpu_time()
 
 
-# A virtual process: an event loop with a core. The loop has priority, and its threads share the rest evenly.
-
-
 class Callback:
-    """Stands in for asyncio's handles."""
+    """Replaces asyncio's handles."""
 
     __slots__ = ("_at_s", "arguments", "context", "function")
 
@@ -179,7 +176,10 @@ class Callback:
 
 
 class VirtualProcess:
-    """As much of an event loop as the node and aiohttp use."""
+    """An event loop with a core, with as much of asyncio's interface as the node and aiohttp use.
+
+    The loop has priority on the core, and the process's threads share the rest evenly.
+    """
 
     def __init__(self, world: World, name: str, *, is_free: bool = False) -> None:
         self.world: Final = world
@@ -209,16 +209,16 @@ class VirtualProcess:
         return task
 
     def deliver(self, at_s: float, on_arrival: Callable[[], None]) -> None:
-        """Something comes from the network."""
+        """Schedule `on_arrival` for data that arrives from the network at `at_s`."""
         heappush(self._arrivals, (at_s, next(self.world.order), on_arrival))
         self._wake_at(at_s)
 
-    def look_at(self, pool: VirtualPool) -> None:
+    def schedule_pool(self, pool: VirtualPool) -> None:
         """Start the jobs of a pool after this step."""
         self._pools[pool] = None
 
     def step(self, at_s: float) -> None:
-        """One pass of the event loop."""
+        """Run one pass of the event loop."""
         world, was_asleep = self.world, at_s > self._clock_s and not self._jobs
         world.process, self.due_s = self, math.inf
         asyncio._set_running_loop(self._loop)
@@ -268,7 +268,7 @@ class VirtualProcess:
 
     def _end_job(self, job: Job) -> None:
         self._ready.extend(job.posted)
-        self.look_at(job.pool)
+        self.schedule_pool(job.pool)
         job.end()
 
     def _next_event_s(self) -> float:
@@ -354,7 +354,7 @@ class VirtualProcess:
         return SimpleNamespace(sockets=[bound], close=lambda: listeners.pop(port, None))
 
     async def sock_connect(self, unused: socket.socket, address: tuple[str, int]) -> None:
-        """aiohttp makes its sockets itself. They are never connected."""
+        """Remember the port for aiohttp's own socket, which is never really connected."""
         self._dialled[unused] = address[1]
 
     async def create_connection(
@@ -374,11 +374,8 @@ class VirtualProcess:
         return connect(self, protocol, port), protocol
 
 
-# Thread pools. A job runs at once, but its results are held back until its process's core has had time for it.
-
-
 class Job:
-    """Work for a thread."""
+    """Work for a thread. It runs at once, but its results are held back until the core has had time for it."""
 
     def __init__(self, pool: VirtualPool, work: Callable[[], object]) -> None:
         self.pool: Final = pool
@@ -386,27 +383,27 @@ class Job:
         self.left_s = 0.0
         """The CPU time that it has yet to get."""
         self.wait_s = 0.0
-        """For the disk, after that."""
+        """The time that the job then waits for the disk."""
         self.posted: Final[list[Callback]] = []
-        """What it has handed to the event loop."""
+        """The callbacks that the job has handed to the event loop."""
         self._work: Final = work
-        self._tell: Callable[[], None] = lambda: None
+        self._complete_future: Callable[[], None] = lambda: None
 
     def run(self) -> None:
         """Do the work, and keep its outcome."""
         try:
-            self._tell = partial(self.future.set_result, self._work())
+            self._complete_future = partial(self.future.set_result, self._work())
         except Exception as error:  # noqa: BLE001 - whoever has submitted the work gets it
-            self._tell = partial(self.future.set_exception, error)
+            self._complete_future = partial(self.future.set_exception, error)
 
     def end(self) -> None:
-        """Free the thread, and tell the outcome."""
+        """Free the thread, and complete the future."""
         self.pool.idle_threads += 1
-        self._tell()
+        self._complete_future()
 
 
 class VirtualPool(Executor):
-    """Stands in for ThreadPoolExecutor."""
+    """Replaces ThreadPoolExecutor."""
 
     def __init__(self, world: World, max_workers: int = 4, thread_name_prefix: str = "") -> None:
         self.idle_threads = max_workers
@@ -417,11 +414,11 @@ class VirtualPool(Executor):
         self._world.charge(speed.JOB_S)
         job = Job(self, partial(work, *given, **named))
         self._waiting.append(job)
-        self._world.running.look_at(self)
+        self._world.running.schedule_pool(self)
         return job.future
 
     def take_jobs(self) -> Iterator[Job]:
-        """The jobs for which threads are idle."""
+        """Yield the queued jobs for which threads are idle, and occupy those threads."""
         while self.idle_threads and self._waiting:
             job = self._waiting.popleft()
             if job.future.set_running_or_notify_cancel():
@@ -429,13 +426,10 @@ class VirtualPool(Executor):
                 yield job
 
 
-# Connections between virtual processes. They have a delay and the sender's bandwidth, but no window and no loss.
-
-
 def connect(client: VirtualProcess, protocol: Any, port: int) -> VirtualTransport:
-    """The client's end of a new connection. Raises ConnectionRefusedError."""
+    """Open a connection to `port`, and return the client's end. Raises ConnectionRefusedError."""
     if port not in client.world.listeners:
-        raise ConnectionRefusedError(f"nobody listens at port {port}")
+        raise ConnectionRefusedError(f"no process listens on port {port}")
     server, make_protocol = client.world.listeners[port]
     here, there = VirtualTransport(client), VirtualTransport(server)
     here.peer, there.peer = there, here
@@ -445,7 +439,7 @@ def connect(client: VirtualProcess, protocol: Any, port: int) -> VirtualTranspor
 
 
 class VirtualTransport(asyncio.Transport):
-    """One end of a connection."""
+    """One end of a connection, which has a delay and the sender's bandwidth, but no window and no loss."""
 
     peer: VirtualTransport
 
@@ -462,7 +456,7 @@ class VirtualTransport(asyncio.Transport):
         protocol.connection_made(self)
 
     def send(self, size: int, on_arrival: Callable[[], None]) -> None:
-        """Let so many bytes travel to the peer, after all earlier ones."""
+        """Send `size` bytes to the peer, after all earlier ones, and call `on_arrival` when they arrive."""
         own, other = self.process, self.peer.process
         left_s = own.world.now()
         if not own.is_free:
@@ -492,13 +486,13 @@ class VirtualTransport(asyncio.Transport):
         rest = memoryview(b"".join(self._unread))
         self._unread.clear()
         while rest and not (self._is_paused or self._is_closed):
-            rest = rest[self._pass_on(rest) :]
+            rest = rest[self._deliver(rest) :]
         if rest and not self._is_closed:
             self._unread.append(bytes(rest))
         elif self._has_ended:
             self.close()
 
-    def _pass_on(self, data: memoryview) -> int:
+    def _deliver(self, data: memoryview) -> int:
         """Give the protocol one read's worth, and return how much that was."""
         protocol = self._protocol
         is_buffered = isinstance(protocol, asyncio.BufferedProtocol)
@@ -542,4 +536,4 @@ class VirtualTransport(asyncio.Transport):
         return 0
 
     def set_write_buffer_limits(self, high: int | None = None, low: int | None = None) -> None:
-        """Writes never wait."""
+        """Do nothing, because writes never block."""

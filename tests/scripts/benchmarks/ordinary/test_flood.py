@@ -21,7 +21,7 @@ from quarkparsec.errors import Rejected
 
 def sendable(flood):
     hashes = []
-    while flood.has_room():
+    while flood.can_send():
         hashes += [data(each.hash) for each in flood.take_batch()]
     return hashes
 
@@ -32,16 +32,16 @@ def test_the_slowest_kind_sets_the_pace():
     flood = Flood(unsent, shares, backlog=400)
     hashes = sendable(flood)
     assert len(hashes) == 400
-    flood.note_block(hashes[::2])
+    flood.record_block(hashes[::2])
     assert sendable(flood) == []
-    flood.note_block(hashes[1:200:2])
+    flood.record_block(hashes[1:200:2])
     assert len(sendable(flood)) == 200
 
 
 def test_a_batch_that_lacks_a_kind_is_not_the_last():
     unsent = ((Kind.PAYMENT, Signed(b"", each.to_bytes(32))) for each in count())
     flood = Flood(unsent, {Kind.PAYMENT: 0.9, Kind.HOT_PAIR: 0.1}, backlog=3)
-    flood.note_block(sendable(flood))
+    flood.record_block(sendable(flood))
     assert len(sendable(flood)) == 3
 
 
@@ -82,7 +82,7 @@ def _without_code(allocation, address, _code, _real=Allocation._add_contract, **
 )
 def test_transfers_that_move_nothing_are_not_counted_as_a_rate(monkeypatch, method, instead):
     monkeypatch.setattr(Allocation, method, instead)
-    monkeypatch.setattr(LocalCluster, "wait_until_at_rest", lambda _: None)
+    monkeypatch.setattr(LocalCluster, "wait_until_idle", lambda _: None)
     signed = SignedLoad(Traffic(LOADS["plain-token"], 1, addresses(40)), count=40, backlog=10)
     with (
         signed.on_cluster(shards=1, slaves=1) as run,

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from copy import deepcopy
 from typing import Any, Final
 
-from benchmarks.replication.recovery import is_whole, leading_master, shard_leader, whole_host
+from benchmarks.replication.recovery import is_healthy, leading_master, shard_leader, whole_host
 
 SLAVES: Final = ("slave-0", "slave-1", "slave-2")
 VIEW: Final[dict[str, Any]] = {
@@ -40,7 +40,7 @@ def test_a_host_has_the_leading_master_and_a_shard_that_must_go_on() -> None:
 
 
 def test_a_round_waits_until_everybody_works_and_the_first_replicas_lead() -> None:
-    assert is_whole(VIEW)
+    assert is_healthy(VIEW)
     changes: tuple[Callable[[dict[str, Any]], object], ...] = (
         lambda view: view.update(trouble="stopped"),
         lambda view: view["processes"][1].update(awaySince="0x1"),
@@ -50,4 +50,4 @@ def test_a_round_waits_until_everybody_works_and_the_first_replicas_lead() -> No
     for change in changes:
         broken = deepcopy(VIEW)
         change(broken)
-        assert not is_whole(broken)
+        assert not is_healthy(broken)

@@ -7,19 +7,19 @@ from itertools import accumulate
 
 import pytest
 from benchmarks.reshard.measuring import SETTLING_BLOCKS, split_gaps
-from benchmarks.reshard.watching import Heard
+from benchmarks.reshard.watching import BlockArrival
 
 from quarkparsec.errors import Unavailable
 
 
 def heard(
     normal: Sequence[int], sweep: Sequence[int], after: Sequence[int], transactions: int = 0
-) -> list[Heard]:
+) -> list[BlockArrival]:
     """Root blocks with these intervals in milliseconds. The last normal one splits the shards."""
     times = [each / 1_000 for each in accumulate((0, *normal, *sweep, *after))]
     split, swept = len(normal), len(normal) + len(sweep)
     return [
-        Heard(at, 8 if index >= split else 4, not split <= index < swept, transactions)
+        BlockArrival(at, 8 if index >= split else 4, not split <= index < swept, transactions)
         for index, at in enumerate(times)
     ]
 

@@ -25,7 +25,7 @@ pytestmark = [
 
 @pytest.fixture(scope="module")
 def local() -> Iterator[LocalCluster]:
-    with running_cluster(4, 2, at_rest=False) as running:
+    with running_cluster(4, 2, wait_for_idle=False) as running:
         yield running
 
 

@@ -1,6 +1,6 @@
-"""Puts a virtual world in the place of the real one, for the rest of this process's life.
+"""Monkeypatches clocks, threads, syncs and signatures with virtual ones, for the rest of this process's life.
 
-Only a few public names of the node are replaced: a fault of the model could hide behind each.
+Only a few public names of the node are replaced: an error of the model could hide behind each.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from benchmarks.scale.virtual import speed
 from benchmarks.scale.virtual.world import VirtualPool, World
 
 SIGNATURE_MARK: Final = b"\x2a\x5c\xa1\xe0"
-"""How s begins in a stand-in signature. Its r ends with the user's number, which is also the public key."""
+"""How s begins in a fake signature. Its r ends with the user's number, which is also the public key."""
 
 _callbacks: Final[list[Any]] = []
 """Keeps the functions alive that machine code calls."""
@@ -143,7 +143,7 @@ def _count_batches(runs: Counter[int]) -> None:
 
 
 def _core_meter(world: World) -> Callable[[], tuple[float, float]]:
-    """Measures the running slave's busy share, and the idle cores of a host that has one for each slave."""
+    """Return a meter of the running slave's busy share, and of the idle cores of a host with one for each slave."""
     readings: dict[object, tuple[float, float]] = {}
     shares: dict[object, float] = {}
 
@@ -158,7 +158,7 @@ def _core_meter(world: World) -> Callable[[], tuple[float, float]]:
 
 
 def _lru_cache_for_each_process(world: World) -> Callable[..., Any]:
-    """With shared caches, one process would decode a root block, and all others would get it for free."""
+    """Return an `lru_cache` with a cache for each virtual process. A shared one would save all but one the work."""
     real = functools.lru_cache
 
     def lru_cache(maxsize: Any = 128, typed: bool = False) -> Any:
