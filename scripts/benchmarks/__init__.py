@@ -7,6 +7,7 @@ ordinary       loads with random addresses and new users
 bursts         gives several nodes short parts of a load in turn
 cpu_time       clocks
 results        makes a command of a benchmark: tables, JSON, exit status
+tables         lays tables out for a terminal or a pipe
 charts         pictures
 rounds         the median and the range of a figure
 report         runs them in turn, and writes the figures of the manual

@@ -14,9 +14,9 @@ from typing import Any, Final, NamedTuple, TypeVar
 import click
 import orjson
 from rich.console import Console
-from rich.table import Table
 
 from benchmarks.options import json_option
+from benchmarks.tables import format_table
 from cluster.commands.loadtest.report import Latency, LoadReport
 from cluster.runtime import exit_status
 
@@ -34,16 +34,16 @@ class Figures(NamedTuple):
 
 
 class Results:
-    """What a benchmark has found so far."""
+    """A benchmark's results so far."""
 
     def __init__(self) -> None:
         self.saved: Final[dict[str, Any]] = {}
         """The results for the JSON file. A named tuple becomes an object, unless it has a method `as_json`."""
         self.tables: Final[list[Figures]] = []
         self.flaws: Final[list[str]] = []
-        """Why the figures mean nothing."""
+        """The errors that make the figures invalid."""
         self.misses: Final[list[str]] = []
-        """The goals that sound figures have missed."""
+        """The goals that valid figures have missed."""
 
     def show(self, title: str, headings: Sequence[str], rows: Iterable[Sequence[object]]) -> None:
         """Print a table. Numbers are rounded to whole ones."""
@@ -51,12 +51,8 @@ class Results:
             [cell if isinstance(cell, str) else f"{cell:,.0f}" for cell in row] for row in rows
         ]
         self.tables.append(Figures(title, headings, cells))
-        table = Table(title=title, title_justify="left", title_style="bold")
-        for index, heading in enumerate(headings):
-            table.add_column(heading, justify="right" if index else "left", overflow="fold")
-        for row in cells:
-            table.add_row(*row)
-        console.print(table)
+        console.print(f"\n{title}", style="bold", markup=False)
+        console.print(format_table(headings, cells, console.width), markup=False, soft_wrap=True)
 
     def show_columns(
         self,
@@ -110,14 +106,14 @@ def _save(path: Path, saved: Mapping[str, Any]) -> None:
 
 
 def describe_flaws(name: str, report: LoadReport) -> str:
-    """What went wrong in a load, with the node's own words."""
+    """Return a message that counts a load's failures, and quotes the node's errors."""
     lost = report.transactions - report.committed
     errors = "".join(f"; {count:,} × {words}" for words, count in report.errors.items())
     return f"{name}: {lost:,} not committed, {report.failed:,} failed, {report.wrong_nonces:,} wrong nonces{errors}"
 
 
 def percentiles(latency: Latency | None) -> str:
-    """The cell for a heading "p50 / p99, ms"."""
+    """Return the cell for a heading "p50 / p99, ms"."""
     if latency is None:
         return ""
     digits = 1 if latency.p50_ms < 10 else 0
@@ -125,7 +121,7 @@ def percentiles(latency: Latency | None) -> str:
 
 
 def describe_machine() -> dict[str, str]:
-    """When and where this is measured."""
+    """Return the date, and the facts about this machine."""
     path = Path("/proc/cpuinfo")
     lines = path.read_text().splitlines() if path.exists() else []
     names = [line.partition(":")[2].strip() for line in lines if line.startswith("model name")]
