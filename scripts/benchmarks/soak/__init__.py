@@ -1,11 +1,13 @@
 """Long runs at a fixed rate, to see whether anything grows or gets lost.
 
-visitors       the transactions and the reads
-ledger         what the visitors have been told, and whether it stays true
-samples        what the processes use, and whether that is flat
+visitors       the clients: their transactions and reads
+ledger         records the answers that the clients got, and checks that they stay true
+samples        the processes' memory and open files, and whether those are flat
 command        the run on one machine, with a split in its middle
-consortium     three hosts that produce, and three members
-faults         the seeded plan of kills, pauses and cuts
-proxy          spreads requests over the hosts, and asks another if one fails
+consortium     a producer on three hosts, three members, and a host for the restored backup
+disks          disk images that fill up, turn read-only or hang
+faults         the seeded plan of the faults of hosts and disks
+proxy          spreads requests over the hosts, and retries on another if one fails
+backup         monitors the continuous backup and its lag
 hosts_command  the run on those hosts, with those faults
 """

@@ -35,12 +35,12 @@ def soak(results: Results, seconds: int, rate: int, users: int, shards: int, sla
     with running_cluster(None, slaves, "--cache.size", CACHE_SIZE, genesis=genesis) as local:
         visitors = Visitors(partial(send_batch, local.url), Ledger(), traffic, rate)
         started, samples = local.processes, list[Sample]()
-        with visitors.ledger.taking_errors():
+        with visitors.ledger.recording_errors():
             uvloop.run(_run(local, visitors, seconds, shards, samples))
         show(results, visitors, samples)
         results.saved["soak"]["shards"] = len(local.call("qp_getCluster")["shards"])
         if local.processes != started:
-            results.flaws.append("a process was started again")
+            results.flaws.append("a process was restarted")
 
 
 async def _run(

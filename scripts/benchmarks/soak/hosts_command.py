@@ -1,4 +1,4 @@
-"""A mixed load with reads on three hosts with members, for hours, while one host after the other fails."""
+"""A mixed load with reads on three hosts with members, for hours, with a continuous backup and faults."""
 
 from __future__ import annotations
 
@@ -22,9 +22,19 @@ from benchmarks.options import count_option, shards_option
 from benchmarks.ordinary.keys import addresses
 from benchmarks.ordinary.loads import LOADS, Traffic
 from benchmarks.results import Results, benchmark, console
-from benchmarks.soak.consortium import HOSTS, KEPT_S, Consortium, ask, url_of
-from benchmarks.soak.faults import MEMBERS, PRODUCERS, Fault, Kind, plan
-from benchmarks.soak.ledger import Ledger
+from benchmarks.soak.backup import LAG_S_MAX, BackupMonitor
+from benchmarks.soak.consortium import HOSTS, KEPT_S, RESTORED, Consortium, ask, url_of
+from benchmarks.soak.faults import (
+    FAILING_WRITES,
+    MEMBERS,
+    PRODUCERS,
+    Fault,
+    Interval,
+    Kind,
+    overlaps,
+    plan,
+)
+from benchmarks.soak.ledger import Ledger, Receipt
 from benchmarks.soak.proxy import Proxy
 from benchmarks.soak.samples import PARTS, Processes, Sample, sample_for, show
 from benchmarks.soak.visitors import Visitors
@@ -38,12 +48,22 @@ MIN_EPOCH_MS: Final = 1_000
 
 
 class Outcome(NamedTuple):
-    """What a fault has meant for the clients."""
+    """The effect of a fault on the clients."""
 
     fault: Fault
     recovery_s: float
-    """From the fault's end until all hosts were well."""
+    """From the fault's end until all hosts were healthy."""
     longest_wait_s: float
+
+
+class BackupOutcome(NamedTuple):
+    """How the continuous backup has done. The lags are those that the cluster has reported."""
+
+    worst_lag_s: int
+    worst_lag_without_fault_s: int
+    full_backups: int
+    restored_receipts: int
+    """The receipts of the restored chain that were compared with the ledger: one of each block with transactions."""
 
 
 @benchmark("soak-hosts")
@@ -55,7 +75,9 @@ class Outcome(NamedTuple):
     "--period", 60, "seconds between two faults. A fault lasts up to half as long", least=2
 )
 @number_option("--seed", 1, "Chooses the faults.", 0, None)
-@click.option("--keep", type=UserPath(), help="A new folder that keeps the hosts' data and logs.")
+@click.option(
+    "--keep", type=UserPath(), help="A new folder that keeps the hosts' data, logs and backup."
+)
 def soak_hosts(
     results: Results,
     seconds: int,
@@ -66,10 +88,14 @@ def soak_hosts(
     seed: int,
     keep: Path | None,
 ) -> None:
-    """Send a mixed load with reads to three hosts with three members. Kill, pause and cut off one host at a time.
+    """Send a mixed load with reads to three hosts with three members, while one host at a time fails.
 
-    It fails if a transaction or a receipt is lost, if a host needs help, if the rate falls, or if memory or open
-    files grow. The hosts are network namespaces of this machine, so this needs root, and also ip, etcd and npm.
+    A host is killed, paused or cut off, or its disk fills up, turns read-only or hangs. A continuous backup runs
+    throughout. In the end it is verified and restored, and the restored chain must have the clients' receipts.
+
+    The run fails if a transaction or a receipt is lost, if a host doesn't recover by itself, if the rate falls, if
+    the backup lags without a fault, or if memory or open files grow. The hosts are network namespaces with disk
+    images on this machine, so this needs root, and also ip, mkfs.ext4, etcd and npm.
     """
     if keep and keep.exists():
         raise InvalidInput(f"{keep} exists already; --keep needs a new folder")
@@ -79,18 +105,28 @@ def soak_hosts(
     faults = islice(plan(seed, period / 2), seconds // period - 1)
     traffic = Traffic(LOADS["mix"], shards, addresses(users))
     genesis = orjson.loads(traffic.genesis(shards)) | {"min_epoch_ms": MIN_EPOCH_MS}
-    with scratch_folder() as scratch, Network(len(HOSTS)) as network:
+    with scratch_folder() as scratch, Network(len(HOSTS) + 1) as network:
         hosts = Consortium(network, keep or scratch)
-        uvloop.run(hosts.start(genesis))
-        run = _Run(hosts, traffic, rate)
-        with run.visitors.ledger.taking_errors():
-            uvloop.run(run.load(seconds, faults, period))
-            uvloop.run(run.check_the_end(seconds))
-        results.flaws.extend(f"{log} has a traceback" for log in hosts.logs_with_tracebacks())
+        with hosts.with_disks(keep_files=keep is not None):
+            uvloop.run(hosts.start(genesis))
+            run = _Run(hosts, traffic, rate)
+            with run.visitors.ledger.recording_errors():
+                uvloop.run(run.load(seconds, faults, period))
+                uvloop.run(run.check_hosts(seconds))
+                uvloop.run(run.check_backup())
+            results.flaws.extend(f"{log} has a traceback" for log in hosts.logs_with_tracebacks())
     repeated = Counter(failure.reason for failure in run.proxy.repeated)
-    results.saved.update(faults=run.outcomes, repeated=repeated)
+    backup = run.backup_outcome()
+    results.saved.update(faults=run.outcomes, repeated=repeated, backup=backup)
     results.misses.extend(run.misses())
     _show_faults(results, run.outcomes)
+    labels = (
+        "worst lag, s",
+        "worst lag without a fault, s",
+        "full backups",
+        "restored receipts compared",
+    )
+    results.show("the continuous backup", ("", "measured"), zip(labels, backup, strict=True))
     show(results, run.visitors, run.samples, had_faults=True)
 
 
@@ -104,88 +140,135 @@ class _Run:
         self.visitors: Final = Visitors(self.proxy.send_batch, self._ledger, traffic, rate)
         self.samples: Final[list[Sample]] = []
         self.outcomes: Final[list[Outcome]] = []
-        self._troubled_s: Final[list[tuple[float, float]]] = []
-        """When each fault began, and when all hosts were well again."""
+        self._backup: Final = BackupMonitor(self.proxy.send_batch)
+        self._fault_intervals: Final[list[Interval]] = []
+        """For each fault, the time from its start until all hosts were healthy again."""
         self._pids: Final = {host: hosts.processes(host) for host in HOSTS}
         self._restarts: Final[list[str]] = []
+        self._checked_receipts: Final[list[Receipt]] = []
+        """One receipt of each block, once it has been compared with those of all hosts."""
+        self._restored_receipts = 0
 
     def misses(self) -> list[str]:
-        """The requests that failed while all hosts were well, and the processes that ended without being killed."""
-        failed = (failure.reason for failure in self.proxy.repeated if not failure.overlaps(self._troubled_s))
-        found = Counter([*(f"without a fault: {why}" for why in failed), *self._restarts])
-        return [f"{count:,} × {words}" for words, count in found.items()]
+        """Return what no fault explains: failed requests, processes that exited, and a lagging backup."""
+        failed = (
+            f"without a fault: {failure.reason}"
+            for failure in self.proxy.repeated
+            if not overlaps((failure.began_s, failure.ended_s), self._fault_intervals)
+        )
+        counts = Counter([*failed, *self._restarts])
+        misses = [f"{count:,} × {message}" for message, count in counts.items()]
+        if (lag_s := self._backup.worst_lag_s(self._fault_intervals)) > LAG_S_MAX:
+            misses.append(f"without a fault: the backup was {lag_s} s behind")
+        return misses
+
+    def backup_outcome(self) -> BackupOutcome:
+        lags_s = self._backup.worst_lag_s(), self._backup.worst_lag_s(self._fault_intervals)
+        return BackupOutcome(*lags_s, len(self._backup.full_blocks), self._restored_receipts)
 
     async def load(self, seconds: int, faults: Iterator[Fault], period_s: int) -> None:
+        """Send the load and inject the faults, once the first full backup is verified."""
+        await self._backup.wait_until_restorable(0)
         async with asyncio.TaskGroup() as tasks:
-            checks = [tasks.create_task(self.proxy.check_health(url_of(host))) for host in PRODUCERS]
-            tasks.create_task(self._inflict(faults, period_s))
+            monitors = [
+                tasks.create_task(self.proxy.check_health(url_of(host))) for host in PRODUCERS
+            ]
+            monitors.append(tasks.create_task(self._backup.run()))
+            injecting = tasks.create_task(self._inject_faults(faults, period_s))
             tasks.create_task(sample_for(seconds, self._processes, self._ledger, self.samples))
             await self.visitors.run(seconds)
-            for check in checks:
-                check.cancel()
+            await injecting
+            for monitor in monitors:
+                monitor.cancel()
 
-    async def check_the_end(self, seconds: int) -> None:
-        """Every host must have all transactions in its state, pass an audit, and have pruned."""
+    async def check_hosts(self, seconds: int) -> None:
+        """Check that every host has all transactions in its state, passes an audit, and has pruned."""
         await self._compare_receipts()
-        self._notice_restarts()
-        nonces, errors = self._ledger.nonces, self._ledger.errors
+        self._record_restarts()
         for host in HOSTS:
-            found = await ask(host, [("eth_getTransactionCount", [sender, "latest"]) for sender in nonces])
-            if found != list(map(hex, nonces.values())):
-                errors[f"the nonces are wrong at {address(host)}"] += 1
+            await self._compare_nonces(host, address(host))
             (kept,) = await ask(host, [("eth_capabilities", [])])
             if seconds >= 2 * KEPT_S and kept["blocks"]["oldestBlock"] == "0x0":
-                errors[f"nothing was pruned at {address(host)}"] += 1
-            await self._hosts.finish(host, "audit")
+                self._ledger.errors[f"nothing was pruned at {address(host)}"] += 1
+            await self._hosts.run_command(host, "audit")
 
-    async def _inflict(self, faults: Iterator[Fault], period_s: int) -> None:
-        """Begin a fault in each period, but never before all hosts are well again."""
+    async def check_backup(self) -> None:
+        """Kill all hosts, verify and restore the backup, and compare the restored chain with the ledger."""
+        await self._backup.wait_until_restorable(self._ledger.head)
+        # The hosts have pruned, so only the first full backup leads to all receipts.
+        await self._hosts.restore(min(self._backup.full_blocks))
+        receipts, where = self._checked_receipts, "the restored cluster"
+        self._ledger.check_receipts(where, receipts, await _fetch_receipts(RESTORED, receipts))
+        await self._compare_nonces(RESTORED, where)
+        self._restored_receipts = len(receipts)
+
+    async def _inject_faults(self, faults: Iterator[Fault], period_s: int) -> None:
+        """Inject a fault in each period, but never before all hosts are healthy again."""
         next_s = time.monotonic() + period_s / 2
         await asyncio.sleep(period_s / 2)
         for fault in faults:
             next_s += period_s
-            words = f"{address(fault.host)} is {fault.kind} for {fault.seconds:.1f} s"
-            console.print(f"{time.strftime('%T', time.gmtime())} UTC: {words}", style="dim")
-            self._troubled_s.append((began_s := time.monotonic(), math.inf))
-            with self._hosts.suffering(fault):
+            message = f"{address(fault.host)}: {fault.kind} for {fault.seconds:.1f} s"
+            console.print(f"{time.strftime('%T', time.gmtime())} UTC: {message}", style="dim")
+            self._fault_intervals.append((began_s := time.monotonic(), math.inf))
+            with self._hosts.injecting(fault):
                 await asyncio.sleep(fault.seconds)
             ended_s = time.monotonic()
-            await self._hosts.until_well(HOSTS, finalized=self._ledger.head + 1)
-            well_s = time.monotonic()
-            self._troubled_s[-1] = began_s, well_s
+            await self._hosts.wait_until_healthy(HOSTS, finalized=self._ledger.head + 1)
+            healthy_s = time.monotonic()
+            self._fault_intervals[-1] = began_s, healthy_s
             if fault.kind is Kind.KILLED:
                 self._pids[fault.host] = self._hosts.processes(fault.host)
             await self._compare_receipts()
             await asyncio.sleep(next_s - time.monotonic())
-            self._notice_restarts()
+            self._record_restarts(
+                etcd_may_exit=fault.host if fault.kind in FAILING_WRITES else None
+            )
             wait_s = self._ledger.pop_longest_wait_s()
-            self.outcomes.append(Outcome(fault, well_s - ended_s, wait_s))
-            words = f"well after {well_s - ended_s:.0f} s; a receipt took {wait_s:.0f} s"
-            lines = words, *self._ledger.errors, *self.misses()
+            self.outcomes.append(Outcome(fault, healthy_s - ended_s, wait_s))
+            message = f"healthy after {healthy_s - ended_s:.0f} s; a receipt took {wait_s:.0f} s"
+            lines = message, *self._ledger.errors, *self.misses()
             console.print("\n".join(lines), style="dim", markup=False, soft_wrap=True)
 
     async def _compare_receipts(self) -> None:
-        given = self._ledger.pop_receipts()
-        await self._hosts.until_well(HOSTS, finalized=self._ledger.head)
-        calls = [("eth_getTransactionReceipt", [receipt["transactionHash"]]) for receipt in given]
+        receipts = self._ledger.pop_receipts()
+        await self._hosts.wait_until_healthy(HOSTS, finalized=self._ledger.head)
         for host in HOSTS:
-            self._ledger.check_receipts(address(host), given, await ask(host, calls))
+            stored = await _fetch_receipts(host, receipts)
+            self._ledger.check_receipts(address(host), receipts, stored)
+        self._checked_receipts.extend(receipts)
 
-    def _notice_restarts(self) -> None:
+    async def _compare_nonces(self, host: int, where: str) -> None:
+        nonces = self._ledger.nonces
+        calls = [("eth_getTransactionCount", [sender, "latest"]) for sender in nonces]
+        if await ask(host, calls) != list(map(hex, nonces.values())):
+            self._ledger.errors[f"the nonces are wrong at {where}"] += 1
+
+    def _record_restarts(self, etcd_may_exit: int | None = None) -> None:
+        """Record the processes that have exited since the last call, except etcd on the host `etcd_may_exit`."""
         for host, before in self._pids.items():
             now = self._pids[host] = self._hosts.processes(host)
-            ended = (name for name, pid in before.items() if now.get(name) != pid)
             self._restarts.extend(
-                f"{name} has ended by itself at {address(host)}" for name in ended
+                f"{name} exited unexpectedly at {address(host)}"
+                for name, pid in before.items()
+                if now.get(name) != pid and not (host == etcd_may_exit and name.startswith("etcd"))
             )
 
     def _processes(self) -> Processes:
-        """Leaders change, so the processes of one kind are judged together."""
+        """Return all processes, named so that those of one kind are judged together, because leaders change."""
         return {
             f"{_owner(host)}'s {name.partition('-')[0]} ({name} at {address(host)})": pid
             for host in HOSTS
             for name, pid in self._hosts.processes(host).items()
         }
+
+
+async def _fetch_receipts(host: int, receipts: Sequence[Receipt]) -> list[Receipt | None]:
+    """Return what `host` answers for the transactions of `receipts`."""
+    hashes = (receipt["transactionHash"] for receipt in receipts)
+    return await ask(
+        host, [("eth_getTransactionReceipt", [transaction]) for transaction in hashes]
+    )
 
 
 def _owner(host: int) -> str:
@@ -196,9 +279,16 @@ def _show_faults(results: Results, outcomes: Sequence[Outcome]) -> None:
     rows = []
     for hosts in (PRODUCERS, MEMBERS):
         for kind in Kind:
-            if some := [outcome for outcome in outcomes if outcome.fault.host in hosts and outcome.fault.kind is kind]:
-                times = [outcome.longest_wait_s for outcome in some], [outcome.recovery_s for outcome in some]
+            if some := [
+                outcome
+                for outcome in outcomes
+                if outcome.fault.host in hosts and outcome.fault.kind is kind
+            ]:
+                times = (
+                    [outcome.longest_wait_s for outcome in some],
+                    [outcome.recovery_s for outcome in some],
+                )
                 cells = (f"{median(seconds):.0f} / {max(seconds):.0f}" for seconds in times)
-                rows.append((f"a {_owner(hosts[0])}'s host is {kind}", len(some), *cells))
-    headings = "", "times", "longest wait for a receipt, s", "from its end until all is well, s"
+                rows.append((f"a {_owner(hosts[0])}'s host: {kind}", len(some), *cells))
+    headings = "", "times", "longest wait for a receipt, s", "recovery after its end, s"
     results.show("faults, with the median and the worst", headings, rows)

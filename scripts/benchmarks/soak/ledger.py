@@ -1,4 +1,4 @@
-"""What a chain has told its clients, and the checks that it stays true."""
+"""Records a chain's answers to its clients, and checks that later answers agree with them."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ class Ledger:
         self.committed = 0
         self.errors: Final = Counter[str]()
         self.head = 0
-        """The highest block that any gateway has named."""
+        """The highest block that any gateway has reported."""
         self.waiting: Final[dict[str, float]] = {}
         """By hash, when each accepted transaction without a receipt was due to be sent."""
         self.nonces: Final = Counter[str]()
@@ -33,18 +33,20 @@ class Ledger:
         return self.nonces.total()
 
     def accept(self, transaction_hash: str, sender: str, due_s: float) -> None:
-        """A gateway has accepted a transaction. Nobody sends it again."""
+        """Record that a gateway has accepted a transaction. It is never sent again."""
         self.waiting[transaction_hash] = due_s
         self.nonces[sender] += 1
 
-    def take_block(self, receipts: Sequence[Receipt] | None) -> None:
-        """Take the receipts of the next block."""
+    def record_block(self, receipts: Sequence[Receipt] | None) -> None:
+        """Record the receipts of the next block. None means that the gateway doesn't know the block."""
         if receipts is None:
             self.errors["a block before the latest one is unknown"] += 1
             return
         for receipt in receipts:
             if (due_s := self.waiting.pop(receipt["transactionHash"], None)) is None:
-                self.errors["a receipt of a transaction that was refused, or has one"] += 1
+                self.errors[
+                    "a receipt of a transaction that was refused, or already has a receipt"
+                ] += 1
                 continue
             self.committed += 1
             self._longest_wait_s = max(self._longest_wait_s, time.monotonic() - due_s)
@@ -53,7 +55,7 @@ class Ledger:
         self._receipts += receipts[-1:]
 
     def check_head(self, number: int, known: int) -> None:
-        """Take a gateway's latest block. `known` was `head` before the question."""
+        """Check that a gateway's latest block `number` isn't below `known`, which was `head` before the request."""
         if number < known:
             self.errors["the latest block went back"] += 1
         self.head = max(self.head, number)
@@ -63,22 +65,22 @@ class Ledger:
             self.errors["a pending nonce isn't the number of accepted transactions"] += 1
 
     def check_receipts(self, where: str, given: Sequence[Receipt], now: Sequence[Any]) -> None:
-        """Compare receipts with what a node answers for their transactions now."""
+        """Count an error for each receipt in `given` that differs from the answer in `now` of the node `where`."""
         changed = (a for a, b in zip(given, now, strict=True) if a != b)
         self.errors.update(f"a receipt is gone or has changed at {where}" for _ in changed)
 
     def pop_receipts(self) -> list[Receipt]:
-        """One receipt of each block since the last call. It has the block's hash, which covers the others."""
+        """Return one receipt of each block since the last call. It has the block's hash, which covers the others."""
         receipts, self._receipts = self._receipts, []
         return receipts
 
     def pop_longest_wait_s(self) -> float:
-        """The longest wait for a receipt since the last call."""
+        """Return the longest wait for a receipt since the last call."""
         longest_s, self._longest_wait_s = self._longest_wait_s, 0
         return longest_s
 
     @contextmanager
-    def taking_errors(self) -> Iterator[None]:
+    def recording_errors(self) -> Iterator[None]:
         """Count the errors that end a run early, so that what it has found until then is still shown."""
         try:
             yield
@@ -86,7 +88,7 @@ class Ledger:
             self.errors.update(_reasons(errors))
 
     def flaws(self) -> list[str]:
-        """All that is wrong at the end of a run."""
+        """Return all errors, and the number of lost transactions, at the end of a run."""
         lost = [f"{self.committed:,} of {self.sent:,} were committed"] if self.waiting else []
         return [f"{count:,} × {words}" for words, count in self.errors.items()] + lost
 

@@ -1,4 +1,4 @@
-"""What a load balancer does for wallets: it checks the gateways' health, and asks another one if one fails."""
+"""A load balancer for the clients: it checks the gateways' health, and retries on another gateway."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from quarkparsec.errors import Rejected, Unavailable
 
 ATTEMPT_S: Final = 5
 """The wait for one gateway. A paused one would never answer."""
-PATIENCE_S: Final = 120
+TIMEOUT_S: Final = 120
 """The wait for any gateway."""
 CHECK_S, RETRY_S = 1, 0.2
 
@@ -30,13 +30,9 @@ class Failure(NamedTuple):
     ended_s: float
     reason: str
 
-    def overlaps(self, times_s: Sequence[tuple[float, float]]) -> bool:
-        """Whether it was under way between any of these beginnings and ends."""
-        return any(self.began_s <= end_s and begin_s <= self.ended_s for begin_s, end_s in times_s)
-
 
 class Proxy:
-    """Gives each batch to the next healthy gateway. Nobody tells it about faults."""
+    """Sends each batch to the next healthy gateway. It isn't notified of faults."""
 
     def __init__(self, urls: Sequence[str], ledger: Ledger) -> None:
         self.repeated: Final[list[Failure]] = []
@@ -46,7 +42,8 @@ class Proxy:
         self._turns: Final = itertools.count()
 
     async def check_health(self, url: str) -> None:
-        """Keep asking a gateway for the latest block. One that is cut off must not name an outdated one."""
+        """Poll the gateway at `url` for its latest block. Even a gateway that is cut off must not report a stale
+        head."""
         while True:
             known = self._ledger.head
             (head,) = await self._attempt(url, [("eth_blockNumber", [])])
@@ -56,14 +53,16 @@ class Proxy:
             await asyncio.sleep(CHECK_S)
 
     async def send_batch(self, calls: Sequence[Call]) -> list[Any]:
-        """A result or an error for each call. Raises Unavailable if no gateway answers for too long."""
+        """Return a result or an error for each call. Raises Unavailable if no gateway answers for too long."""
         began_s = time.monotonic()
-        end = began_s + PATIENCE_S
+        end = began_s + TIMEOUT_S
         outcomes = await self._attempt(self._next_url(), calls)
-        while failed := [at for at, outcome in enumerate(outcomes) if isinstance(outcome, Unavailable)]:
+        while failed := [
+            at for at, outcome in enumerate(outcomes) if isinstance(outcome, Unavailable)
+        ]:
             reason = f"{calls[failed[0]][0]}: {outcomes[failed[0]]}"
             if time.monotonic() > end:
-                raise Unavailable(f"no host has answered for {PATIENCE_S} s; {reason}")
+                raise Unavailable(f"no host has answered for {TIMEOUT_S} s; {reason}")
             self.repeated.append(Failure(began_s, time.monotonic(), reason))
             await asyncio.sleep(RETRY_S)
             began_s = time.monotonic()

@@ -18,13 +18,13 @@ from benchmarks.soak.ledger import Ledger
 from benchmarks.soak.visitors import Visitors
 
 PARTS: Final = 8
-"""A run is judged by the medians of so many equal parts."""
+"""A run is judged by the medians of this many equal parts."""
 SAMPLES: Final = 15 * PARTS
 GROWTH_MAX: Final = 0.02
-"""What may be added in the last quarter of a run, beyond a slack for small values."""
+"""The share by which a level may grow in the last quarter of a run, beyond a slack for small values."""
 SLACK_MIB, SLACK_FILES = 2, 4
 CACHE_SIZE: Final = "64MB"
-"""The least. The default would take hours to fill, and so hide a leak."""
+"""The smallest allowed size. The default would take hours to fill, and so hide a leak."""
 QUARTERS: Final = ("first quarter", "second", "third", "fourth")
 
 Processes = Mapping[str, int]
@@ -106,13 +106,13 @@ def show(
 
 
 def by_quarter(values: Sequence[float]) -> list[float]:
-    """The level at the end of each quarter: the median of its second half. It takes at least PARTS values."""
+    """Return the level at the end of each quarter: the median of its second half. It takes at least PARTS values."""
     ends = [len(values) * part // PARTS for part in range(PARTS + 1)]
     return [median(values[ends[part] : ends[part + 1]]) for part in range(1, PARTS, 2)]
 
 
 def is_flat(quarters: Sequence[float], slack: float) -> bool:
-    """Whether the last quarter is hardly above the highest of the others."""
+    """Return whether the last quarter is hardly above the highest of the others."""
     return quarters[-1] <= slack + (1 + GROWTH_MAX) * max(quarters[:-1])
 
 

@@ -20,7 +20,7 @@ WALLETS: Final = 3
 DRAIN_S: Final = 60
 """The time that the last transactions may take."""
 BACKLOG_S_MAX: Final = 120
-"""A run ends once the transactions of so many seconds wait. Its txpools would look like a leak."""
+"""A run ends once the transactions of this many seconds are pending. Its txpools would look like a leak."""
 
 SendBatch = Callable[[Sequence[Call]], Awaitable[list[Any]]]
 """Returns a result or an error for each call."""
@@ -33,7 +33,7 @@ async def send_batch(url: str, calls: Sequence[Call]) -> list[Any]:
 
 
 class Visitors:
-    """Each second, they read the new blocks, and send transactions."""
+    """The clients. Each second, they read the new blocks, and send transactions."""
 
     def __init__(self, send: SendBatch, ledger: Ledger, traffic: Traffic, per_s: int) -> None:
         self.reads = 0
@@ -44,9 +44,9 @@ class Visitors:
         self._next_block = 1
 
     async def run(self, seconds: int) -> None:
-        """Visit for so long, and wait for the last receipts.
+        """Send and read for `seconds`, and wait for the last receipts.
 
-        Visits that are over a second late only send, until they have caught up. Otherwise slow reads would lower the
+        Clients that are over a second late only send, until they have caught up. Otherwise slow reads would lower the
         rate, though the chain keeps up.
         """
         began, is_late = time.monotonic(), False
@@ -74,20 +74,22 @@ class Visitors:
             await self._read_blocks()
 
     async def _read_blocks(self) -> None:
-        """Take the receipts of the new blocks, and read what else an indexer would."""
+        """Record the receipts of the new blocks, and read what else an indexer would."""
         known = self.ledger.head
         for head in (await self._read([("eth_blockNumber", [])])).values():
             self.ledger.check_head(int(head, 16), known)
             while self._next_block <= int(head, 16):
                 found = await self._read([("eth_getBlockReceipts", [hex(self._next_block)])])
-                self.ledger.take_block(found.get(0, []))
+                self.ledger.record_block(found.get(0, []))
                 self._next_block += 1
             logs = {"fromBlock": head, "toBlock": head}
             await self._read([("eth_getBlockByNumber", [head, True]), ("eth_getLogs", [logs])])
 
     async def _read_as_wallets(self, orders: Sequence[Order]) -> None:
         senders = [self._sender(order) for order in orders]
-        calls: list[Call] = [("eth_getTransactionCount", [sender, "pending"]) for sender in senders]
+        calls: list[Call] = [
+            ("eth_getTransactionCount", [sender, "pending"]) for sender in senders
+        ]
         for sender, (_, _, unsigned) in zip(senders, orders, strict=True):
             call = {"from": sender, "to": data(unsigned.to), "data": data(unsigned.data)}
             calls += [
@@ -117,7 +119,7 @@ class Visitors:
         return await self._ask(calls)
 
     async def _ask(self, calls: Sequence[Call]) -> dict[int, Any]:
-        """The results of the calls that succeed, by their index. Errors are counted."""
+        """Send `calls`, and return the results of those that succeed, by index. Errors are counted in the ledger."""
         results = {}
         for index, outcome in enumerate(await self._send_batch(calls)):
             if isinstance(outcome, QuarkparsecError):

@@ -42,7 +42,7 @@ class Node:
 
 def visit(send_batch, ledger):
     traffic = Traffic(LOADS["pay"], 1, addresses(2))
-    with ledger.taking_errors():
+    with ledger.recording_errors():
         asyncio.run(visitors.Visitors(send_batch, ledger, traffic, 2).run(1))
     return ledger.flaws()
 
