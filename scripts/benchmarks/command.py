@@ -13,6 +13,7 @@ from cluster.command_line.command import Group
 COMMANDS: Final = {
     "against-anvil": "anvil.command:against_anvil",
     "aged": "aged.command:aged",
+    "backup": "backup:backup",
     "call-cost": "scale.call_cost:call_cost",
     "cluster": "throughput:cluster",
     "cross-shard": "cross_shard:cross_shard",
