@@ -16,13 +16,14 @@ import orjson
 from benchmarks.local_cluster import scratch_folder, stop
 from benchmarks.report.contents import PART_NAMES, SLOW, SOURCES, Source, command_of
 from benchmarks.report.derived import (
-    BREAK_EVEN,
     CORES_PART,
+    SUMMARY_PART,
     break_even_module,
-    cores_part,
+    derived_parts,
     headlines,
 )
 from benchmarks.report.manual import (
+    BREAK_EVEN,
     PAGE,
     PICTURES,
     README,
@@ -57,7 +58,7 @@ def report(names: tuple[str, ...], with_slow: bool) -> None:
 def write_report(root: Path, sources: Mapping[str, Source]) -> None:
     """Run the benchmarks, and write the manual under `root` after each. Raises Rejected in the end if any failed."""
     # A page without the right marks should fail now, not after minutes.
-    require_parts((root / PAGE).read_text(), PART_NAMES | {CORES_PART})
+    require_parts((root / PAGE).read_text(), PART_NAMES | {SUMMARY_PART, CORES_PART})
     require_parts((root / README).read_text(), {""})
     failures, began = [], time.monotonic()
     for number, (name, source) in enumerate(sources.items(), 1):
@@ -99,7 +100,9 @@ def write_manual(root: Path, command: str, source: Source, tables: Sequence[Figu
     parts = {}
     for name, part in source.parts.items():
         chosen = [
-            markdown(table, part.without) for table in tables if table.title.startswith(part.titles)
+            markdown(table, part.without)
+            for table in tables
+            if table.title.startswith(part.titles)
         ]
         if not chosen:
             raise Rejected(f"it has no table for the part {name!r}")
@@ -108,9 +111,9 @@ def write_manual(root: Path, command: str, source: Source, tables: Sequence[Figu
 
 
 def write_page(root: Path, page: str) -> None:
-    """Write the page, and all that follows from its figures."""
+    """Write `page` under `root`, with everything that is derived from its figures."""
     texts = {
-        PAGE: with_parts(page, {CORES_PART: cores_part(page)}),
+        PAGE: with_parts(page, derived_parts(page)),
         README: with_parts((root / README).read_text(), {"": headlines(page)}),
         BREAK_EVEN: break_even_module(page),
     }

@@ -10,9 +10,9 @@ class PagePart(NamedTuple):
     """A generated part of the page."""
 
     titles: tuple[str, ...] = ("",)
-    """How the titles of its tables begin."""
+    """The prefixes of the titles of the tables that it shows."""
     without: Collection[str] = ()
-    """Rows and columns. Most would repeat a figure that another part has."""
+    """The rows and columns to leave out. Most would repeat a figure that another part has."""
 
 
 class Source(NamedTuple):
@@ -30,7 +30,8 @@ _MODELLED: Final = PagePart(without=("of linear", "master busy", "wait, p50, ms"
 
 
 def _further_model(name: str, loads: str, options: str) -> dict[str, Source]:
-    """A short run of the model beside one shard. At half the usual pace, blocks are half as large."""
+    """Return the source for a short run of the model beside one shard. At half the usual pace, blocks are half as
+    large."""
     chosen = " ".join(f"--load {load}" for load in loads.split())
     words = f"{chosen} --slaves 1 {options} --min-epoch-ms 250 --warm 4 --epochs 4 --no-check"
     return {name: Source(words, {name: _MODELLED}, benchmark="scale")}
@@ -126,7 +127,7 @@ SOURCES: Final = {
         },
     ),
 }
-"""In the order in which they run."""
+"""The report's benchmarks, in the order in which they run."""
 
 SLOW: Final = (
     "large-state",
@@ -137,11 +138,11 @@ SLOW: Final = (
     "index",
     "aged",
 )
-"""What the report runs only if it is asked to."""
+"""The benchmarks that the report runs only with `--all`, or by name."""
 
 PART_NAMES: Final = frozenset(name for source in SOURCES.values() for name in source.parts)
 
 
 def command_of(name: str, source: Source) -> str:
-    """The words after `scripts/bench`."""
+    """Return the arguments of `scripts/bench`."""
     return f"{source.benchmark or name} {source.options}".strip()

@@ -17,30 +17,32 @@ from quarkparsec.errors import InvalidInput
 README: Final = Path("README.md")
 PAGE: Final = Path("docs/performance.md")
 PICTURES: Final = Path("docs/pictures")
+BREAK_EVEN: Final = Path("cluster/local/sizing/break_even.py")
+"""A generated module for `new-genesis`, because an installed node has no manual."""
 
 PART: Final = re.compile(r"(<!-- figures(?:: ([\w-]+))? -->\n)(.*?)(<!-- /figures -->)", re.DOTALL)
 _TABLE: Final = re.compile(r"^\*(.+)\*\n\n((?:\|.*\n)+)", re.MULTILINE)
 
 
 def parts_of(page: str) -> dict[str, str]:
-    """The generated parts, by name."""
+    """Return the generated parts of `page`, by name."""
     return {name: text for _, name, text, _ in PART.findall(page)}
 
 
 def require_parts(page: str, names: Set[str]) -> None:
-    """Raise InvalidInput unless the page has a place for each of these parts, and no other."""
+    """Raise InvalidInput unless `page` has the marks of each part in `names`, and no other."""
     if odd := parts_of(page).keys() ^ names:
         marks = ", ".join(f"<!-- figures{name and ': '}{name} -->" for name in sorted(odd))
         raise InvalidInput(f"the page and the benchmarks don't agree on {marks}")
 
 
 def with_parts(page: str, parts: Mapping[str, str]) -> str:
-    """The page with these parts replaced."""
+    """Return `page` with `parts` replaced."""
     return PART.sub(lambda found: found[1] + parts.get(found[2] or "", found[3]) + found[4], page)
 
 
 def markdown(table: Figures, without: Collection[str] = ()) -> str:
-    """A table, without the rows and columns of these names."""
+    """Return `table` as Markdown, leaving out the rows and columns that `without` names."""
     kept = [index for index, name in enumerate(table.headings) if name not in without]
     rows = [table.headings, *(row for row in table.rows if row[0] not in without)]
     head, *lines = (f"| {' | '.join(row[index] for index in kept)} |\n" for row in rows)
@@ -49,7 +51,7 @@ def markdown(table: Figures, without: Collection[str] = ()) -> str:
 
 
 def tables_of(text: str) -> dict[str, list[dict[str, str]]]:
-    """The tables that have a title, by that. Each row has its cells by their headings."""
+    """Return the titled tables in `text`, by title. Each row maps the headings to its cells."""
     tables = {}
     for title, lines in _TABLE.findall(text):
         headings, _, *rows = (
@@ -60,5 +62,5 @@ def tables_of(text: str) -> dict[str, list[dict[str, str]]]:
 
 
 def rows_of(page: str, part: str) -> list[dict[str, str]]:
-    """The rows of all tables in a generated part."""
+    """Return the rows of all tables in a generated part."""
     return [row for rows in tables_of(parts_of(page)[part]).values() for row in rows]

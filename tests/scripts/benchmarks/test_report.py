@@ -11,8 +11,9 @@ from pathlib import Path
 import pytest
 from benchmarks.report.command import write_manual, write_report
 from benchmarks.report.contents import SOURCES, command_of
-from benchmarks.report.derived import BREAK_EVEN, break_even_module, cores_part, headlines
+from benchmarks.report.derived import break_even_module, cores_part, derived_parts, headlines
 from benchmarks.report.manual import (
+    BREAK_EVEN,
     PAGE,
     PART,
     PICTURES,
@@ -22,8 +23,8 @@ from benchmarks.report.manual import (
     rows_of,
     tables_of,
 )
-from benchmarks.report.stamp import commit_in, fault_of, stamped
-from benchmarks.results import Figures
+from benchmarks.report.stamp import commit_in, find_stamp_error, machine_of, stamped
+from benchmarks.results import Figures, describe_machine
 
 from cluster import ROOT
 from quarkparsec.errors import InvalidInput, Rejected
@@ -58,6 +59,14 @@ RATE = re.compile(
 """A rate in a sentence or in a table. Limits, such as those on requests, are no measurements."""
 
 
+@pytest.fixture(autouse=True)
+def machine(monkeypatch) -> dict[str, str]:
+    """Measurements are stamped with the page's main machine, until a test changes this."""
+    facts = {"date": describe_machine()["date"], "cpu": machine_of(parts_of(TEXT)["sustained"])}
+    monkeypatch.setattr("benchmarks.report.stamp.describe_machine", facts.copy)
+    return facts
+
+
 @pytest.fixture
 def root(tmp_path: Path) -> Path:
     """A copy of what the report writes."""
@@ -84,15 +93,50 @@ def test_the_figures_of_the_benchmarks_are_replaced_and_all_else_stays(root: Pat
     assert PART.sub("", page) == PART.sub("", TEXT)
     assert PART.sub("", readme) == PART.sub("", (ROOT / README).read_text())
     changed = {name for name, text in parts_of(page).items() if text != parts_of(TEXT)[name]}
-    assert changed == {"sustained", "throughput", "latency"}
-    assert fault_of(parts_of(page)["latency"], "cluster --now", RELEASE) is None
+    assert changed == {"summary", "sustained", "throughput", "latency"}
+    assert find_stamp_error(parts_of(page)["latency"], "cluster --now", RELEASE) is None
     assert rows_of(page, "latency") == [{"load": "none", "receipt after p50 / p99, ms": "44 / 55"}]
     assert list(tables_of(parts_of(page)["throughput"])) == ["rates", "CPU"]
-    head, _, *rows, _, last = parts_of(readme)[""].splitlines()
-    assert f": {head.partition(' cores (')[2].rpartition(')')[0]}, " in parts_of(page)["sustained"]
-    assert head.endswith("), committed per second | 4 shards | 1 shard | anvil |")
-    assert rows == ["| payments | 2,222 | 3,333 | 4,444 |", "| swaps | 999 | 888 | 777 |"]
-    assert last.endswith("a receipt takes 44 ms.")
+    rates = "| 4 shards | 1 shard | anvil |\n|---|--:|--:|--:|\n"
+    rates += "| payments | 2,222 | 3,333 | 4,444 |\n| swaps | 999 | 888 | 777 |\n\n"
+    for derived in parts_of(readme)[""], parts_of(page)["summary"]:
+        assert rates in derived
+        assert "a receipt takes 44 ms." in derived
+        assert machine_of(parts_of(page)["sustained"]).partition(" cores")[0] in derived
+
+
+def test_the_page_names_its_machine_once_and_a_part_from_another_one_says_so(
+    root: Path, machine: dict[str, str]
+) -> None:
+    def measure(name: str) -> dict[str, str]:
+        write_manual(root, name, SOURCES[name], RUNS[name])
+        return parts_of((root / PAGE).read_text())
+
+    assert re.sub("<!--.*-->", "", TEXT).count(machine["cpu"]) == 1
+    old, machine["cpu"] = machine["cpu"], "Z80, 8 cores"
+    parts = measure("cluster")
+    assert parts["latency"].endswith("**Measured on another machine:** Z80, 8 cores.\n\n")
+    assert "44 ms (on another machine)." in parts["summary"]
+    assert find_stamp_error(parts["latency"], "cluster", RELEASE) is None
+    parts = measure("sustained")
+    assert "**The machine:** Z80, 8 cores." in parts["summary"]
+    assert "another machine" not in parts["latency"] + parts["sustained"]
+    assert parts["gas"].endswith(f"|\n\n**Measured on another machine:** {old}.\n\n")
+
+
+def test_the_summary_and_the_readme_call_the_model_unconfirmed_and_show_its_check(
+    root: Path,
+) -> None:
+    headings = "load", "slaves", "multiple of", "model", "real"
+    rows = [("coin", "2", "the rate", "1.90", "1.10"), ("coin", "2", "the time", "7.77", "8.88")]
+    tables = [model("a model", coin=(10, 19, 30, 90)), Figures("errors", headings, rows)]
+    write_manual(root, "scale", SOURCES["scale"], tables)
+    page, readme = (parts_of((root / path).read_text()) for path in (PAGE, README))
+    for derived in page["summary"], readme[""]:
+        assert "| coin | 1.9 × | 3.0 × | 9.0 × |" in derived
+        assert re.search(
+            r"unconfirmed: 2 real slaves.* 1.10 × where it predicts 1.90 ×\.", derived
+        )
 
 
 @pytest.mark.parametrize(
@@ -115,7 +159,8 @@ def test_shards_pay_from_the_size_from_which_on_the_median_dapp_gains_a_fifth(
     page, readme = (parts_of((root / each).read_text()) for each in (PAGE, README))
     words = f"shards pay from {cores} cores on" if cores else "shards don't pay"
     assert words in page["cores"]
-    assert words in readme[""]
+    assert "| coin | " + " | ".join(f"{rate / 1_000:.1f} ×" for rate in coin[1:]) in readme[""]
+    assert "| token |" not in readme[""]
     assert f"| 4 | 6 | {coin[2] / 1_000:.2f} |" in page["cores"]
 
 
@@ -136,7 +181,7 @@ def test_a_stamp_names_the_commit_and_says_if_the_code_differs_from_it(
     commit = git("rev-parse", "HEAD")[:8]
     for path in (PAGE, README, BREAK_EVEN):
         (root / path).write_text("new figures")
-    assert f", commit {commit}: " in stamped("gas", "")
+    assert f", commit {commit}.\n" in stamped("gas", "")
     (root / "cluster" / "faster.py").touch()
     assert commit_in(root) == f", commit {commit} with changes"
 
@@ -167,7 +212,7 @@ def test_the_report_has_written_every_set_of_figures_since_the_last_release() ->
         name: fault
         for name, source in SOURCES.items()
         for part in source.parts
-        if (fault := fault_of(parts[part], command_of(name, source), released))
+        if (fault := find_stamp_error(parts[part], command_of(name, source), released))
     }
     assert faults == {}, f"run `scripts/bench report {' '.join(faults)}` on an idle machine"
 
@@ -175,15 +220,26 @@ def test_the_report_has_written_every_set_of_figures_since_the_last_release() ->
 def test_figures_that_are_typed_in_corrected_or_old_are_found(monkeypatch) -> None:
     monkeypatch.setattr("benchmarks.report.stamp.RELEASE", "0.10.0")
     part = stamped("gas", "| loop | 0.77 |\n")
-    assert [fault_of(part, "gas", each) for each in ("0.9.0", "0.10.0", "0.11.0")] == [
+    assert [find_stamp_error(part, "gas", each) for each in ("0.9.0", "0.10.0", "0.11.0")] == [
         None,
         None,
-        "it is of release 0.10.0",
+        "it was measured on release 0.10.0",
     ]
-    assert fault_of(part, "gas --rounds 3", "0.9.0") == "it is of another command"
-    assert fault_of(part.partition("\n")[2], "gas", "0.9.0") == "it lacks the report's stamp"
-    for changed in (part.replace("0.77", "0.7"), part.replace("0.10.0", "0.11.0"), part + "| a |"):
-        assert fault_of(changed, "gas", "0.9.0") == "it was changed after the report wrote it"
+    assert (
+        find_stamp_error(part, "gas --rounds 3", "0.9.0") == "it was measured with another command"
+    )
+    assert (
+        find_stamp_error(part.partition("\n")[2], "gas", "0.9.0") == "it lacks the report's stamp"
+    )
+    for changed in (
+        part.replace("0.77", "0.7"),
+        part.replace("0.10.0", "0.11.0"),
+        part + "| a |",
+        part.replace(" cores", "0 cores"),
+    ):
+        assert (
+            find_stamp_error(changed, "gas", "0.9.0") == "it was changed after the report wrote it"
+        )
 
 
 @pytest.mark.processes
@@ -229,6 +285,7 @@ def test_the_readme_shows_the_figures_of_the_page() -> None:
 
 def test_the_page_and_the_node_have_the_cores_that_follow_from_the_model() -> None:
     assert parts_of(TEXT)["cores"] == cores_part(TEXT)
+    assert parts_of(TEXT) == derived_parts(TEXT)
     assert (ROOT / BREAK_EVEN).read_text() == break_even_module(TEXT)
 
 
