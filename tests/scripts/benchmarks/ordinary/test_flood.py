@@ -86,6 +86,6 @@ def test_transfers_that_move_nothing_are_not_counted_as_a_rate(monkeypatch, meth
     signed = SignedLoad(Traffic(LOADS["plain-token"], 1, addresses(40)), count=40, backlog=10)
     with (
         signed.on_cluster(shards=1, slaves=1) as run,
-        pytest.raises(Rejected, match="checked transactions have failed"),
+        pytest.raises(Rejected, match="checked transactions failed"),
     ):
         run.send(lambda: True)

@@ -55,7 +55,7 @@ def test_the_model_is_checked_against_real_processes(tmp_path, monkeypatch):
 
 @pytest.mark.processes
 def test_a_run_that_fails_says_why():
-    with pytest.raises(Unavailable, match=r"(?s)of gold on 1 slaves has failed.*KeyError"):
+    with pytest.raises(Unavailable, match=r"(?s)of gold on 1 slaves failed.*KeyError"):
         run_all([Setting("gold", 1, 10, 10, 1, 1, 0)], jobs=1)
 
 

@@ -56,7 +56,7 @@ LOST = "0 of 2 were committed"
         ("", []),
         ("loses", [LOST]),
         ("lacks a block", ["2 × a block before the latest one is unknown", LOST]),
-        ("repeats", ["2 × a receipt of a transaction that was refused, or has one"]),
+        ("repeats", ["2 × a receipt of a transaction that was refused, or already has a receipt"]),
         ("reverts", ["2 × reverted"]),
         ("refuses", ["2 × eth_call: no"]),
         ("miscounts", ["2 × a pending nonce isn't the number of accepted transactions"]),
