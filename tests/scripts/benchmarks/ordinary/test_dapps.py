@@ -115,5 +115,5 @@ def test_a_set_up_that_runs_out_of_gas_ends_the_run(monkeypatch):
     monkeypatch.setattr("benchmarks.ordinary.dapps.GAS_PER_HOLDER", 10_000)
     monkeypatch.setattr(LocalCluster, "wait_until_idle", lambda _: None)
     signed = SignedLoad(traffic_of(LOADS["coin"], 1, addresses(8)), count=8, backlog=8)
-    with pytest.raises(Rejected, match=r"the set-up of .* has failed"), signed.on_cluster(1, 1):
+    with pytest.raises(Rejected, match=r"the set-up of .* failed"), signed.on_cluster(1, 1):
         pass

@@ -9,12 +9,7 @@ from benchmarks.soak import backup
 from benchmarks.soak.backup import BackupMonitor
 
 from quarkparsec.errors import Rejected, Unavailable
-
-
-def view(block=0, full_block=0, lag_s=0, trouble=None):
-    full = None if full_block is None else hex(full_block)
-    status = {"block": hex(block), "fullBlock": full, "lagSeconds": hex(lag_s), "trouble": trouble}
-    return {"backup": status}
+from tests.scripts.benchmarks.soak.backup_view import view
 
 
 def monitor_of(*views):

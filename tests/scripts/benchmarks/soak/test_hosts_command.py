@@ -15,7 +15,7 @@ from benchmarks.soak.faults import Fault, Kind
 from benchmarks.soak.proxy import Failure
 from click.testing import CliRunner
 
-from tests.scripts.benchmarks.soak.test_backup import view
+from tests.scripts.benchmarks.soak.backup_view import view
 
 
 @pytest.mark.parametrize(
