@@ -106,6 +106,7 @@ SOURCES: Final = {
         },
     ),
     "development": Source("--rounds 3 --steps 50", {"development": PagePart()}),
+    "backup": Source("", {"backup": PagePart()}),
     "disk": Source("--shards 4", {"disk": PagePart()}),
     "network": Source(
         "--rounds 3 --transactions 5000 --blocks 60",
