@@ -14,7 +14,7 @@ from benchmarks.charts import GRID, new_chart, save_chart
 from benchmarks.local_cluster import running_cluster
 from benchmarks.options import rounds_option, shards_option, slaves_option
 from benchmarks.results import Results, benchmark, console, percentiles
-from benchmarks.rounds import in_turn, middle, ratio, summary
+from benchmarks.rounds import interleave, middle, ratio, summary
 from benchmarks.workloads.hot_spots import Duel, OneAccount, OneContract
 from benchmarks.workloads.payouts import Payouts
 from cluster.commands.loadtest.options import (
@@ -59,7 +59,9 @@ PARTS: Final = {
         is_sweep=True,
     ),
     "hot-spots": Part(
-        "hot spots", "load", {each.name: each for each in (OneAccount(), OneContract(), Duel())}
+        "hot spots",
+        "load",
+        {workload.name: workload for workload in (OneAccount(), OneContract(), Duel())},
     ),
 }
 
@@ -111,9 +113,9 @@ def cross_shard(
                 ):
                     measured[label].append(report)
         finally:
-            reports = {label: _middle(each) for label, each in measured.items()}
+            reports = {label: _middle(runs) for label, runs in measured.items()}
             results.saved[name] = [
-                {"label": label, **each.as_json()} for label, each in reports.items()
+                {"label": label, **report.as_json()} for label, report in reports.items()
             ]
             if reports:
                 show(results, part, measured)
@@ -125,8 +127,8 @@ def cross_shard(
 def _measure(
     results: Results, name: str, load: Callable[[Workload], LoadReport], rounds: int
 ) -> Iterator[tuple[str, LoadReport]]:
-    """The loads of a part that count, each with its label."""
-    for (label, workload), counts in in_turn([*PARTS[name].loads.items()], rounds):
+    """Run the loads of the part `name`, and yield the label and the report of each, except for the warm-up."""
+    for (label, workload), counts in interleave([*PARTS[name].loads.items()], rounds):
         console.print(f"{name}: {label}", style="dim")
         report = results.check(f"{name}, {label}", load(workload))
         if counts:
@@ -134,13 +136,16 @@ def _measure(
 
 
 def _middle(rounds: Sequence[LoadReport]) -> LoadReport:
-    return middle(rounds, lambda each: each.committed_per_s)
+    return middle(rounds, lambda report: report.committed_per_s)
 
 
 def show(results: Results, part: Part, measured: Mapping[str, Sequence[LoadReport]]) -> None:
-    """One row for each load, with its speed relative to the first one in the same rounds."""
+    """Print a row for each load, with its rate relative to that of the first load in the same rounds."""
     whole = min(map(len, measured.values()))  # Ctrl-C cuts a round short
-    rates = {label: [it.committed_per_s for it in own[:whole]] for label, own in measured.items()}
+    rates = {
+        label: [report.committed_per_s for report in own[:whole]]
+        for label, own in measured.items()
+    }
     first = next(iter(rates.values()))
     rows = [
         (
@@ -148,7 +153,7 @@ def show(results: Results, part: Part, measured: Mapping[str, Sequence[LoadRepor
             summary(rates[label]),
             ratio(rates[label], first) if all(rates[label] + first) else "",
             percentiles(_middle(own).loaded),
-            max((each.waits.max_ms for each in own if each.waits), default=""),
+            max((report.waits.max_ms for report in own if report.waits), default=""),
         )
         for label, own in measured.items()
     ]
@@ -168,10 +173,10 @@ def plot(part: Part, reports: Reports, path: Path) -> None:
     figure.suptitle(part.title, fontsize="medium", wrap=True)
     rates, waits = figure.subplots(1, 2)
     percents = PERCENTS[: len(reports)]
-    rates.plot(percents, [each.committed_per_s for each in reports.values()], marker="o")
+    rates.plot(percents, [report.committed_per_s for report in reports.values()], marker="o")
     rates.set_title("committed per second", fontsize="small")
     for field, label in (("p50_ms", "median"), ("p99_ms", "99th percentile")):
-        times = [getattr(each.loaded, field, float("nan")) for each in reports.values()]
+        times = [getattr(report.loaded, field, float("nan")) for report in reports.values()]
         waits.plot(percents, times, marker="o", label=label)
     waits.set_title("latency under load, ms", fontsize="small")
     waits.legend(fontsize="small")

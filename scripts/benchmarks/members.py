@@ -54,7 +54,7 @@ def members(results: Results, members: int, seconds: int, transactions: int, rou
             load, max(4, transactions // 50), batch=1, backlog=1, in_flight=1, senders=4
         )
         light_ms, full_ms = (
-            producer.run(_delays_ms, it) for it in (one_by_one, partial(load, transactions))
+            producer.run(_delays_ms, send) for send in (one_by_one, partial(load, transactions))
         )
     share = statistics.median(costs)
     results.saved.update(extra_cores=costs, delays_ms=[light_ms, full_ms])
@@ -62,7 +62,7 @@ def members(results: Results, members: int, seconds: int, transactions: int, rou
         counted(members, "member"),
         ("", "measured"),
         [
-            ("more CPU of the producer, % of a core", summary((100 * it for it in costs), 1)),
+            ("more CPU of the producer, % of a core", summary((100 * cost for cost in costs), 1)),
             ("from latest to finalized, payments one by one, ms", summary(light_ms)),
             ("from latest to finalized, full load, ms", summary(full_ms)),
         ],
@@ -75,7 +75,7 @@ def members(results: Results, members: int, seconds: int, transactions: int, rou
 
 @contextmanager
 def _network(count: int, *, signs: bool) -> Iterator[LocalCluster]:
-    """A producer with so many followers, which may be its members."""
+    """Run a producer with `count` followers. With `signs`, they are its members."""
     keys = [secrets.token_bytes(32) for _ in range(count)]
     fields = orjson.loads(DEVNET.read_bytes()) | {"heartbeat_ms": HEARTBEAT_MS}
     if signs:
@@ -83,7 +83,9 @@ def _network(count: int, *, signs: bool) -> Iterator[LocalCluster]:
             {"address": data(recipient_of(key)), "label": f"member {index}"}
             for index, key in enumerate(keys)
         ]
-    start = partial(running_cluster, None, 1, "-q", at_rest=False, genesis=orjson.dumps(fields))
+    start = partial(
+        running_cluster, None, 1, "-q", wait_for_idle=False, genesis=orjson.dumps(fields)
+    )
     with ExitStack() as clusters:
         producer = clusters.enter_context(start())
         for key in keys:
@@ -98,14 +100,15 @@ def _network(count: int, *, signs: bool) -> Iterator[LocalCluster]:
 
 
 def _extra_cores(producer: LocalCluster, plain: LocalCluster, seconds: int) -> float:
-    meters = [cpu_meter(each.processes) for each in (producer, plain)]
+    """Return how many more cores `producer` uses than `plain`, over `seconds`."""
+    meters = [cpu_meter(node.processes) for node in (producer, plain)]
     time.sleep(seconds)
     with_members, without = (sum(spent().values()) for spent in meters)
     return (with_members - without) / seconds
 
 
 async def _delays_ms(client: RpcClient, load: Callable[[], object]) -> list[float]:
-    """For each block of a load, how long after it was first the latest one it was finalized."""
+    """Run `load`, and return for each block the time from becoming `latest` to being finalized."""
     loading = asyncio.create_task(asyncio.to_thread(load))
     waiting: dict[int, float] = {}
     delays_ms: list[float] = []
@@ -116,7 +119,7 @@ async def _delays_ms(client: RpcClient, load: Callable[[], object]) -> list[floa
         finalized = int(
             (await client.call("eth_getBlockByNumber", "finalized", False))["number"], 16
         )
-        for number in [each for each in waiting if each <= finalized]:
+        for number in [pending for pending in waiting if pending <= finalized]:
             delays_ms.append(1_000 * (time.monotonic() - waiting.pop(number)))
     await loading
     return delays_ms

@@ -18,7 +18,7 @@ from cluster.command_line.options import UserPath
 SHORTER_BY: Final = 10
 GROWTH_FACTOR: Final = 2
 GROWTH_MS: Final = 2
-"""Something grows if its CPU time rises by that factor, and by so much. Less is within the noise."""
+"""Something grows if its CPU time rises by that factor, and by at least this much. Less is within the noise."""
 
 _CHAINS: Final = ("short", "long")
 
@@ -37,8 +37,8 @@ _CHAINS: Final = ("short", "long")
 def aged(results: Results, blocks: int, keep: Path | None, page: bool) -> None:
     """Time every read method, the start and the page on a long chain and on a tenth of it."""
     with scratch_folder() as scratch:
-        chains = [aged_chain(keep or scratch, each) for each in (blocks // SHORTER_BY, blocks)]
-        short, long = (measure(each, with_page=page) for each in chains)
+        chains = [aged_chain(keep or scratch, length) for length in (blocks // SHORTER_BY, blocks)]
+        short, long = (measure(chain, with_page=page) for chain in chains)
     results.saved.update(short=short, long=long)
     _show_chains(results, chains, (short, long))
     before, after = short.reads | short.others, long.reads | long.others
@@ -56,7 +56,7 @@ def aged(results: Results, blocks: int, keep: Path | None, page: bool) -> None:
 
 
 def grows(short: Timing, long: Timing) -> bool:
-    """Whether something costs clearly more on the long chain, or is refused there."""
+    """Return whether a request costs clearly more on the long chain, or is refused there."""
     least_ms = max(GROWTH_FACTOR * short.cpu_ms, short.cpu_ms + GROWTH_MS)
     return long.refusal is not None or long.cpu_ms >= least_ms
 

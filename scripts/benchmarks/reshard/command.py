@@ -38,10 +38,13 @@ RATIO_MAX: Final = 3.0
     "--settle-s",
     type=NumberRange(0),
     default=10,
-    help="Time to wait after each sweep before measuring the databases.",
+    help="Time to wait after each split's garbage collection, before measuring the databases.",
 )
 @click.option(
-    "--timeout-s", type=NumberRange(1), default=1_800, help="Stop if a sweep takes longer."
+    "--timeout-s",
+    type=NumberRange(1),
+    default=1_800,
+    help="Stop if a split's garbage collection takes longer.",
 )
 def reshard(
     results: Results, accounts: int, shards: int, slaves: int, times: int, **plan: Any
@@ -53,28 +56,29 @@ def reshard(
 
     Exits with status 1 if the longest gap in a split is more than three times the normal one.
     """
-    with running_cluster(shards, slaves, accounts=accounts, at_rest=False) as local:
+    with running_cluster(shards, slaves, accounts=accounts, wait_for_idle=False) as local:
         doublings = asyncio.run(measure(local, times, ReshardPlan(**plan)))
     results.saved["reshard"] = doublings
     columns = {
-        f"{each.gaps.shard_count // 2} → {each.gaps.shard_count}": each for each in doublings
+        f"{doubling.gaps.shard_count // 2} → {doubling.gaps.shard_count}": doubling
+        for doubling in doublings
     }
     results.show_columns(f"shards doubled under load, {accounts:,} accounts", columns, _ROWS)
-    if any(each.gaps.split_ratio > RATIO_MAX for each in doublings):
+    if any(doubling.gaps.split_ratio > RATIO_MAX for doubling in doublings):
         results.misses.append(f"the longest gap in a split is more than {RATIO_MAX:g} normal gaps")
 
 
 _ROWS: Final[dict[str, Callable[[Doubling], str]]] = {
-    "normal gap between root blocks, ms": lambda each: f"{each.gaps.normal_ms:,.0f}",
-    "longest gap before the split, ms": lambda each: f"{each.gaps.normal_max_ms:,.0f}",
-    "longest gap in the split, ms": lambda each: f"{each.gaps.split_max_ms:,.0f}",
-    "that of the split, in normal gaps": lambda each: f"{each.gaps.split_ratio:.1f}",
-    "longest gap in the sweep, ms": lambda each: f"{each.gaps.sweep_max_ms:,.0f}",
-    "that of the sweep, in normal gaps": lambda each: f"{each.gaps.sweep_ratio:.1f}",
-    "sweep, s": lambda each: f"{each.gaps.sweep_s:,.1f}",
-    "sweep, blocks": lambda each: f"{each.gaps.sweep_blocks:,}",
-    "committed/s in split and sweep": lambda each: f"{each.gaps.transactions_per_s:,.0f}",
-    "databases before, MB": lambda each: f"{each.bytes_before / 1e6:,.1f}",
-    "databases after the sweep, MB": lambda each: f"{each.bytes_swept / 1e6:,.1f}",
-    "databases once compacted, MB": lambda each: f"{each.bytes_settled / 1e6:,.1f}",
+    "normal gap between root blocks, ms": lambda run: f"{run.gaps.normal_ms:,.0f}",
+    "longest gap before the split, ms": lambda run: f"{run.gaps.normal_max_ms:,.0f}",
+    "longest gap in the split, ms": lambda run: f"{run.gaps.split_max_ms:,.0f}",
+    "that of the split, in normal gaps": lambda run: f"{run.gaps.split_ratio:.1f}",
+    "longest gap in the sweep, ms": lambda run: f"{run.gaps.sweep_max_ms:,.0f}",
+    "that of the sweep, in normal gaps": lambda run: f"{run.gaps.sweep_ratio:.1f}",
+    "sweep, s": lambda run: f"{run.gaps.sweep_s:,.1f}",
+    "sweep, blocks": lambda run: f"{run.gaps.sweep_blocks:,}",
+    "committed/s in split and sweep": lambda run: f"{run.gaps.transactions_per_s:,.0f}",
+    "databases before, MB": lambda run: f"{run.bytes_before / 1e6:,.1f}",
+    "databases after the sweep, MB": lambda run: f"{run.bytes_swept / 1e6:,.1f}",
+    "databases once compacted, MB": lambda run: f"{run.bytes_settled / 1e6:,.1f}",
 }

@@ -18,13 +18,13 @@ from benchmarks.soak.ledger import Ledger
 from benchmarks.soak.visitors import Visitors
 
 PARTS: Final = 8
-"""A run is judged by the medians of so many equal parts."""
+"""A run is judged by the medians of this many equal parts."""
 SAMPLES: Final = 15 * PARTS
 GROWTH_MAX: Final = 0.02
-"""What may be added in the last quarter of a run, beyond a slack for small values."""
+"""The share by which a level may grow in the last quarter of a run, beyond a slack for small values."""
 SLACK_MIB, SLACK_FILES = 2, 4
 CACHE_SIZE: Final = "64MB"
-"""The least. The default would take hours to fill, and so hide a leak."""
+"""The smallest allowed size. The default would take hours to fill, and so hide a leak."""
 QUARTERS: Final = ("first quarter", "second", "third", "fourth")
 
 Processes = Mapping[str, int]
@@ -83,9 +83,9 @@ def _levels(processes: Processes) -> tuple[dict[str, float], dict[str, int]]:
         with suppress(OSError, psutil.Error):  # it has just ended
             process = psutil.Process(pid)
             sandboxes = process.children(recursive=True) if "slave" in name else []
-            for each in (process, *sandboxes):
-                group = kind if each is process else f"{kind}'s largest sandbox"
-                files, mib = each.num_fds(), own_memory_kib(each.pid) / 1_024
+            for member in (process, *sandboxes):
+                group = kind if member is process else f"{kind}'s largest sandbox"
+                files, mib = member.num_fds(), own_memory_kib(member.pid) / 1_024
                 open_files[group] = max(open_files.get(group, 0), files)
                 memory_mib[group] = max(memory_mib.get(group, 0), mib)
     return memory_mib, open_files
@@ -106,13 +106,13 @@ def show(
 
 
 def by_quarter(values: Sequence[float]) -> list[float]:
-    """The level at the end of each quarter: the median of its second half. It takes at least PARTS values."""
+    """Return the level at the end of each quarter: the median of its second half. It takes at least PARTS values."""
     ends = [len(values) * part // PARTS for part in range(PARTS + 1)]
     return [median(values[ends[part] : ends[part + 1]]) for part in range(1, PARTS, 2)]
 
 
 def is_flat(quarters: Sequence[float], slack: float) -> bool:
-    """Whether the last quarter is hardly above the highest of the others."""
+    """Return whether the last quarter is hardly above the highest of the others."""
     return quarters[-1] <= slack + (1 + GROWTH_MAX) * max(quarters[:-1])
 
 
@@ -133,14 +133,14 @@ def show_levels(
     first = 0 if had_faults else 2
     steps = [
         (b.committed - a.committed, b.at_s - a.at_s, b.cpu_s - a.cpu_s)
-        for a, b in pairwise(samples[(len(samples) - 1) * each // 4] for each in range(5))
+        for a, b in pairwise(samples[(len(samples) - 1) * quarter // 4] for quarter in range(5))
     ]
     rates = [count / seconds for count, seconds, _ in steps]
     costs = [US_PER_S * cpu_s / max(1, count) for count, _, cpu_s in steps]
     lines = {"committed/s": (rates, rates[-1] >= (1 - GROWTH_MAX) * sent_per_s)}
-    for name in sorted({name for each in samples for name in each.memory_mib}):
-        memory = by_quarter([each.memory_mib.get(name, 0) for each in samples[1:]])
-        files = by_quarter([each.open_files.get(name, 0) for each in samples[1:]])
+    for name in sorted({name for sample in samples for name in sample.memory_mib}):
+        memory = by_quarter([sample.memory_mib.get(name, 0) for sample in samples[1:]])
+        files = by_quarter([sample.open_files.get(name, 0) for sample in samples[1:]])
         lines[f"{name}: memory, MiB"] = memory, is_flat(memory[first:], SLACK_MIB)
         lines[f"{name}: open files"] = files, is_flat(files[first:], SLACK_FILES)
     rows = [(name, *levels, "yes" if flat else "no") for name, (levels, flat) in lines.items()]

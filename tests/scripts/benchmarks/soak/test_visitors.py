@@ -42,7 +42,7 @@ class Node:
 
 def visit(send_batch, ledger):
     traffic = Traffic(LOADS["pay"], 1, addresses(2))
-    with ledger.taking_errors():
+    with ledger.recording_errors():
         asyncio.run(visitors.Visitors(send_batch, ledger, traffic, 2).run(1))
     return ledger.flaws()
 
@@ -56,7 +56,7 @@ LOST = "0 of 2 were committed"
         ("", []),
         ("loses", [LOST]),
         ("lacks a block", ["2 × a block before the latest one is unknown", LOST]),
-        ("repeats", ["2 × a receipt of a transaction that was refused, or has one"]),
+        ("repeats", ["2 × a receipt of a transaction that was refused, or already has a receipt"]),
         ("reverts", ["2 × reverted"]),
         ("refuses", ["2 × eth_call: no"]),
         ("miscounts", ["2 × a pending nonce isn't the number of accepted transactions"]),
