@@ -33,7 +33,7 @@ _HEAD_BYTES: Final = 5
 
 
 def number_in(data: Bytes) -> int:
-    """The big-endian number in some bytes."""
+    """Return the big-endian number in some bytes."""
     number = 0
     for byte in data:
         number = number << 8 | byte
@@ -47,7 +47,7 @@ def put_number(data: memoryview, number: int) -> None:
 
 
 def width_of(number: int) -> int:
-    """The bytes of a non-negative number without leading zeros."""
+    """Return the length in bytes of the non-negative `number`, without leading zeros."""
     width = 0
     while number >> 8 * width:
         width += 1
@@ -55,14 +55,14 @@ def width_of(number: int) -> int:
 
 
 def rlp_payload_start(data: Bytes, start: int) -> int:
-    """Where the item of RLP at `start` goes on after its prefix."""
+    """Return the position after the prefix of the RLP item at `start`."""
     if data[start] < RLP_STRING:
         return start
     return start + 1 + max(0, (data[start] & 63) - RLP_SHORT_MAX)
 
 
 def rlp_end(data: Bytes, start: int) -> int:
-    """Where the item of RLP at `start` ends. Raises IndexError if `data` ends before."""
+    """Return where the item of RLP at `start` ends. Raises IndexError if `data` ends before."""
     first = data[start]
     if first < RLP_STRING:
         return start + 1
@@ -76,7 +76,7 @@ def rlp_end(data: Bytes, start: int) -> int:
 
 
 def rlp_payload(data: Bytes, start: int) -> Bytes:
-    """The item of RLP at `start`, without its prefix."""
+    """Return the item of RLP at `start`, without its prefix."""
     return data[rlp_payload_start(data, start) : rlp_end(data, start)]
 
 
@@ -86,7 +86,7 @@ class Unpacker(Record):
     position: int
 
     def count(self, packed: Bytes) -> int:
-        """The items of an array, or the pairs of a map. They come next."""
+        """Read the head of an array or a map, and return the number of items or pairs that follow."""
         first = self._take(packed, 1)[0]
         if _SHORT_MAP <= first < _SHORT_ARRAY + 16:
             return first & 15
@@ -95,7 +95,7 @@ class Unpacker(Record):
         return number_in(self._take(packed, 2 if first in (_ARRAY_16, _MAP_16) else 4))
 
     def item(self, packed: Bytes) -> Bytes:
-        """A byte string. None counts as an empty one."""
+        """Read a byte string. Nil is read as b""."""
         first = self._take(packed, 1)[0]
         if first == _NIL:
             return b""
@@ -120,7 +120,7 @@ class Buffer(Record):
     data: memoryview = rest()
 
     def take(self, size: int) -> memoryview:
-        """The next `size` bytes, for the caller to fill."""
+        """Append `size` bytes, and return them for the caller to fill."""
         start = self.size
         if size > len(self.data) - start:
             raise BufferError
@@ -137,7 +137,7 @@ class Buffer(Record):
         put_number(self.take(size), number)
 
     def since(self, start: int) -> memoryview:
-        """What was added from `start` on."""
+        """Return what was added from `start` on."""
         return self.data[start : self.size]
 
     # --- RLP
@@ -189,7 +189,7 @@ class Buffer(Record):
         self.pack_none()
 
     def packed_list(self) -> memoryview:
-        """The whole list, for msgspec. Only Python calls this."""
+        """Return the whole list, for msgspec. Only Python calls this."""
         self.data[:_HEAD_BYTES] = (_ARRAY_32 << 32 | self.count).to_bytes(_HEAD_BYTES)
         return self.data[: self.size]
 

@@ -52,7 +52,7 @@ class _Unit:
         self._functions: Final[dict[object, _Translation]] = {}
 
     def function(self, source: Any, owner: Any = None) -> _Translation:
-        """The machine code of a function, or of a method for the records of class `owner`."""
+        """Return the machine code of a function, or of a method for the records of class `owner`."""
         if (source, owner) not in self._functions:
             name = f"{source.__qualname__}.{len(self._functions)}"
             self._functions[source, owner] = translation = _Translation(self, name, source, owner)
@@ -87,7 +87,7 @@ class _Translation(Expressions):
         if not self.has_ended:
             if self.result is not NoneType:
                 self.refuse(self.definition, "may end without a result")
-            self.pass_on(self.constant(0))
+            self.return_fault(self.constant(0))
         self.is_written = True
 
     def _check_signature(self) -> None:
@@ -120,7 +120,7 @@ class _Translation(Expressions):
             case ast.Return(value):
                 result = self.term(value) if value else self.plain(self.constant(0), NoneType)
                 result = self.converted(result, self.result, node)
-                self.give_all(self.constant(0), result.value, result.size)
+                self.return_values(self.constant(0), result.value, result.size)
             case ast.Raise(ast.Name() as name, None) if self.known(name) in FAULTS:
                 self.fail(self.known(name), node)
             case ast.If():
@@ -198,14 +198,17 @@ class _Translation(Expressions):
             self.builder.unreachable()
 
     def _loop(
-        self, goes_on: Callable[[], Value] | None, begin: Callable[[], None], body: list[ast.stmt]
+        self,
+        condition: Callable[[], Value] | None,
+        begin: Callable[[], None],
+        body: list[ast.stmt],
     ) -> None:
         """Write a loop, which is endless without a condition. `begin` writes the start of each round."""
         head, inside, after, before = self.label(), self.label(), self.label(), set(self.bound)
         self.go_to(head)
         with self.at(head, then=inside):
-            if goes_on is not None:
-                self.builder.cbranch(goes_on().ir, inside, after)
+            if condition is not None:
+                self.builder.cbranch(condition().ir, inside, after)
         self._loops.append((head, after))
         with self.at(inside, then=head):
             begin()
@@ -214,7 +217,7 @@ class _Translation(Expressions):
         self.builder.position_at_end(after)
         self.bound = before
         breaks = [node for line in body for node in ast.walk(line) if isinstance(node, ast.Break)]
-        if goes_on is None and not breaks:
+        if condition is None and not breaks:
             self.builder.unreachable()
 
     def _iterate(self, target: ast.Name, items: ast.expr, body: list[ast.stmt]) -> None:
@@ -265,7 +268,7 @@ class _Translation(Expressions):
             values += self.converted(argument, kind, node)[1:]
         fault, value, size = self.call_all(callee, *values)
         with self.when(fault.differs(0), is_rare=True):
-            self.pass_on(fault)
+            self.return_fault(fault)
         return Term(callee.result, value, size)
 
     def _call_foreign(self, place: Term, field: Field, terms: list[Term], node: ast.Call) -> Term:
@@ -306,7 +309,8 @@ class _Translation(Expressions):
 
 
 def _has_foreign_function(kind: Any) -> bool:
-    """Whether a type holds the address of a function. Bytes that a kernel can write must never be seen as one."""
+    """Return whether a type holds the address of a function. Bytes that a kernel can write must never be seen as
+    one."""
     inner = [field.kind for field in kind.FIELDS.values()] if is_record(kind) else get_args(kind)
     return kind is Foreign or any(map(_has_foreign_function, inner))
 

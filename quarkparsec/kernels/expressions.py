@@ -78,7 +78,7 @@ class Expressions(Function):
         self.source: Final = source
         self.locals: Final[dict[str, Local]] = {}
         self.bound: set[str] = set()
-        """The variables that have a value on every way to the present statement."""
+        """The variables that have a value on every way to the current statement."""
         self._module_number: Final = number
 
     def term(self, node: ast.expr) -> Term:
@@ -138,7 +138,7 @@ class Expressions(Function):
         return (term.value if term.kind in NUMBERS else term.size).differs(0)
 
     def known(self, node: ast.expr) -> Any:
-        """The object that a literal, a global name, or a name in a module stands for. Else a mark for "unknown"."""
+        """Return the object that a literal, a global name or a module's attribute stands for; else `_UNKNOWN`."""
         match node:
             case ast.Constant(value):
                 return value
@@ -149,11 +149,11 @@ class Expressions(Function):
         return _UNKNOWN
 
     def plain(self, number: Value, kind: Any = int) -> Term:
-        """The term for a number."""
+        """Return the term for a number."""
         return Term(kind, number, self.constant(0))
 
     def converted(self, term: Term, kind: Any, node: ast.AST) -> Term:
-        """`term` as a value of type `kind`. Refuses `node` unless that is the same value in Python."""
+        """Return `term` as a value of type `kind`. Rejects `node` unless the conversion keeps the value in Python."""
         if term.kind != kind and (term.kind, kind) not in ((bool, int), (memoryview, Bytes)):
             self.refuse(node, f"has the type {_name_of(term.kind)}, not {_name_of(kind)}")
         return term._replace(kind=kind)
@@ -182,12 +182,12 @@ class Expressions(Function):
         return Term(item, address, self.constant(size)), 64 * (item is int), item is int
 
     def field_of(self, record: Term, field: Field) -> Term:
-        """The address and the size of a record's field."""
+        """Return the address and the size of a record's field."""
         size = record.size - field.offset if field.size is None else self.constant(field.size)
         return Term(field.kind, record.value + field.offset, size)
 
     def load(self, place: Term, bits: int, _: bool) -> Term:
-        """The value at a `place`."""
+        """Return the value at a `place`."""
         if not bits:
             return place
         number = place.value.load(bits).to(64)
@@ -265,7 +265,8 @@ class Expressions(Function):
         return result()
 
     def _boolean(self, node: ast.expr) -> Value:
-        """An operand of `and` or `or` whose result is a value. For any other type, Python would give the operand."""
+        """Return an operand of `and` or `or` whose result is a value. For any other type, Python would give the
+        operand."""
         return self.converted(self.term(node), bool, node).value.differs(0)
 
     def _choose(self, node: ast.IfExp) -> Term:
@@ -297,15 +298,15 @@ class Expressions(Function):
 
     def fail(self, fault: type[Exception], node: Any) -> None:
         """Raise `fault` at run time."""
-        self.pass_on(self.constant(self.fault_at(fault, node)))
+        self.return_fault(self.constant(self.fault_at(fault, node)))
 
     def fault_at(self, fault: type[Exception], node: Any) -> int:
-        """The number by which machine code reports `fault` in the line of `node`."""
+        """Return the number by which machine code reports `fault` in the line of `node`."""
         return fault_number(fault, self._module_number, self._line_of(node))
 
-    def pass_on(self, fault: Value) -> None:
+    def return_fault(self, fault: Value) -> None:
         """Return with a fault."""
-        self.give_all(fault, self.constant(0), self.constant(0))
+        self.return_values(fault, self.constant(0), self.constant(0))
 
     def refuse(self, node: Any, why: str = "is not in the subset") -> NoReturn:
         """Raise SyntaxError, which names the line of `node`."""

@@ -31,24 +31,24 @@ class Library:
         self._loader.finalize_object()
 
     def address(self, name: str) -> int:
-        """Where a function is. Raises OSError if the library lacks it."""
+        """Return where a function is. Raises OSError if the library lacks it."""
         if not (address := self._loader.get_function_address(name)):
-            raise OSError(f"the machine code lacks {name}")
+            raise OSError(f"symbol {name} not found in the machine code")
         return int(address)
 
 
 def target() -> str:
-    """The compiler, the system and the processor for which machine code is made."""
+    """Return the compiler, the system and the processor for which machine code is made."""
     return repr((llvmlite.__version__, binding.get_process_triple(), *_processor()))
 
 
 def has_feature(name: str) -> bool:
-    """Whether this processor has a feature, by LLVM's name for it."""
+    """Return whether this processor has a feature, by LLVM's name for it."""
     return f"+{name}" in _processor()[1].split(",")
 
 
 def compile_module(write: Callable[[Any], object], *, is_compact: bool = False) -> bytes:
-    """The object file for the functions that `write` puts into a module. Raises RuntimeError if LLVM fails.
+    """Return the object file for the functions that `write` puts into a module. Raises RuntimeError if LLVM fails.
 
     `is_compact`: inline less, and unroll no loops. Kernels then compile in half the time, and run as fast.
     """

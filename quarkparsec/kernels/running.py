@@ -26,7 +26,7 @@ from quarkparsec.kernels.subset import FAULTS, Bytes, Record, address_of, is_rec
 RESULT_MIN: Final = -(2**62)
 """An entry's machine code returns a fault as a number below this."""
 
-KEPT_ROOM_BYTES: Final = 2**23
+POOLED_CAPACITY_BYTES: Final = 2**23
 """The room that a kernel's last field always has. An instance with more is only made for one batch."""
 
 _PACKAGE: Final = "quarkparsec."
@@ -38,7 +38,7 @@ class MachineCode(Protocol):
     """Loaded machine code."""
 
     def address(self, name: str) -> int:
-        """Where a function is."""
+        """Return where a function is."""
 
 
 class _Linked(NamedTuple):
@@ -63,12 +63,12 @@ def use_machine_code(kernels: Sequence[type[Record]], library: MachineCode | Non
 
 
 def has_machine_code(kernel: type[Record]) -> bool:
-    """Whether new instances of `kernel` run in machine code."""
+    """Return whether new instances of `kernel` run in machine code."""
     return kernel in _linked
 
 
 def new_instance(kernel: type[_Kernel], room: int = 0) -> _Kernel:
-    """An instance whose last field has `room` bytes. Only what it touches takes memory. Raises OSError."""
+    """Return an instance whose last field has `room` bytes. Only what it touches takes memory. Raises OSError."""
     mapped = mmap.mmap(-1, kernel.SIZE + room, flags=mmap.MAP_PRIVATE)
     if hasattr(mmap, "MADV_NOHUGEPAGE"):  # each touched byte would take 2 MB
         ctypes.CDLL(None).madvise(
@@ -99,21 +99,21 @@ class _Loan(Generic[_Kernel]):
 
 
 def borrowed(kernel: type[_Kernel], room: int = 0) -> _Loan[_Kernel]:
-    """A context with an instance that nobody else uses, whose last field has at least `room` bytes.
+    """Return a context that lends an instance of `kernel` exclusively. Its last field has at least `room` bytes.
 
     The instance has what its last batch has left, so a kernel's first entry resets what it needs.
     """
-    if room > KEPT_ROOM_BYTES:
+    if room > POOLED_CAPACITY_BYTES:
         return _Loan(new_instance(kernel, room), [])
     idle = _idle[kernel]
     try:
         return _Loan(idle.pop(), idle)
     except IndexError:
-        return _Loan(new_instance(kernel, KEPT_ROOM_BYTES), idle)
+        return _Loan(new_instance(kernel, POOLED_CAPACITY_BYTES), idle)
 
 
 def unpacked(buffer: Buffer) -> list[Any]:
-    """The list that a kernel has left in a buffer."""
+    """Return the list that a kernel has left in a buffer."""
     items: list[Any] = msgpack.decode(buffer.packed_list())
     return items
 
@@ -122,43 +122,53 @@ def unpacked(buffer: Buffer) -> list[Any]:
 
 
 def entries_of(kernel: type[Record]) -> list[str]:
-    """The names of a kernel's entries."""
+    """Return the names of a kernel's entries."""
     return [name for name in dir(kernel) if hasattr(getattr(kernel, name), "is_entry")]
 
 
 def symbol_of(kernel: type[Record], name: str) -> str:
-    """The name of an entry's machine code."""
+    """Return the name of an entry's machine code."""
     return f"{kernel.__name__}_{name}"
 
 
 def modules_of(kernels: Iterable[type[Record]]) -> list[ModuleType]:
-    """The modules whose functions the kernels may call, in a fixed order: their own, and those of this package from
-    which these import functions or records."""
+    """Return the modules whose functions the kernels may call, in a fixed order: their own, and those of this package
+    from which these import functions or records."""
     found, waiting = {subset.__name__}, [kernel.__module__ for kernel in kernels]
     while waiting:
         if (name := waiting.pop()) not in found:
             found.add(name)
             members = vars(sys.modules[name]).values()
-            used = [one for one in members if isinstance(one, FunctionType) or is_record(one)]
-            waiting += [one.__module__ for one in used if one.__module__.startswith(_PACKAGE)]
+            used = [
+                member
+                for member in members
+                if isinstance(member, FunctionType) or is_record(member)
+            ]
+            waiting += [
+                member.__module__ for member in used if member.__module__.startswith(_PACKAGE)
+            ]
     return [sys.modules[name] for name in sorted(found)]
 
 
 def is_own_module(named: object) -> bool:
-    """Whether `named` is a module whose constants a kernel may name. Those of others can differ between processes."""
+    """Return whether `named` is a module whose constants a kernel may name. Those of others can differ between
+    processes."""
     return isinstance(named, ModuleType) and named.__name__.startswith(_PACKAGE)
 
 
 def constants_of(modules: Iterable[ModuleType]) -> str:
-    """The numbers and byte strings that kernels in `modules` can name. Their machine code has these values in it."""
+    """Return the numbers and byte strings that kernels in `modules` can name. Their machine code has these values in
+    it."""
     scopes = [*map(vars, modules)]
-    scopes += [vars(one) for scope in scopes for one in scope.values() if is_own_module(one)]
+    scopes += [
+        vars(member) for scope in scopes for member in scope.values() if is_own_module(member)
+    ]
     items = [item for scope in scopes for item in scope.items() if not item[0].startswith("__")]
     return repr([item for item in items if isinstance(item[1], int | bytes)])
 
 
 def fault_number(fault: type[Exception], module_number: int, line: int) -> int:
-    """How machine code reports an exception, and where it has happened."""
+    """Return how machine code reports an exception, and where it has happened."""
     return (module_number << 32 | line) << 8 | 1 + FAULTS.index(fault)
 
 
@@ -169,13 +179,13 @@ def _exception_for(result: int, linked: _Linked) -> Exception:
 
 
 def _bind(instance: Record, name: str, linked: _Linked) -> Callable[..., Any]:
-    """The function that runs an entry's machine code on `instance`."""
+    """Return the function that runs an entry's machine code on `instance`."""
     kernel, memory = type(instance), instance.memory
     hints = get_type_hints(getattr(kernel, name))
     result_kind, kinds = hints.pop("return"), list(hints.values())
     words = [ctypes.c_int64] * (2 + 2 * len(kinds))
     words[2::2] = [ctypes.c_char_p if kind == Bytes else ctypes.c_int64 for kind in kinds]  # type: ignore[misc]
-    prototype = (ctypes.PYFUNCTYPE if kernel.KEEPS_LOCK else ctypes.CFUNCTYPE)(words[0], *words)
+    prototype = (ctypes.PYFUNCTYPE if kernel.HOLDS_GIL else ctypes.CFUNCTYPE)(words[0], *words)
     function = prototype(linked.library.address(symbol_of(kernel, name)))
     run = partial(function, ctypes.c_int64(address_of(memory)), ctypes.c_int64(len(memory)))
     vars(run)["memory"] = memory  # the function may outlive the instance

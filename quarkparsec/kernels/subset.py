@@ -116,8 +116,8 @@ class Record:
     FIELDS: ClassVar[dict[str, Field]] = {}
     SIZE: ClassVar[int] = 0
     """The bytes of all fields, without those of `rest()`."""
-    KEEPS_LOCK: ClassVar[bool] = False
-    """Whether entries keep the interpreter's lock. Getting it back can take longer than a short entry."""
+    HOLDS_GIL: ClassVar[bool] = False
+    """Whether entries keep the GIL. Getting it back can take longer than a short entry."""
 
     def __init__(self, memory: memoryview) -> None:
         """See the beginning of `memory` as this record. Raises IndexError if it is too short."""
@@ -194,28 +194,28 @@ class Foreign:
 
 
 def address_of(memory: memoryview) -> int:
-    """Where writable bytes are in the process."""
+    """Return where writable bytes are in the process."""
     return ctypes.addressof(ctypes.c_char.from_buffer(memory))
 
 
 def offsets_of(record: type[Record]) -> Any:
-    """An object with the offset of each field of `record`, under that field's name."""
+    """Return an object with the offset of each field of `record`, under that field's name."""
     return SimpleNamespace(**{name: field.offset for name, field in record.FIELDS.items()})
 
 
 def is_record(kind: object) -> bool:
-    """Whether a type is a record's."""
+    """Return whether a type is a record's."""
     return isinstance(kind, type) and issubclass(kind, Record)
 
 
 def item_size(kind: Any) -> int:
-    """The bytes of one item of an `Array` type."""
+    """Return the bytes of one item of an `Array` type."""
     (item,) = get_args(kind)
     return NUMBER_BYTES if item is int else int(item.SIZE)
 
 
 def _completed(declared: object, kind: Any) -> Field:
-    """The field for an annotation and its declaration, which a number or a whole record needn't have."""
+    """Return the field for an annotation and its declaration, which a number or a whole record needn't have."""
     field: Field
     if declared is None and kind in (int, bool):
         field = _NumberField(NUMBER_BYTES)

@@ -61,7 +61,7 @@ class Value:
         raise TypeError("the value is only known at run time; use `when` or `choose`")
 
     def like(self, other: Value | int) -> Value:
-        """A number as a value of this one's width."""
+        """Return `other` as a value; an integer gets the width of this value."""
         return other if isinstance(other, Value) else Value(self.builder, self.ir.type(other))
 
     def signed(self, sign: str, other: Value | int) -> Value:
@@ -69,23 +69,26 @@ class Value:
         return Value(self.builder, self.builder.icmp_signed(sign, self.ir, self.like(other).ir))
 
     def checked(self, operation: str, other: Value) -> tuple[Value, Value]:
-        """The result of LLVM's "sadd", "ssub" or "smul", and whether it has overflowed."""
+        """Return the result of LLVM's "sadd", "ssub" or "smul", and whether it has overflowed."""
         builder = self.builder
         pair = getattr(builder, f"{operation}_with_overflow")(self.ir, other.ir)
         result, has_overflowed = (Value(builder, builder.extract_value(pair, n)) for n in (0, 1))
         return result, has_overflowed
 
     def to(self, bits: int) -> Value:
-        """Cut off, or filled with zeros."""
+        """Truncate or zero-extend the value to `bits`."""
         cast = self.builder.zext if bits > self.bits else self.builder.trunc
         return Value(self.builder, cast(self.ir, ir.IntType(bits)))
 
-    def choose(self, yes: Value | int, no: Value | int, *, is_erratic: bool = False) -> Value:
-        """`yes` if this condition holds, otherwise `no`. Both are computed. If the condition `is_erratic`, LLVM won't
-        make a branch of it, which the processor would mispredict."""
-        typed = next(each for each in (yes, no) if isinstance(each, Value))
+    def choose(
+        self, yes: Value | int, no: Value | int, *, is_unpredictable: bool = False
+    ) -> Value:
+        """Select `yes` if this condition holds, otherwise `no`. Both are computed. With `is_unpredictable`, LLVM
+        won't turn the selection into a branch, which the processor would mispredict.
+        """
+        typed = next(operand for operand in (yes, no) if isinstance(operand, Value))
         chosen = self.builder.select(self.ir, typed.like(yes).ir, typed.like(no).ir)
-        if is_erratic:
+        if is_unpredictable:
             chosen.set_metadata("unpredictable", self.builder.module.add_metadata([]))
         return Value(self.builder, chosen)
 
@@ -93,16 +96,17 @@ class Value:
         return (self > most).choose(most, self)
 
     def as_vector(self) -> Value:
-        """The value as the first of two in a vector register. Bitwise operators and shifts work on that, too."""
+        """Return the value as the first of two in a vector register. Bitwise operators and shifts work on that,
+        too."""
         zeros = ir.VectorType(self.ir.type, 2)(None)
         return Value(self.builder, self.builder.insert_element(zeros, self.ir, ir.IntType(32)(0)))
 
     def as_scalar(self) -> Value:
-        """The inverse of `as_vector`."""
+        """Return the inverse of `as_vector`."""
         return Value(self.builder, self.builder.extract_element(self.ir, ir.IntType(32)(0)))
 
     def swapped(self) -> Value:
-        """The value with its bytes in the opposite order."""
+        """Return the value with its bytes in the opposite order."""
         return Value(self.builder, self.builder.bswap(self.ir))
 
     def leading_zeros(self) -> Value:
@@ -112,7 +116,7 @@ class Value:
         return Value(self.builder, self.builder.cttz(self.ir, ir.IntType(1)(0)))
 
     def load(self, bits: int = 64) -> Value:
-        """What is at this address."""
+        """Load `bits` bits from this address."""
         pointer = self.builder.inttoptr(self.ir, ir.IntType(bits).as_pointer())
         return Value(self.builder, self.builder.load(pointer, align=1))
 
@@ -123,7 +127,7 @@ class Value:
 
 
 class Variable:
-    """A place for values of one width. Calling it gives the present one."""
+    """A place for values of one width. Calling it gives the current one."""
 
     def __init__(self, first: Value) -> None:
         self._first: Final = first
@@ -150,12 +154,12 @@ class Function:
             if isinstance(result, int)
             else ir.LiteralStructType(map(ir.IntType, result))
         )
-        kind = ir.FunctionType(returned, [ir.IntType(each) for each in parameters])
+        kind = ir.FunctionType(returned, [ir.IntType(bits) for bits in parameters])
         self.ir: Final = ir.Function(module, kind, name)
         self.ir.attributes.add("noinline")
         self.ir.attributes.add("nounwind")
         self.builder: Final = ir.IRBuilder(self.ir.append_basic_block())
-        self.arguments: Final = [Value(self.builder, each) for each in self.ir.args]
+        self.arguments: Final = [Value(self.builder, argument) for argument in self.ir.args]
 
     def make_internal(self) -> None:
         """Let LLVM inline the function, and drop it if nothing calls it."""
@@ -166,11 +170,11 @@ class Function:
         return Value(self.builder, ir.IntType(bits)(number))
 
     def table(self, numbers: list[int]) -> Value:
-        """The address of constants of 64 bits."""
+        """Return the address of constants of 64 bits."""
         return self._constants(ir.ArrayType(ir.IntType(64), len(numbers))(numbers))
 
     def byte_string(self, data: bytes) -> Value:
-        """The address of constant bytes."""
+        """Return the address of constant bytes."""
         return self._constants(ir.ArrayType(ir.IntType(8), len(data))(bytearray(data)))
 
     def _constants(self, values: Any) -> Value:
@@ -180,7 +184,7 @@ class Function:
         return Value(self.builder, self.builder.ptrtoint(table, ir.IntType(64)))
 
     def scratch(self, size: int) -> Value:
-        """The address of some bytes that last as long as the function runs."""
+        """Return the address of some bytes that last as long as the function runs."""
         with self.builder.goto_entry_block():
             place = self.builder.alloca(ir.ArrayType(ir.IntType(8), size))
             return Value(self.builder, self.builder.ptrtoint(place, ir.IntType(64)))
@@ -195,14 +199,14 @@ class Function:
         self._on_bytes("llvm.memset", [start], [ir.IntType(8)(0), size.ir])
 
     def are_equal(self, one: Value, other: Value, size: Value) -> Value:
-        """Whether two ranges of `size` bytes have the same contents."""
+        """Return whether two ranges of `size` bytes have the same contents."""
         kind = ir.FunctionType(ir.IntType(32), [_BYTES, _BYTES, ir.IntType(64)])
         memcmp = self.ir.module.declare_intrinsic("memcmp", (), kind)
         pointers = [self.builder.inttoptr(address.ir, _BYTES) for address in (one, other)]
         return Value(self.builder, self.builder.call(memcmp, [*pointers, size.ir])).equals(0)
 
     def _on_bytes(self, name: str, addresses: list[Value], rest: list[Any]) -> None:
-        pointers = [self.builder.inttoptr(each.ir, _BYTES) for each in addresses]
+        pointers = [self.builder.inttoptr(address.ir, _BYTES) for address in addresses]
         kinds = [_BYTES] * len(pointers) + [ir.IntType(64)]
         intrinsic = self.ir.module.declare_intrinsic(name, kinds)
         self.builder.call(intrinsic, [*pointers, *rest, ir.IntType(1)(0)])
@@ -210,7 +214,7 @@ class Function:
     # --- control
 
     def call(self, other: Function, *values: Value) -> Value:
-        return Value(self.builder, self.builder.call(other.ir, [each.ir for each in values]))
+        return Value(self.builder, self.builder.call(other.ir, [value.ir for value in values]))
 
     def give(self, result: Value) -> None:
         """Return from the function."""
@@ -232,7 +236,7 @@ class Function:
         result = builder.call(function, [value.ir for value in values])
         return Value(builder, builder.sext(result, ir.IntType(64)))
 
-    def give_all(self, *values: Value) -> None:
+    def return_values(self, *values: Value) -> None:
         """Return from a function that has several results."""
         results = self.ir.return_value.type(ir.Undefined)
         for index, value in enumerate(values):
@@ -245,14 +249,14 @@ class Function:
         return bool(self.builder.block.is_terminated)
 
     def when(self, condition: Value, *, is_rare: bool = False) -> AbstractContextManager[None]:
-        """What is written inside only runs if the condition holds."""
+        """Return a context whose code only runs if `condition` holds."""
         inside: AbstractContextManager[None]
         inside = self.builder.if_then(condition.ir, False if is_rare else None)
         return inside
 
     @contextmanager
     def loop(self, condition: Callable[[], Value]) -> Iterator[None]:
-        """What is written inside runs as long as the condition holds."""
+        """Repeat the code that is written in this context while `condition` holds."""
         head, body, after = self.label(), self.label(), self.label()
         self.go_to(head)
         with self.at(head):
@@ -262,7 +266,7 @@ class Function:
         self.builder.position_at_end(after)
 
     def label(self) -> Any:
-        """A place in the function, to be written with `at`."""
+        """Return a new basic block, to be written with `at`."""
         return self.ir.append_basic_block()
 
     def go_to(self, label: Any) -> None:
@@ -275,7 +279,7 @@ class Function:
 
     @contextmanager
     def at(self, label: Any, then: Any = None) -> Iterator[None]:
-        """Write what happens at a label. Unless that ends with a jump, it goes on at `then`."""
+        """Write what happens at a label. Unless that ends with a jump, it continues at `then`."""
         self.builder.position_at_end(label)
         yield
         if not self.builder.block.is_terminated:

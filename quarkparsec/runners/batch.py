@@ -4,7 +4,8 @@ The results are those of `dispatch.execute`, one after the other. But such a cal
 all transactions of a batch are checked first, then all calls run in one visit to the native interpreter, and then
 all pay. Nothing is journaled in between, and a batch can't be undone.
 
-Whatever is in doubt isn't ordinary. It ends the batch, and `dispatch.execute` has the rules for it.
+A transaction that may need anything else isn't ordinary. It ends the batch, and `dispatch.execute` has the rules for
+it.
 """
 
 from __future__ import annotations
@@ -37,7 +38,8 @@ from quarkparsec.types import (
 )
 
 BATCH_GAS_MAX: Final = 2**21
-"""The gas limits of a batch. Nobody looks at the time within one, and the slowest takes about a tenth of a second."""
+"""The gas limits of a batch. The time isn't checked within a batch, and the slowest takes about a tenth of a
+second."""
 
 BATCH_MIN: Final = 4
 """Fewer transactions aren't worth a batch."""
@@ -49,21 +51,25 @@ _Checked = tuple[Transaction, int, int, int, bool]
 """A transaction, its gas price, intrinsic gas and floor, and whether it is a call."""
 
 
-class GivenUp:
-    """Remembers the functions whose calls a batch often has to give up, because each of those runs twice."""
+class BatchAborts:
+    """Counts, by function, the calls that have aborted a batch. Each such call runs twice, so frequent ones are
+    excluded.
+    """
 
     def __init__(self) -> None:
         self._counts: Final = Counter[bytes]()
         self._executed = 0
 
     def note(self, executed: int, given_up: Transaction | None) -> None:
-        """A batch has executed so many calls, and perhaps given up the next one."""
+        """Record that a batch has run `executed` calls, and that it was aborted at `given_up` unless that is None."""
         self._executed += executed
         if given_up is not None:
             self._counts[_function_of(given_up)] += 1
 
     def excludes(self, call: Transaction) -> bool:
-        """Whether a call's function was given up twice, and once more for each 16 executed calls."""
+        """Return whether `call`'s function has aborted too many batches: two, plus one for every 16 executed
+        calls.
+        """
         return bool(self._counts) and self._counts[_function_of(call)] >= 2 + self._executed // 16
 
 
@@ -82,7 +88,7 @@ class Batches:
         self._checks_senders: Final = bool(permissions.senders or permissions.denied_senders)
         self._codes: Final[dict[Recipient, bytes]] = {}
         """The codes of the ordinary contracts. One that outlasts a transaction never changes."""
-        self._given_up: Final = GivenUp()
+        self._aborts: Final = BatchAborts()
         self._checked: Final[list[_Checked]] = []
         self._calls: Final[list[BatchCall]] = []
         self._senders: Final[dict[Recipient, tuple[int, int]]] = {}
@@ -90,7 +96,7 @@ class Batches:
         self._gas_left = 0
 
     def begin(self, gas_left: int) -> None:
-        """Begin to form a batch for a block with so much gas left."""
+        """Start a new batch, for a block with `gas_left`."""
         self._state.journal.begin_transaction(self._state.journal.frame_key)
         self._checked.clear()
         self._calls.clear()
@@ -98,8 +104,12 @@ class Batches:
         self._gas_left = min(gas_left, BATCH_GAS_MAX)
 
     def add(self, transaction: Transaction, frame_key: ShardKey, *, is_call: bool | None) -> bool:
-        """Add a transaction if it is ordinary, surely valid, and fits; and a call just if `is_call`, unless that is
-        None. A call's `frame_key` must be its contract's. Returns whether it was added."""
+        """Add `transaction` if it is ordinary, certainly valid, and fits into the batch. Returns whether it was
+        added.
+
+        `is_call` admits only calls (True), only payments (False), or both (None). A call's `frame_key` must be the
+        shard key of its contract.
+        """
         block, to, limit = self.block, transaction.to, transaction.gas_limit
         if (
             limit > self._gas_left
@@ -112,7 +122,9 @@ class Batches:
             or (self._checks_senders and not block.permissions.may_send(transaction.sender))
         ):
             return False
-        known = self._senders.get(transaction.sender) or self._means_of(transaction.sender)
+        known = self._senders.get(transaction.sender) or self._nonce_and_balance(
+            transaction.sender
+        )
         money = known[1] - limit * transaction.max_fee_per_gas - transaction.value
         intrinsic, floor = intrinsic_and_floor_gas(transaction, block.fork)
         if transaction.nonce != known[0] or money < 0 or limit < intrinsic or limit < floor:
@@ -129,7 +141,7 @@ class Batches:
             code = self._codes.get(to) or self._ordinary_code(target)
             if not code or transaction.value or target.shard_key != frame_key:
                 return False
-            if self._given_up.excludes(transaction):
+            if self._aborts.excludes(transaction):
                 return False
             self._calls.append((transaction, limit - intrinsic, price, code))
         self._checked.append((transaction, price, intrinsic, floor, runs_code))
@@ -145,7 +157,7 @@ class Batches:
             results, version = dispatch.the_batch_runner()(
                 journal, block, calls, self._word, False
             )
-            self._given_up.note(
+            self._aborts.note(
                 len(results), calls[len(results)][0] if calls[len(results) :] else None
             )
         executed, words, next_result = list[Executed](), dict[bytes, bytes](), iter(results)
@@ -186,14 +198,16 @@ class Batches:
             return shard.entries.get(recipient)
         return entry
 
-    def _means_of(self, sender: Recipient) -> tuple[int, int]:
-        """A user's nonce and balance. No transaction has the nonce that any other account gets."""
+    def _nonce_and_balance(self, sender: Recipient) -> tuple[int, int]:
+        """Return a resident user's nonce and balance. Any other account gets the nonce -1, which no transaction
+        has.
+        """
         entry = self._resident(sender)
         is_user = entry is not None and entry.code_hash == EMPTY_HASH
         return (entry.nonce, entry.balance) if entry and is_user else (-1, 0)
 
     def _ordinary_code(self, contract: Entry) -> bytes:
-        """The code of a contract of the EVM that has its own storage; else b""."""
+        """Return the code of a contract of the EVM that has its own storage; else b""."""
         code = self._state.shard.code(contract)
         if not code or code[0] == RESERVED_BYTE or contract.spread is Spread.STORAGE:
             return b""
@@ -201,7 +215,7 @@ class Batches:
         return code
 
     def _word(self, recipient: Recipient, slot: Slot) -> int | None:
-        """A word of a resident's own storage. None makes the interpreter give the call up."""
+        """Return a word of a resident's own storage. None makes the interpreter give the call up."""
         shard = self._state.shard
         entry = shard.entries.get(recipient)
         if entry is None or entry.spread is Spread.STORAGE or recipient == HISTORY_ADDRESS:
@@ -210,14 +224,14 @@ class Batches:
 
 
 def special_targets(block: BlockContext) -> frozenset[Recipient | None]:
-    """The targets for which a transaction may do more than run their code. None stands for a creation."""
+    """Return the targets for which a transaction may do more than run their code. None stands for a creation."""
     return frozenset(
         (None, SPREAD_ADDRESS, HISTORY_ADDRESS, *ROLE_CONTRACTS, *PRECOMPILES[block.fork])
     )
 
 
 def done_of(result: BatchResult, call: Transaction, floor_gas: int, tip: int) -> Done:
-    """The outcome of a call in a batch. `tip` is for each gas."""
+    """Return the outcome of `call` from its `result` in a batch. `tip` is the priority fee per gas."""
     gas = gas_after_refund(call.gas_limit - result.gas_left, result.refund, floor_gas)
     callees = tuple(sorted(result.callees)) if len(result.callees) > 1 else result.callees
     error = result.error

@@ -58,7 +58,7 @@ class BlockContext(NamedTuple):
     """Where the precompiled contracts are, and where they usually are. None if a call hasn't moved any."""
 
     cluster_gas_limit: Gas = Gas(0)
-    """The gas limit of all shards together; 0 before the first true block, when contracts saw only that of one
+    """The gas limit of all shards together; 0 before data format 6, when contracts saw only that of one
     shard."""
 
     history_since: int = 0
@@ -89,7 +89,8 @@ class BlockContext(NamedTuple):
     """Whether a factory's children get their home keys (chain/contract_keys.py)."""
 
     def creates_at_home(self, transaction: Transaction) -> bool:
-        """Whether the contracts that a transaction creates get their home keys, and not the key of its frames."""
+        """Return whether the contracts that a transaction creates get their home keys, and not the key of its
+        frames."""
         return (
             self.children_at_home
             and self.any_key
@@ -118,12 +119,12 @@ class BlockContext(NamedTuple):
 
     @property
     def header_gas_limit(self) -> Gas:
-        """What GASLIMIT gives."""
+        """The gas limit that the GASLIMIT instruction returns."""
         return self.cluster_gas_limit or self.gas_limit
 
     @property
     def pays_coinbase_at_home(self) -> bool:
-        """Whether tips can't follow the coinbase to another shard, as before the first true block."""
+        """Whether tips can't follow the coinbase to another shard, as before data format 6."""
         return not self.cluster_gas_limit
 
     @property
@@ -135,5 +136,5 @@ class BlockContext(NamedTuple):
     def working_state(
         self, source: StateSource, place: Place, stale: StaleCopies | None = None
     ) -> WorkingState:
-        """What this block runs on."""
+        """Return a new working state over `source`, with this block's history contract."""
         return WorkingState(source, place, self.history_contract, stale)

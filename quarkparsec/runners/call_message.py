@@ -50,7 +50,7 @@ class CallMessage(NamedTuple):
         return self._replace(max_fee_per_gas=Wei(min(tip + 2 * base_fee, WORD_MAX)))
 
     def unsigned(self) -> Transaction:
-        """The call as a transaction, without nonce and signature."""
+        """Return the call as a transaction, without nonce and signature."""
         return Transaction(
             type=SET_CODE if self.authorizations else DYNAMIC_FEE,
             chain_id=0,
@@ -75,7 +75,7 @@ class CallMessage(NamedTuple):
 
 
 def encode_call(call: CallMessage, frame_key: ShardKey) -> UnsignedCall:
-    """A call with the key of its frames. Client and overrides travel beside it."""
+    """Encode `call` for the bus, with `frame_key`. Its client and overrides are sent separately."""
     return UnsignedCall(
         sender=call.sender,
         to=call.to or b"",

@@ -32,7 +32,9 @@ from quarkparsec.wire.borrowing import EntryCopy
 
 @cache
 def the_evm() -> Callable[[Journal, Transaction, BlockContext, GasTerms, Trial], Outcome]:
-    """The runner for contracts. A process that will execute transactions should load it when it starts."""
+    """Import and return the runner for contracts. A process that will execute transactions should call this at
+    startup.
+    """
     from quarkparsec.runners.evm.runner import run_in_evm
 
     return run_in_evm
@@ -42,7 +44,7 @@ def the_evm() -> Callable[[Journal, Transaction, BlockContext, GasTerms, Trial],
 def the_batch_runner() -> Callable[
     [Journal, BlockContext, Sequence[BatchCall], ReadWord, bool], tuple[list[BatchResult], object]
 ]:
-    """The runner for the calls of a `batch`. Like `the_evm`, it loads the EVM."""
+    """Return the runner for the calls of a `batch`. Like `the_evm`, it loads the EVM."""
     from quarkparsec.runners.evm.runner import run_batch
 
     return run_batch
@@ -91,7 +93,7 @@ def execute_ticketed(
     trial: Trial = FIRST_TRIAL,
     lender: Lender | None = None,
 ) -> Outcome:
-    """Like `execute`, but `rollback(0)` on the journal undoes the whole transaction.
+    """Run a transaction as `execute` does, but so that `rollback(0)` on the journal undoes all of it.
 
     `lender` gives copies beyond the `borrowed` ones when the run asks for them.
     """
@@ -109,7 +111,7 @@ def execute_ticketed(
         state.borrowed.end_loan()
 
 
-def terms_on(journal: Journal, transaction: Transaction, block: BlockContext) -> GasTerms:
+def check_on_journal(journal: Journal, transaction: Transaction, block: BlockContext) -> GasTerms:
     """Check a transaction without explicit keys, which needs no more than a journal. Raises Rejected, KeysNeeded."""
     return check(
         cast("WorkingState", SimpleNamespace(journal=journal)),

@@ -68,20 +68,20 @@ class Host(Protocol):
         """Pay `amount`."""
 
     def hash_pair(self, first: bytes, second: bytes) -> Hash32:
-        """The keccak256 of two words, at the EVM's price.
+        """Return the keccak256 of two words, at the EVM's price.
 
         For the slots of values with keys: as in Solidity, `hash_pair(key, slot of the mapping)`. The host remembers
         the pairs, so it can foresee what other calls of a function will need.
         """
 
     def load(self, slot: Hash32) -> int:
-        """A word of the contract's own storage."""
+        """Return a word of the contract's own storage."""
 
     def store(self, slot: Hash32, word: int) -> None:
         """Set a word of the contract's own storage."""
 
     def load_row(self, holder: Recipient, slot: Hash32) -> int:
-        """A word that the contract keeps where `holder` lives."""
+        """Return a word that the contract keeps where `holder` lives."""
 
     def store_row(self, holder: Recipient, slot: Hash32, word: int) -> None:
         """Set a word that the contract keeps where `holder` lives."""
@@ -94,10 +94,10 @@ class Host(Protocol):
         """
 
     def balance(self, recipient: Recipient) -> int:
-        """An account's balance, in wei."""
+        """Return an account's balance, in wei."""
 
     def has_code(self, recipient: Recipient) -> bool:
-        """Whether an account is a contract."""
+        """Return whether an account is a contract."""
 
     def call(
         self,

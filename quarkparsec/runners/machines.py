@@ -28,5 +28,5 @@ MACHINES: Final[dict[bytes, Machine]] = {lua.PREFIX: lua.run}
 
 
 def machine_of(code: bytes) -> Machine | None:
-    """The machine for some code or init code; None for the EVM."""
+    """Return the machine for some code or init code; None for the EVM."""
     return MACHINES.get(code[:PREFIX_BYTES])

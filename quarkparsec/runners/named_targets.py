@@ -1,7 +1,7 @@
-"""Which account is the target of a transaction that names it with a shard key away from its home.
+"""Resolves the target of a transaction that names it with a shard key of another shard than its home.
 
 A user has a separate account under each key. But under `any_key`, a contract is the same under every key, and the
-shard of the named key may never have heard of it. So that shard asks the target's home before it pays its own entry.
+shard of the named key may have no entry for it. So that shard queries the target's home before it pays its own entry.
 It needn't if the entry has a nonce, which only a user's has. For a transfer, lane 3 asks, and needs no lock.
 """
 
@@ -18,7 +18,7 @@ from quarkparsec.types import Address, Recipient, ShardKey, home_key, shard_of
 
 
 def may_miss_contract(transaction: Transaction, block: BlockContext, shard_count: int) -> bool:
-    """Whether a transaction may be a call of a contract that the shard of its named key doesn't know."""
+    """Return whether a transaction may be a call of a contract that the shard of its named key doesn't know."""
     to, key = transaction.to, transaction.to_key
     if to is None or key is None or not block.asks_homes:
         return False
@@ -30,27 +30,30 @@ def may_miss_contract(transaction: Transaction, block: BlockContext, shard_count
 
 
 def is_contract(state: WorkingState, recipient: Recipient) -> bool:
-    """Whether the account that the running transaction sees is the same under every key. Raises KeysNeeded."""
+    """Return whether the account that the running transaction sees is the same under every key. Raises KeysNeeded."""
     found = state.journal.contracts.contract(recipient)
     is_named = found.shard_key == state.borrowed.named.get(recipient)
     return _is_contract(found, state.journal.code(recipient)) and (found.has_code or not is_named)
 
 
 def key_of_contract(home: ShardReader, recipient: Recipient) -> ShardKey | None:
-    """The key of the contract at an address that has its home in this shard; None if there is none."""
+    """Return the key of the contract at an address that has its home in this shard; None if there is none."""
     row = home.row(recipient)
     return row.shard_key if _is_contract(row, home.code(row)) else None
 
 
 def _is_contract(account: Entry, code: bytes) -> bool:
-    """A contract without code can only be told from a user by its key, which isn't its home key."""
+    """Return whether `account` is a contract. One without code differs from a user only in its key, which isn't
+    its home key.
+    """
     if account.has_code:
         return delegate_of(code) is None
     return account.nonce > 0 and account.shard_key != home_key(account.recipient)
 
 
 def find_target(state: WorkingState, transaction: Transaction, block: BlockContext) -> None:
-    """Let a transaction that has just begun see its target, if it names an entry of this shard. Raises KeysNeeded.
+    """Decide whether a transaction that names a key of this shard targets this shard's entry or a contract
+    elsewhere. Raises KeysNeeded.
 
     Whatever else its leg has borrowed of that recipient doesn't count.
     """
@@ -61,17 +64,17 @@ def find_target(state: WorkingState, transaction: Transaction, block: BlockConte
         return
     is_known = state.shard.row(to).nonce or state.runs_code(to)
     if not is_known and may_miss_contract(transaction, block, state.shard_count):
-        borrowed.unname(to)
+        borrowed.clear_named_key(to)
         if is_contract(state, to):
             return
-    borrowed.name_again(Address(to, key))
+    borrowed.restore_named_key(Address(to, key))
 
 
 def is_between_own_accounts(
     state: WorkingState, transaction: Transaction, block: BlockContext
 ) -> bool:
-    """Whether a transaction pays its sender's account in this shard from one in another. Only lane 3 can do that,
-    because a run sees one account of each recipient."""
+    """Return whether a transaction pays its sender's account in this shard from one in another. Only lane 3 can do
+    that, because a run sees one account of each recipient."""
     key, sender = transaction.to_key, transaction.sender
     if key is None or transaction.to != sender or not block.checks_places:
         return False

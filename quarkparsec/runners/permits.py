@@ -29,12 +29,12 @@ from quarkparsec.wire.borrowing import Need
 
 
 def roles_of_sender(journal: Journal) -> HasRole:
-    """Reads the roles that a transaction needs in any case. `role_needs` has their keys."""
+    """Return a function that reads the roles which every transaction needs. `role_needs` lists their keys."""
     return lambda contract, account: bool(journal.storage(*role_place(contract, account)))
 
 
 def role_needs(transaction: Transaction, permissions: Permissions) -> tuple[Need, ...]:
-    """The words that decide whether a transaction's sender may send it, and their accounts."""
+    """Return the words that decide whether a transaction's sender may send it, and their accounts."""
     if not (permissions.sender_roles or permissions.deployer_roles):
         return ()
     sender, needs = transaction.sender, tuple[Need, ...]()
@@ -50,7 +50,7 @@ def role_needs(transaction: Transaction, permissions: Permissions) -> tuple[Need
 
 
 def may_delegate(journal: Journal, block: BlockContext, account: Recipient) -> bool:
-    """Whether an account's authorizations and its delegation count (EIP-7702). Both let it spend."""
+    """Return whether an account's authorizations and its delegation count (EIP-7702). Both let it spend."""
     has_role = partial(_has_role, journal)
     return block.revision < CHECKED_PLACES or block.permissions.may_send(account, has_role)
 
@@ -58,12 +58,12 @@ def may_delegate(journal: Journal, block: BlockContext, account: Recipient) -> b
 def may_create(
     journal: Journal, block: BlockContext, origin: Recipient, factory: Recipient
 ) -> bool:
-    """Whether a contract may create another one in a transaction of `origin`. Raises KeysNeeded."""
+    """Return whether a contract may create another one in a transaction of `origin`. Raises KeysNeeded."""
     return block.permissions.may_create(origin, factory, partial(_has_role, journal))
 
 
 def is_direct_mint(journal: Journal, block: BlockContext, caller: Recipient) -> bool:
-    """Whether a CALL by this account only adds to a balance, and runs no code.
+    """Return whether a CALL by this account only adds to a balance, and runs no code.
 
     The minter's only call is its payment. As a rule of the EVM, this needs no other code in existing chains' state.
     """
@@ -72,8 +72,8 @@ def is_direct_mint(journal: Journal, block: BlockContext, caller: Recipient) -> 
     )
 
 
-def names_admin(block: BlockContext, sender: Recipient, to: Recipient, data: bytes) -> bool:
-    """Whether a transaction makes its sender an admin of the contract that it calls, as the rules say."""
+def grants_admin_role(block: BlockContext, sender: Recipient, to: Recipient, data: bytes) -> bool:
+    """Return whether a transaction makes its sender an admin of the contract that it calls, as the rules say."""
     return to in ROLE_CONTRACTS and bool(data) and sender in block.permissions.role_admins
 
 

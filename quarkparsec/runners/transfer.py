@@ -10,7 +10,7 @@ from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.outcome import SUCCESS, Done
-from quarkparsec.runners.permits import names_admin
+from quarkparsec.runners.permits import grants_admin_role
 from quarkparsec.runners.validity import GasTerms
 from quarkparsec.state.journal import Journal
 from quarkparsec.state.spreading import SPREAD_ADDRESS, SWITCH_OFF, SWITCH_ON
@@ -20,18 +20,20 @@ from quarkparsec.types import Recipient, Wei
 def is_transfer(
     journal: Journal, transaction: Transaction, recipient: Recipient, block: BlockContext
 ) -> bool:
-    """Whether nothing runs: no code, no precompiled contract, no delegation to set. Raises KeysNeeded."""
+    """Return whether nothing runs: no code, no precompiled contract, no delegation to set. Raises KeysNeeded."""
     return (
         not transaction.authorizations
         and recipient not in PRECOMPILES[block.fork]
-        and not is_switch(recipient, transaction.data, block)
-        and not names_admin(block, transaction.sender, recipient, transaction.data)
+        and not is_spread_switch(recipient, transaction.data, block)
+        and not grants_admin_role(block, transaction.sender, recipient, transaction.data)
         and not journal.has_code(recipient)
     )
 
 
-def is_switch(to: Recipient, data: bytes, block: BlockContext) -> bool:
-    """Whether a transaction chooses if its sender's later contracts are spread. It can always say no."""
+def is_spread_switch(to: Recipient, data: bytes, block: BlockContext) -> bool:
+    """Return whether a call switches the spreading of its sender's later contracts on or off. Switching it off is
+    always allowed.
+    """
     return to == SPREAD_ADDRESS and (
         data == SWITCH_OFF or (data == SWITCH_ON and block.spread_contracts)
     )
@@ -47,14 +49,14 @@ def transfer(
 
 
 def debit(journal: Journal, transaction: Transaction, terms: GasTerms) -> Done:
-    """The sender's half of a checked transfer to another shard, in the journal's open transaction."""
+    """Execute the sender's half of a checked transfer to another shard, in the journal's open transaction."""
     done, cost = _settle(transaction, terms)
     journal.charge(transaction.sender, cost)
     return done
 
 
 def _settle(transaction: Transaction, terms: GasTerms) -> tuple[Done, int]:
-    """The outcome of a transfer, and what the sender pays in total."""
+    """Return the outcome of a transfer, and what the sender pays in total."""
     gas_used = max(terms.intrinsic_gas, terms.floor_gas)
     done = Done(SUCCESS, gas_used, Wei(gas_used * terms.tip), (), b"", None, None)
     return done, gas_used * terms.gas_price + transaction.value

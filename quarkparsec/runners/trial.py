@@ -39,12 +39,12 @@ FIRST_TRIAL: Final = Trial()
 
 
 def is_given_up(transaction: Transaction, abandoned_gas: int) -> bool:
-    """Whether the abandoned runs used so much gas that the transaction isn't run again."""
+    """Return whether the abandoned runs used so much gas that the transaction isn't run again."""
     return abandoned_gas >= ABANDONED_RUNS_MAX * transaction.gas_limit
 
 
-def abandonment_fault(abandoned_gas: int, rules: ChainRules | None) -> str:
-    """Why an entry with this abandoned gas can't be in a block with these rules; "" if it can."""
+def abandonment_fault(abandoned_gas: int, rules: ChainRules | None) -> str | None:
+    """Return why a block with `rules` can't have an entry with `abandoned_gas`, or None if it can."""
     if abandoned_gas and revision_of(rules) >= ONLY_GAS_DECIDES:
         return f"was given up or has abandoned gas, which revision {ONLY_GAS_DECIDES} of the rules forbids"
-    return ""
+    return None

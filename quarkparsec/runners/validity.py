@@ -72,7 +72,7 @@ def check(
         raise _fee_cap_too_low(transaction, block)
     cost = transaction.gas_limit * transaction.max_fee_per_gas + transaction.value
     # Even if it costs nothing, because the nonce belongs to another account.
-    if transaction.from_key is not None and not is_meant(sender, transaction.from_key):
+    if transaction.from_key is not None and not is_named_account(sender, transaction.from_key):
         raise insufficient_funds(sender, 0, transaction.from_key, cost)
     if sender.balance < cost:
         raise insufficient_funds(sender, sender.balance, transaction.from_key, cost)
@@ -98,20 +98,22 @@ def check_nonce(transaction: Transaction, expected: int) -> None:
 def insufficient_funds(
     sender: Entry, balance: int, from_key: ShardKey | None, cost: int
 ) -> InsufficientFunds:
-    """The error for a sender that can spend `balance`, which is less than `cost`."""
+    """Return the error for a sender that can spend `balance`, which is less than `cost`."""
     reason = (
         "insufficient funds for gas * price + value: "
         f"address 0x{sender.recipient.hex()} have {balance} want {cost}"
     )
-    if not is_meant(sender, from_key):
+    if not is_named_account(sender, from_key):
         reason += f" under key {from_key:#010x}"
         if sender.exists:
             reason += f", the account here has key {sender.shard_key:#010x}"
     return InsufficientFunds(reason)
 
 
-def is_meant(sender: Entry, from_key: ShardKey | None) -> bool:
-    """Whether this entry is the account that the transaction spends. Without an explicit key, it always is."""
+def is_named_account(sender: Entry, from_key: ShardKey | None) -> bool:
+    """Return whether `sender` is the account that a transaction signed for `from_key` spends. Without an explicit
+    key, it always is.
+    """
     return from_key is None or (sender.exists and sender.shard_key == from_key)
 
 
@@ -136,7 +138,7 @@ def check_type(transaction: Transaction, fork: Fork) -> None:
 
 
 def gas_terms(transaction: Transaction, block: BlockContext) -> GasTerms:
-    """What a transaction has to pay, whatever the state. Raises Rejected."""
+    """Return what a transaction has to pay, whatever the state. Raises Rejected."""
     check_type(transaction, block.fork)
     check_permitted(transaction, block.permissions)
     intrinsic, floor = intrinsic_and_floor_gas(transaction, block.fork)

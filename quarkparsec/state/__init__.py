@@ -4,7 +4,7 @@ account           an account as the trie commits to it
 place             which shard this is, and so which accounts are its own
 visibility        which accounts live in a shard, and what it knows of the others
 spreading         where the slots of a spread contract are
-resolving         finds the shard of an account, by following references
+resolving         finds the shard of an account, by following forwarding pointers
 history_contract  the account that every shard derives from the hashes of the root blocks
 
 entry             the working copy of an account during an epoch, and what the epoch changed
@@ -21,4 +21,9 @@ stored            reads and checks its rows
 history           what each row held in earlier epochs
 view              the state after an epoch, for readers
 proof             accounts with their Merkle proofs
+    saved_tries       copy-on-write versions of the tries, for proofs of earlier states
+    rewinding         restores the state of an earlier epoch from the history
+    first_state       the state after the chain's first block, from which replays start
+    word_table        the whole cluster's state as a table of numbers, for sums and predictions
+    well_known_parts  where data format 2 kept the state of predeploys
 """

@@ -70,7 +70,7 @@ class Account(NamedTuple):
         return not (self.balance or self.is_taken)
 
     def encode(self) -> bytes:
-        """The RLP that the state trie commits to."""
+        """Return the RLP that the state trie commits to."""
         nonce, balance, storage_root, code_hash, shard_key, spread = self
         numbers, key = _scalar_of(nonce) + _scalar_of(balance), _scalar_of(shard_key)
         last = key + _scalar_of(spread) if spread else key
@@ -79,7 +79,7 @@ class Account(NamedTuple):
 
     @classmethod
     def decode(cls, encoded: bytes) -> Account:
-        """The inverse of `encode`. Raises InvalidInput."""
+        """Return the inverse of `encode`. Raises InvalidInput."""
         if (usual := _USUAL.fullmatch(encoded)) and encoded[1] == len(encoded) - 2:
             count, wei, root, code, key = usual.groups()
             numbers = Nonce(_number(count)), Wei(_number(wei))
@@ -89,9 +89,7 @@ class Account(NamedTuple):
         if len(fields) == 6 and fields[5] in (b"\1", b"\2"):
             fields, spread = fields[:5], Spread(rlp.scalar(fields[5]))
         if len(fields) != 5:
-            raise InvalidInput(
-                "an account has five fields, and perhaps one that says what it spreads"
-            )
+            raise InvalidInput("an account has five fields, and an optional spread mode")
         nonce, balance, storage_root, code_hash, shard_key = fields
         if not (isinstance(storage_root, bytes) and isinstance(code_hash, bytes)):
             raise InvalidInput("an account's hashes are byte strings")
@@ -108,8 +106,8 @@ class Account(NamedTuple):
 
 
 def _scalar(size: int) -> bytes:
-    """A pattern for the RLP of a number of at most so many bytes."""
-    longer = (rb"\x%02x[^\0].{%d}" % (0x80 + each, each - 1) for each in range(size, 1, -1))
+    """Return a pattern for the RLP of a number of at most so many bytes."""
+    longer = (rb"\x%02x[^\0].{%d}" % (0x80 + length, length - 1) for length in range(size, 1, -1))
     return rb"(?:[\x01-\x80]|%b|\x81[\x80-\xff])" % b"|".join(longer)
 
 
@@ -147,14 +145,14 @@ def _number(scalar: bytes) -> int:
 
 
 def delegate_of(code: bytes) -> Recipient | None:
-    """The account whose code runs instead, or None if this code isn't a delegation (EIP-7702)."""
+    """Return the account whose code runs instead, or None if this code isn't a delegation (EIP-7702)."""
     if len(code) == 23 and code[:3] == DELEGATION_PREFIX:
         return Recipient(code[3:])
     return None
 
 
 def is_portable(code: bytes) -> bool:
-    """Whether code runs in the shard of whoever calls it, and not where the contract lives.
+    """Return whether code runs in the shard of whoever calls it, and not where the contract lives.
 
     All code of other machines than the EVM does. Its contracts keep in rows what belongs to their users (chain.rows).
     """

@@ -41,7 +41,7 @@ class Facts(NamedTuple):
     words: tuple[tuple[Slot, bytes], ...]
 
     def entry(self) -> Entry:
-        """A working copy."""
+        """Return a working copy."""
         entry = Entry(self.recipient, self.account, home_key(self.recipient))
         for slot, word in self.words:
             entry.storage[slot] = entry.loaded[slot] = int.from_bytes(word, "big")
@@ -49,15 +49,18 @@ class Facts(NamedTuple):
 
 
 def has_changed(copy: EntryCopy, entry: Entry, slot: Slot) -> bool:
-    """Whether the working copy of a lent account has another word in a slot; for an empty `slot`, other fields."""
+    """Return whether `entry`, the working copy of the lent `copy`, has changed in `slot`; for an empty `slot`, in
+    its account fields.
+    """
     if slot:
         return entry.storage.get(slot) != entry.loaded.get(slot)
     return (entry.to_account() if entry.exists else None) != _seen(copy.account)
 
 
 def returned_copy(copy: EntryCopy, entry: Entry, code_of: CodeOf) -> EntryCopy | None:
-    """What the lender of a copy must change; None if nothing. Of a contract that now lives elsewhere, it keeps a
-    reference."""
+    """Return the changes that the lender of `copy` must apply, or None if there are none. For a new contract,
+    which lives in the borrower's shard, the lender keeps a forwarding pointer.
+    """
     recipient = copy.recipient
     if entry.is_new_contract:
         reference = entry.to_account()._replace(
@@ -80,12 +83,13 @@ def returned_copy(copy: EntryCopy, entry: Entry, code_of: CodeOf) -> EntryCopy |
 
 
 def facts_of(copy: EntryCopy) -> Facts:
-    """What a run can learn from a copy. Raises InvalidInput."""
+    """Return what a run can learn from a copy. Raises InvalidInput."""
     return Facts(copy.recipient, _seen(copy.account), copy.is_reference, copy.slots)
 
 
 @lru_cache(1_024)
 def _seen(encoded: bytes) -> Account | None:
+    """Decode an account, with its storage root reduced as `Facts.account` describes."""
     if not encoded:
         return None
     account = _decoded(encoded)
@@ -97,13 +101,15 @@ def _seen(encoded: bytes) -> Account | None:
 
 
 def has_final_code(copy: EntryCopy) -> bool:
-    """Whether a copy has its account's code, and that can never change, as a delegation (EIP-7702) can."""
+    """Return whether `copy` carries its account's code, and that code is immutable, unlike a delegation
+    (EIP-7702).
+    """
     account = account_of(copy) if copy.code and delegate_of(copy.code) is None else None
     return account is not None and account.code_hash == keccak(copy.code)
 
 
 def is_plainly_at_home(copy: EntryCopy) -> bool:
-    """Whether a copy's last bytes show an account without code under its home key, as most are.
+    """Return whether a copy's last bytes show an account without code under its home key, as most are.
 
     That saves decoding it. No other well-formed account can end so.
     """
@@ -111,7 +117,7 @@ def is_plainly_at_home(copy: EntryCopy) -> bool:
 
 
 def account_of(copy: EntryCopy) -> Account | None:
-    """The account in a copy. Raises InvalidInput."""
+    """Return the account in a copy. Raises InvalidInput."""
     return _decoded(copy.account) if copy.account else None
 
 

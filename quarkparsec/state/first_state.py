@@ -1,7 +1,7 @@
 """The state after the chain's first block, if the genesis file doesn't give it (`Genesis.first_block`).
 
 Every replay begins with that state, but history is pruned. So each shard keeps a copy of its flat tables and codes as
-they were then. Like a block's body, the copy is believed only if it gives the state root of that block's header.
+they were then. Like a block's body, the copy is trusted only if it gives the state root of that block's header.
 
 Once blocks are pruned, replays begin with the oldest state that the history still shows.
 """
@@ -53,18 +53,18 @@ Put = Callable[[bytes, bytes], None]
 """Takes the key and the value of a row."""
 
 LONG_STORAGE_SLOTS: Final = 50_000
-"""A storage with so many slots takes a second, and shows its own progress."""
+"""From this many slots on, building a storage trie takes about a second, so its progress is reported."""
 
 
 def save_first_state(store: Store) -> None:
-    """Keep the present state as the first one."""
+    """Copy the current flat tables and codes to the table of the first state."""
     for table in (ACCOUNT, CODE, STORAGE):
         rows = store.snapshot().scan(table, prefix_stop(table))
         write_in_pieces(store, ((FIRST_STATE + key, value) for key, value in rows))
 
 
 def first_accounts(reader: Reader) -> dict[Recipient, GenesisEntry]:
-    """The accounts of the first state. Raises Corrupt."""
+    """Return the accounts of the first state. Raises Corrupt."""
     codes = dict(first_codes(reader))
     found = {}
     for recipient, encoded in _rows(reader, ACCOUNT):
@@ -81,7 +81,8 @@ def first_accounts(reader: Reader) -> dict[Recipient, GenesisEntry]:
 
 
 def first_codes(reader: Reader) -> Iterator[tuple[bytes, bytes]]:
-    """The rows of all codes of the first state, also those that no account has: a shard needn't borrow them."""
+    """Return the rows of all codes of the first state, also those that no account has: a shard needn't borrow
+    them."""
     return ((code_key(keccak(code)), code) for _, code in _rows(reader, CODE))
 
 
@@ -118,17 +119,19 @@ def settle_state(
     accounts, codes = list(store.scan(ACCOUNT, prefix_stop(ACCOUNT))), set()
     for key, encoded in accounts:
         account, name = decode_account(encoded), key[len(ACCOUNT) :].hex()
-        is_whole = account.storage_root == roots.pop(key, EMPTY_TRIE_ROOT)
-        if not is_whole and store.get(GARBAGE_STORAGE + key[len(ACCOUNT) :]) is None:
-            raise Corrupt(f"the storage of {name} after block {epoch} isn't whole")
+        matches_root = account.storage_root == roots.pop(key, EMPTY_TRIE_ROOT)
+        if not matches_root and store.get(GARBAGE_STORAGE + key[len(ACCOUNT) :]) is None:
+            raise Corrupt(
+                f"the storage of {name} after block {epoch} doesn't match its storage root"
+            )
         if account.has_code:
             codes.add(code_key(account.code_hash))
     if roots or not all(map(store.get, codes)):
         raise Corrupt(
-            f"the state after block {epoch} has storage without an account, or lacks a code"
+            f"the state after block {epoch} has storage without an account, or missing code"
         )
     # Codes have no history. One that the shard borrowed later does no harm, unless it is portable: knowing such a
-    # code leaves a reference (`WorkingState.end_leg`).
+    # code leaves a forwarding pointer (`WorkingState.end_leg`).
     known = store.snapshot().scan(CODE, prefix_stop(CODE))
     write_in_pieces(
         store, ((key, None) for key, code in known if is_portable(code) and key not in codes)
@@ -154,7 +157,7 @@ def _discard_foreign_storage(store: Store, place: Place) -> None:
 
 
 def garbage_in(reader: Reader) -> Callable[[bytes], bool]:
-    """Tells whether a key is that of a word which a split has left behind."""
+    """Return a predicate that is true for the keys of storage words that a split has left behind as garbage."""
 
     @lru_cache(maxsize=1)
     def is_listed(recipient: bytes) -> bool:
@@ -164,7 +167,9 @@ def garbage_in(reader: Reader) -> Callable[[bytes], bool]:
 
 
 def foreign_words(reader: Reader, epoch: Epoch) -> Callable[[bytes], bool]:
-    """Tells whether a key is that of a word whose history another shard has, or that was garbage at the epoch."""
+    """Return a predicate that is true for the keys of storage words whose history is in another shard, or that
+    were garbage at `epoch`.
+    """
     place = read_place(reader)
 
     @lru_cache(maxsize=1)
@@ -189,16 +194,14 @@ def _rows(reader: Reader, table: bytes) -> Iterator[tuple[bytes, bytes]]:
     return ((key[len(prefix) :], value) for key, value in reader.scan(prefix, prefix_stop(prefix)))
 
 
-# The rows of a state that has only the accounts of a genesis file.
-#
-# Each trie is built in the order of its keys, and each row is passed on as soon as it is known. So a state of any
-# size only takes the memory of its accounts, and of one list of keys.
-
-
 def put_first_rows(
     accounts: Mapping[Recipient, GenesisEntry], put: Put, stage: str, track: Track
 ) -> Hash32:
-    """Pass on every row, and return the state's root."""
+    """Pass every row of a state that has only the genesis `accounts` to `put`, and return the state root.
+
+    Each trie is built in the order of its keys, and each row is emitted as soon as it is known. So a state of any
+    size only takes the memory of its accounts, and of one list of keys.
+    """
     keys = sorted(keccak(name) + name for name, entry in accounts.items() if not _is_blank(entry))
 
     def values() -> Iterator[bytes]:

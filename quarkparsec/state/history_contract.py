@@ -25,19 +25,20 @@ HISTORY_NONCE: Final = Nonce(1)
 
 
 def oldest_in_history(since: int, number: int) -> int:
-    """The oldest block whose hash the contract has in block `number`, if block `since` was the first to have it."""
+    """Return the oldest block whose hash the contract has in block `number`, if block `since` was the first to have
+    it."""
     return max(since - 1, number - HISTORY_WINDOW)
 
 
 def block_in_slot(since: int, number: int, slot: Slot) -> int | None:
-    """The block whose hash a slot holds in block `number`; None if the slot is empty."""
+    """Return the block whose hash a slot holds in block `number`; None if the slot is empty."""
     index = int.from_bytes(slot, "big")
     found = number - 1 - (number - 1 - index) % HISTORY_WINDOW
     return found if index < HISTORY_WINDOW and found >= oldest_in_history(since, number) else None
 
 
 def slot_of_block(number: int) -> Slot:
-    """The slot that holds the hash of a block."""
+    """Return the slot that holds the hash of a block."""
     return Slot((number % HISTORY_WINDOW).to_bytes(32, "big"))
 
 
@@ -51,7 +52,8 @@ class HistoryContract(NamedTuple):
     block_hash: Callable[[int], Hash32 | None]
 
     def word(self, slot: Slot) -> int:
-        """The word in a slot. Raises Corrupt if its hash is missing: 0 would be another result than elsewhere."""
+        """Return the word in a slot. Raises Corrupt if its hash is missing: 0 would be another result than
+        elsewhere."""
         number = block_in_slot(self.since, self.number, slot)
         if number is None:
             return 0

@@ -41,11 +41,11 @@ _PAYMENT_FIELDS: Final = frozenset(("nonce", "balance", "exists", "shard_key"))
 
 # The kinds of entries in the undo log. They are plain tuples, because a transaction makes dozens.
 _OldField = tuple[object, str, object]
-"""An entry or the journal, the name of a field, and what that was."""
+"""An entry or the journal, the name of a field, and its old value."""
 _OldWord = tuple[dict[Any, int], bytes, int | None]
 """A table of words, a key, and its word; None if it had none."""
 _NewItem = tuple[set[Any], bytes, None]
-"""A set, and what it didn't have."""
+"""A set, and the item that was added to it."""
 
 
 class Fault(NamedTuple):
@@ -98,10 +98,13 @@ class Journal:
         self._has_deleted = False
         self._new_codes: Final[list[Hash32]] = []
         """The codes that this transaction has added. A replay never sees those of an abandoned run."""
-        self._asked: dict[bytes, None] | None = None
+        self._warmth_queries: dict[bytes, None] | None = None
+        """The keys whose warmth was queried, in order; None unless `record_accesses` was called."""
 
     def note_only_next_uses(self) -> None:
-        """From now on, only the next use of each slot of a spread contract needs to be seen."""
+        """Let interpreters cache the slots of spread contracts: from now on, only the next use of each is
+        recorded.
+        """
         self.notes_all_spread_slots, self.version = False, object()
 
     # --- one transaction
@@ -121,7 +124,7 @@ class Journal:
         self.row_credits.clear()
         self.touched.clear()
         self.accessed.clear()
-        self.frame_key, self._asked = frame_key, None
+        self.frame_key, self._warmth_queries = frame_key, None
         self.has_given_key = self._has_deleted = False
 
     def end_transaction(self) -> None:
@@ -132,7 +135,7 @@ class Journal:
                 self._delete(entry)
 
     def begin(self) -> int:
-        """A checkpoint to which `rollback` can return."""
+        """Return a checkpoint to which `rollback` can return."""
         return len(self.undo)
 
     def rollback(self, checkpoint: int) -> None:
@@ -153,7 +156,9 @@ class Journal:
                 self.version = object()
 
     def forget_run(self, accessed: Set[bytes] = frozenset()) -> None:
-        """After a rollback, forget what even a failed frame leaves behind. `accessed`: the earlier keys."""
+        """After a rollback, clear the records that survive even a failed frame. The keys in `accessed` stay
+        accessed.
+        """
         self.accessed.intersection_update(accessed)
         self.newborn.clear()
         self.has_given_key = False
@@ -166,21 +171,21 @@ class Journal:
     # --- accounts
 
     def entry(self, recipient: Recipient) -> Entry:
-        """The working copy of an account, loaded on first use. Raises KeysNeeded."""
+        """Return the working copy of an account, loaded on first use. Raises KeysNeeded."""
         found = self.entries.get(recipient)
         return self.accounts.find(recipient) if found is None else found
 
     def nonce(self, recipient: Recipient) -> int:
-        """The nonce of an account, also of a contract that is never stored. Raises KeysNeeded."""
+        """Return the nonce of an account, also of a contract that is never stored. Raises KeysNeeded."""
         return self.entry(recipient).nonce or self.contracts.contract(recipient).nonce
 
     def is_dead(self, recipient: Recipient) -> bool:
-        """Whether an account doesn't exist or is empty (EIP-161). Raises KeysNeeded."""
+        """Return whether an account doesn't exist or is empty (EIP-161). Raises KeysNeeded."""
         entry = self.contracts.contract(recipient)
         return not entry.exists or entry.is_empty
 
     def is_free(self, recipient: Recipient) -> bool:
-        """Whether a contract can be created at an address. Raises KeysNeeded.
+        """Return whether a contract can be created at an address. Raises KeysNeeded.
 
         An account that the transaction names with a key away from its home says nothing about that.
         """
@@ -189,7 +194,7 @@ class Journal:
         )
 
     def key_of_new(self, recipient: Recipient) -> ShardKey:
-        """The key that a new user gets in this transaction."""
+        """Return the key that a new user gets in this transaction."""
         return self.accounts.named.get(recipient, home_key(recipient))
 
     def set_nonce(self, recipient: Recipient, nonce: int) -> None:
@@ -198,7 +203,7 @@ class Journal:
         entry.nonce = nonce
 
     def set_balance(self, recipient: Recipient, balance: int) -> None:
-        if balance < 0:  # asked here, because the address is only formatted for the error
+        if balance < 0:  # checked here, because the address is only formatted for the error
             raise InvariantBroken(f"no balance is negative (recipient={recipient.hex()!r})")
         entry = self._written(recipient)
         self.undo.append((entry, "balance", entry.balance))
@@ -209,7 +214,7 @@ class Journal:
         self.set_balance(recipient, self.entry(recipient).balance + amount)
 
     def charge(self, sender: Recipient, cost: int) -> None:
-        """Use a sender's next nonce, and take what it pays in advance."""
+        """Increment `sender`'s nonce, and deduct `cost` in advance."""
         entry = self._written(sender)
         invariant(entry.balance >= cost, "a sender can pay the cost")
         self.undo.extend(((entry, "nonce", entry.nonce), (entry, "balance", entry.balance)))
@@ -271,25 +276,27 @@ class Journal:
         del self.undo[checkpoint:]
 
     def adopt_account(self, entry: Entry, nonce: int, balance: int) -> None:
-        """Like `overwrite`, for a resident's nonce and balance alone."""
+        """Set a resident's nonce and balance outside of any transaction, as `overwrite` does."""
         if not entry.exists:
             entry.exists, entry.shard_key = True, home_key(entry.recipient)
         entry.nonce, entry.balance = nonce, balance
         self.dirty.add(entry.recipient)
 
     def adopt_words(self, entry: Entry, words: Mapping[Slot, int]) -> None:
-        """Like `overwrite`, for a resident's loaded slots alone."""
+        """Set loaded slots of a resident outside of any transaction, as `overwrite` does."""
         entry.storage.update(words)
         self.dirty.add(entry.recipient)
         self.version = object()
 
     def clear_words(self, entry: Entry, committed: Mapping[Slot, int]) -> None:
-        """Like `overwrite`, with zeros for a resident's slots that had these words when the epoch began."""
+        """Zero a resident's slots outside of any transaction. `committed` has their words at the start of the
+        epoch.
+        """
         entry.loaded.update(committed)
         self.adopt_words(entry, dict.fromkeys(committed, 0))
 
     def spread_creations(self, user: Recipient, *, is_on: bool) -> None:
-        """Choose whether the contracts are spread that a user's later transactions create."""
+        """Set whether the contracts that `user` creates in later transactions are spread."""
         entry = self._written(user)
         if entry.spread is not Spread.STORAGE:  # a development chain lets contracts send
             self._set(entry, "spread", Spread.CREATIONS if is_on else Spread.NOTHING)
@@ -307,20 +314,20 @@ class Journal:
     # --- code
 
     def code(self, recipient: Recipient) -> bytes:
-        """The code of an account; b"" if it has none. Raises KeysNeeded."""
+        """Return the code of an account; b"" if it has none. Raises KeysNeeded."""
         contracts = self.contracts
         return contracts.code(contracts.contract(recipient))
 
     def code_hash(self, recipient: Recipient) -> Hash32:
-        """The hash of `code`."""
+        """Return the hash of `code`."""
         return self.contracts.contract(recipient).code_hash
 
     def has_code(self, recipient: Recipient) -> bool:
-        """Whether an account has code."""
+        """Return whether an account has code."""
         return self.contracts.contract(recipient).code_hash != EMPTY_HASH
 
     def key_of_code(self, recipient: Recipient) -> ShardKey:
-        """The shard key of an account with code."""
+        """Return the shard key of an account with code."""
         return self.contracts.contract(recipient).shard_key
 
     def set_code(self, recipient: Recipient, code: bytes) -> None:
@@ -331,7 +338,9 @@ class Journal:
             self._new_codes.append(code_hash)
 
     def assume_code(self, recipient: Recipient, code: bytes) -> None:
-        """Take this code for the one that the account had when the epoch began, even if that is never stored."""
+        """Override an account's code, as if it had had `code` when the epoch began. This also works for a contract
+        that is never stored.
+        """
         self.set_code(recipient, code)
         self._set(self.contracts.contract(recipient), "code_hash", keccak(code))
         self.set_nonce(recipient, self.nonce(recipient))  # the new code may create contracts
@@ -348,13 +357,13 @@ class Journal:
         if at_home:
             self._set(entry, "shard_key", home_key(recipient))
         else:
-            self._settle_here(entry)
+            self._assign_frame_key(entry)
         if is_spread:
             self._set(entry, "spread", Spread.STORAGE)
         self._set(entry, "created", True)
         self.newborn.append(entry)
 
-    def _settle_here(self, entry: Entry) -> None:
+    def _assign_frame_key(self, entry: Entry) -> None:
         """Give a new contract the frames' key, so that it lives in this shard.
 
         If its entry hides another one of the same recipient, the contract takes that one's place and money.
@@ -382,19 +391,19 @@ class Journal:
     # --- storage
 
     def storage(self, recipient: Recipient, slot: Slot) -> int:
-        """The current word in a slot. Raises KeysNeeded."""
+        """Return the current word in a slot. Raises KeysNeeded."""
         holder = self.contracts.holder(recipient, slot)
         word = holder.storage.get(slot)
         return self.contracts.load_word(holder, slot) if word is None else word
 
     def spread_word(self, contract: Recipient, slot: Slot) -> int:
-        """The word in a slot of a spread contract, even if that doesn't exist yet. Raises KeysNeeded."""
+        """Return the word in a slot of a spread contract, even if that doesn't exist yet. Raises KeysNeeded."""
         part = part_of(contract, slot)
         self.contracts.spread_slots[part + slot] = contract
         return self.storage(part, slot)
 
     def original_storage(self, recipient: Recipient, slot: Slot) -> int:
-        """The word in a slot when the transaction began (EIP-2200)."""
+        """Return the word in a slot when the transaction began (EIP-2200)."""
         contracts = self.contracts
         holder = (
             contracts.holder(recipient, slot).recipient if contracts.spread_slots else recipient
@@ -408,8 +417,8 @@ class Journal:
         if old is None:
             old = self.contracts.load_word(entry, slot)
         self.originals.setdefault(holder + slot, old)
-        # A part that is missing here most likely exists. A lock to create it would stop all who use other slots of
-        # it.
+        # A partition that is missing here most likely exists. A lock to create it would stop all who use other slots
+        # of it.
         if not entry.exists and (holder == recipient or not self.accounts.is_stand_in(holder)):
             self._written(holder)
         self.dirty.add(holder)
@@ -418,7 +427,9 @@ class Journal:
     def assume_storage(
         self, recipient: Recipient, words: Mapping[Slot, int], *, is_all: bool
     ) -> None:
-        """Take these words for those that the account had when the epoch began. If they are all, it had no others."""
+        """Override storage, as if the account had had `words` when the epoch began. With `is_all`, all other slots
+        are empty.
+        """
         entry = self.contracts.contract(recipient)
         if entry.spread is Spread.STORAGE and not is_all:
             for part, some in by_part(recipient, words).items():
@@ -440,7 +451,9 @@ class Journal:
         self.row_credits[key] = ((before or 0) + amount) & WORD_MAX
 
     def settle_credit(self, recipient: Recipient, slot: Slot) -> None:
-        """Add to a word now what the running transaction has left for the end of the block. Raises KeysNeeded."""
+        """Apply now the credit to `slot` that the running transaction has deferred to the end of the block. Raises
+        KeysNeeded.
+        """
         key = recipient + slot
         if key in self.row_credits:
             self.credit_word(recipient, slot, self.row_credits[key])
@@ -471,15 +484,15 @@ class Journal:
         self.warm.update(keys)
 
     def is_warm(self, key: bytes) -> bool:
-        """Whether a recipient, or recipient ‖ slot, was accessed in this transaction."""
-        if self._asked is not None:
-            self._asked[key] = None
+        """Return whether a recipient, or recipient ‖ slot, was accessed in this transaction."""
+        if self._warmth_queries is not None:
+            self._warmth_queries[key] = None
         return key in self.warm
 
     def make_warm(self, key: bytes) -> bool:
         """Make a key warm. Returns whether it was cold."""
-        if self._asked is not None:
-            self._asked[key] = None
+        if self._warmth_queries is not None:
+            self._warmth_queries[key] = None
         if key in self.warm:
             return False
         self.warm.add(key)
@@ -488,23 +501,23 @@ class Journal:
         return True
 
     def note_access(self, key: bytes) -> None:
-        """Leave behind what `make_warm` would in a frame that fails at once."""
+        """Record `key` as accessed without warming it, as `make_warm` in a frame that fails would."""
         if not self.is_warm(key):
             self.accessed.add(key)
 
     def record_accesses(self) -> dict[bytes, None]:
         """From now to the next transaction, collect each key whose warmth is asked for, warm or cold, in order."""
-        self._asked = {}
-        return self._asked
+        self._warmth_queries = {}
+        return self._warmth_queries
 
     def make_all_warm(self, keys: list[bytes]) -> None:
-        """Make keys warm that are all cold."""
+        """Warm `keys`, all of which must be cold."""
         self.warm.update(keys)
         self.accessed.update(keys)
         self.undo.extend(zip(repeat(self.warm), keys, repeat(None)))
 
     def touches(self, warm_before: Iterable[bytes]) -> dict[bytes, LockType]:
-        """Everything that the transaction has read or written, even in frames that failed.
+        """Return everything that the transaction has read or written, even in frames that failed.
 
         `warm_before`: what was warm before its first frame, so that the journal can't know whether it was used.
         """
@@ -517,6 +530,9 @@ class Journal:
     # --- writes
 
     def _written(self, recipient: Recipient) -> Entry:
+        """Return `recipient`'s entry for writing: mark it dirty and touched, and create the account if it is
+        missing.
+        """
         entry = self.entries.get(recipient) or self.accounts.find(recipient)
         if recipient not in self.touched:
             self.dirty.add(recipient)

@@ -1,12 +1,12 @@
 """What the running transaction needs of other shards, and this shard doesn't have.
 
 The first missing entry could stop the run. But then a transaction that uses ten accounts of other shards would run
-ten times. So the EVM *scouts*: it runs on with a stand-in for whatever is missing, and only records it. The run
-counts for nothing, but it finds nearly everything at once.
+ten times. So the EVM does a *reconnaissance run*: it continues with a placeholder for whatever is missing, and only
+records it. The run is discarded, but it finds nearly everything at once.
 
-With empty stand-ins, a swap would stop at the first reserve or allowance of zero. So a stand-in is a *stale copy* if
-the shard has one: what it has last seen of the entry. Only what depends on entries that the shard has never seen, or
-that have changed since, is left for the next run.
+With empty placeholders, a swap would stop at the first reserve or allowance of zero. So a placeholder is a *stale
+copy* if the shard has one: what it has last seen of the entry. Only what depends on entries that the shard has never
+seen, or that have changed since, is left for the next run.
 """
 
 from __future__ import annotations
@@ -24,8 +24,8 @@ from quarkparsec.types import LockType, Recipient, Slot
 from quarkparsec.wire.borrowing import EntryCopy, Need, is_code
 
 MISSING_MAX: Final = 256
-"""Accounts and slots of other shards that one run of a transaction finds missing. Then it stops, unless it is in a
-turn."""
+"""Accounts and slots of other shards that one run of a transaction finds missing. Then it stops, unless it runs under
+an escalated ticket."""
 
 STALE_CONTRACTS_MAX: Final = 4_096
 """Contracts of which a shard keeps stale copies. Each takes about 400 bytes."""
@@ -35,7 +35,8 @@ STALE_WORDS_MAX: Final = 50_000
 """Storage words of which a shard keeps stale copies. Each takes about 200 bytes."""
 
 UNSEEN_AMOUNT: Final = 2**96
-"""Stands in for a value of a mapping. Most are balances and allowances, and this much is enough for most calls."""
+"""The placeholder for a value of a mapping. Most are balances and allowances, and this much is enough for most
+calls."""
 
 _SMALL_SLOT: Final = bytes(24)
 
@@ -51,7 +52,7 @@ class KeysNeeded(QuarkparsecError):
 
 
 class Missing:
-    """What one transaction has missed."""
+    """The entries of other shards that one transaction has needed and not found."""
 
     def __init__(self) -> None:
         self.is_scouting = False
@@ -65,14 +66,14 @@ class Missing:
         return bool(self._needs)
 
     def begin(self, *, is_scouting: bool) -> None:
-        """Forget everything. Without scouting, the first missing entry stops the transaction."""
+        """Reset for a new run. Unless it is a reconnaissance run, the first missing entry stops the transaction."""
         self.is_scouting = is_scouting
         if self._needs:
             self._needs.clear()
             self._codes = 0
 
     def note(self, *needs: Need) -> None:
-        """Something is missing. Raises KeysNeeded unless the transaction can run on."""
+        """Record `needs` as missing. Raises KeysNeeded unless the run may continue with placeholders."""
         known = self._needs
         if not self.is_scouting or (self.is_limited and len(known) - self._codes >= MISSING_MAX):
             raise KeysNeeded(*needs)
@@ -81,7 +82,7 @@ class Missing:
             known[need.key] = need
 
     def needs(self, touches: Mapping[bytes, LockType]) -> tuple[Need, ...]:
-        """Everything that is missing, with a lock for writing where the transaction has written."""
+        """Return everything that is missing, with a lock for writing where the transaction has written."""
         return tuple(
             [
                 replace(need, lock_type=touches.get(key, need.lock_type))
@@ -91,17 +92,17 @@ class Missing:
 
 
 def is_variable(slot: Slot) -> bool:
-    """Whether a slot is a variable's position, and not a hash, as that of an entry of a mapping is."""
+    """Return whether a slot is a variable's position, and not a hash, as that of an entry of a mapping is."""
     return slot.startswith(_SMALL_SLOT)
 
 
 def was_stopped(lacking: Iterable[Need]) -> bool:
-    """Whether a run that has lacked all this was stopped at MISSING_MAX."""
+    """Return whether a run whose missing entries are `lacking` was stopped at MISSING_MAX."""
     return sum(not is_code(need.key) for need in lacking) > MISSING_MAX
 
 
 class StaleCopies:
-    """What a shard has last seen of other shards' contracts and their storage.
+    """A cache of the last seen versions of other shards' contracts and their storage.
 
     Users' accounts hardly ever decide a transaction's path.
     """
@@ -117,7 +118,7 @@ class StaleCopies:
         self._words.share(STALE_WORDS_MAX, sharers)
 
     def remember(self, copy: EntryCopy) -> None:
-        """Keep what another shard has lent."""
+        """Cache the contract and the words in a `copy` that another shard has lent."""
         self.remember_contract(copy.recipient, account_of(copy), copy.code)
         for slot, word in copy.slots:
             self._words.put(copy.recipient + slot, word)
@@ -134,20 +135,20 @@ class StaleCopies:
                 self._codes.put(recipient, code)
 
     def contract(self, recipient: Recipient) -> Account | None:
-        """A contract's account, which also says where it lives."""
+        """Return a contract's account, which also says where it lives."""
         return self._contracts.get(recipient)
 
     def code(self, recipient: Recipient) -> bytes:
         return self._codes.get(recipient) or b""
 
     def word(self, recipient: Recipient, slot: Slot) -> int:
-        """The word in a slot, or a guess if it has never been seen."""
+        """Return the word in a slot, or a guess if it has never been seen."""
         word = self.seen_word(recipient + slot)
         if word is None:
             return 0 if is_variable(slot) else UNSEEN_AMOUNT
         return word
 
     def seen_word(self, key: bytes) -> int | None:
-        """The word in a recipient ‖ slot; None if it has never been seen."""
+        """Return the word in a recipient ‖ slot; None if it has never been seen."""
         word = self._words.get(key)
         return None if word is None else int.from_bytes(word, "big")

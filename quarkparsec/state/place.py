@@ -23,27 +23,29 @@ class Place(NamedTuple):
     shard_count: int
 
     def share_of(self, amount: int) -> int:
-        """This shard's part of a limit for all shards together, so that more shards don't make an epoch longer."""
+        """Return this shard's share of `amount`, a limit for all shards together, so that more shards don't
+        lengthen an epoch.
+        """
         return max(1, amount // self.shard_count)
 
     def owns(self, key: ShardKey) -> bool:
-        """Whether entries with this shard key belong to this shard."""
+        """Return whether entries with this shard key belong to this shard."""
         return key & (self.shard_count - 1) == self.shard_id
 
     def halves(self) -> tuple[Place, Place]:
-        """The two shards after a split: the one that keeps this id, and the new one."""
+        """Return the two shards after a split: the one that keeps this id, and the new one."""
         count = 2 * self.shard_count
         return Place(self.shard_id, count), Place(ShardId(self.shard_id + self.shard_count), count)
 
     def divided(self, shard_count: int) -> Place:
-        """The half that keeps this id. `shard_count` must be twice the current one."""
+        """Return the half that keeps this id. `shard_count` must be twice the current one."""
         invariant(
             shard_count == 2 * self.shard_count, "a split doubles the shards", to=shard_count
         )
         return self.halves()[0]
 
     def encode(self) -> bytes:
-        """The stored record."""
+        """Return the stored record."""
         return rlp.encode_sequence(
             [rlp.encode_scalar(self.shard_id), rlp.encode_scalar(self.shard_count)]
         )
@@ -51,12 +53,12 @@ class Place(NamedTuple):
     @classmethod
     @lru_cache(maxsize=1_024)  # every query reads its shard's record
     def decode(cls, encoded: bytes) -> Place:
-        """The inverse of `encode`. Raises Corrupt."""
+        """Return the inverse of `encode`. Raises Corrupt."""
         try:
             shard_id, shard_count = rlp.decode_list(encoded)
             place = cls(ShardId(rlp.scalar(shard_id, bits=32)), rlp.scalar(shard_count, bits=40))
         except (InvalidInput, ValueError) as error:
             raise Corrupt(f"the record of the shard is missing or malformed: {error}") from error
         if not is_shard_count(place.shard_count) or place.shard_id >= place.shard_count:
-            raise Corrupt(f"there is no shard {place.shard_id} among {place.shard_count}")
+            raise Corrupt(f"invalid shard record: shard {place.shard_id} of {place.shard_count}")
         return place

@@ -19,7 +19,7 @@ from quarkparsec.errors import Corrupt, Damaged, PrunedHistory
 from quarkparsec.primitives.store import Reader
 from quarkparsec.state.account import Account
 from quarkparsec.state.history import changes_bytes
-from quarkparsec.state.rewinding import NoWayBack, earlier_nodes
+from quarkparsec.state.rewinding import HistoryMismatch, earlier_nodes
 from quarkparsec.state.saved_tries import SavedNodes, saved_roots
 from quarkparsec.state.stored import StateHead, decode_account, read_head, read_place
 from quarkparsec.state.tables import ACCOUNT_NODE, storage_node_prefix
@@ -67,11 +67,12 @@ def prove(
         raise PrunedHistory(f"{refusal}: too much has changed since")
     try:
         return _prove(snapshot, NodeCache(PROOF_CACHE_NODES_MAX), head, then, recipient, slots)
-    except NoWayBack as error:  # earlier releases left sweeps out of the history
+    except HistoryMismatch as error:  # earlier releases left sweeps out of the history
         raise PrunedHistory(f"{refusal}: {error}") from error
 
 
 def _is_near(snapshot: Reader, then: StateHead, start: StateHead) -> bool:
+    """Return whether the changes between `then` and `start` are few enough to undo for a proof."""
     most = PROOF_CHANGES_BYTES_MAX
     return changes_bytes(snapshot, then.epoch, start.epoch, most) <= most
 
@@ -84,7 +85,9 @@ def _prove(
     recipient: Recipient,
     slots: tuple[Slot, ...],
 ) -> Proof:
-    """Prove a state from the stored tries of that one, or of a later one."""
+    """Prove `recipient` and `slots` in the state `then`, from the stored tries of `start`: the same state or a
+    later one.
+    """
     # An account can be proved without its storage, which the sweep after a split may have deleted here.
     holder = recipient if slots else None
     is_stored = start.root == then.root

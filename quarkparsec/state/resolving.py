@@ -1,10 +1,11 @@
-"""Finds the shard where an account lives, by following what shards say about it.
+"""Finds the shard where an account lives, by following forwarding pointers.
 
-A shard lends the account if that lives there. Otherwise it has a reference, or knows nothing (`visibility`):
+A shard lends the account if that lives there. Otherwise it has a forwarding pointer, or knows nothing (`visibility`):
 
-    any shard ── knows nothing ──▶ the account's home ── has a reference ──▶ the contract's shard
+    any shard ── knows nothing ──▶ the account's home ── has a forwarding pointer ──▶ the contract's shard
 
-Turns, calls and development chains walk the whole way at once. A transaction in a batch takes one step for each run.
+Escalated tickets, calls and development chains walk the whole way at once. A transaction in a batch takes one step
+for each run.
 """
 
 from __future__ import annotations
@@ -19,21 +20,25 @@ from quarkparsec.wire.borrowing import EntryCopy
 
 
 class Found(NamedTuple):
-    """The last answer on the way: the account, unless a shard couldn't be asked or the way goes in a circle."""
+    """The last answer of a lookup: the account, unless a shard was unreachable or the forwarding pointers form a
+    cycle.
+    """
 
     shard_key: ShardKey
     copy: EntryCopy
 
 
 def next_key(recipient: Recipient, reference: Account | None) -> ShardKey:
-    """Where to ask for an account that doesn't live in some shard, which may have a reference to it."""
+    """Return the shard key to query next: that of the forwarding pointer `reference`, or else the home key."""
     return reference.shard_key if reference else home_key(recipient)
 
 
 def resolve(
     recipient: Recipient, shard_key: ShardKey, ask: Callable[[ShardKey], EntryCopy | None]
 ) -> Found | None:
-    """Look for an account, beginning under a key. `ask` gives None for a shard that can't be asked."""
+    """Follow forwarding pointers to `recipient`'s account, from `shard_key` on. `ask` returns None for an
+    unreachable shard.
+    """
     found, asked = None, []
     while shard_key not in asked and (copy := ask(shard_key)) is not None:
         found = Found(shard_key, copy)

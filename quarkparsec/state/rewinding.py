@@ -1,4 +1,4 @@
-"""Brings a shard's state back to the end of an earlier epoch.
+"""Rewinds a shard's state to the end of an earlier epoch, by applying reverse diffs.
 
 Development chains and `quarkparsec rewind` write the result. Proofs of earlier states use its trie nodes in memory.
 
@@ -43,12 +43,12 @@ Values = Mapping[bytes, bytes | None]
 """Flat keys with their values; None if there is no row."""
 
 
-class NoWayBack(Corrupt):
+class HistoryMismatch(Corrupt):
     """The history leads to another root than that of the earlier epoch."""
 
 
 def rewind_state(reader: Reader, nodes: NodeCache, now: Hash32, then: StateHead) -> WriteBatch:
-    """The rows that bring the state back to `then`. `now` is the present state root.
+    """Return the write batch that rewinds the state to `then`. `now` is the current state root.
 
     Raises PrunedHistory, or Corrupt if the result would have another state root.
     """
@@ -69,7 +69,7 @@ def earlier_nodes(
     then: StateHead,
     recipient: Recipient | None,
 ) -> WriteBatch:
-    """The nodes that bring the tries of a later state back: the account trie, and at most one storage trie."""
+    """Return the nodes that bring the tries of a later state back: the account trie, and at most one storage trie."""
     _, values = _forget_changes(reader, then.epoch, start.epoch)
     found = _rewind_accounts(reader, nodes, start.root, then, values)
     if recipient is None:
@@ -89,14 +89,18 @@ def _rewind_accounts(
     }
     root, changed = Trie(_node_reader(reader, ACCOUNT_NODE), now, nodes).update(accounts)
     if root != then.root:
-        raise NoWayBack(f"the history doesn't lead back to the state of block {then.epoch}")
+        raise HistoryMismatch(
+            f"the state history doesn't reproduce the state root of block {then.epoch}"
+        )
     return {ACCOUNT_NODE + path: node for path, node in changed.items()}
 
 
 def _forget_changes(
     reader: Reader, epoch: Epoch, last: Epoch | None = None
 ) -> tuple[WriteBatch, dict[bytes, bytes | None]]:
-    """Delete the history of later epochs, up to `last`. Returns the changed values, as they were."""
+    """Return the deletions of the history after `epoch`, up to `last`, and the values that the changed keys had
+    after `epoch`.
+    """
     if epoch < read_oldest(reader):
         raise PrunedHistory(f"the state of block {epoch} is no longer kept")
     batch: WriteBatch = {}
@@ -114,7 +118,7 @@ def _forget_changes(
 
 
 def _storage_leaves(values: Values) -> Mapping[Recipient, dict[bytes, bytes | None]]:
-    """The changes of each account's storage trie."""
+    """Return the changes of each account's storage trie."""
     start, stop = len(STORAGE), len(STORAGE) + RECIPIENT_BYTES
     found: dict[Recipient, dict[bytes, bytes | None]] = defaultdict(dict)
     for key, word in values.items():
@@ -132,12 +136,16 @@ def _rewind_storage(
     leaves: Mapping[bytes, bytes | None],
     values: Values,
 ) -> WriteBatch:
-    """`later`: the account with the storage trie from which to go back."""
+    """Return the nodes that rewind `recipient`'s storage trie. `later` is the encoded account from which to go
+    back.
+    """
     key, prefix = account_key(recipient), storage_node_prefix(recipient)
     before, after = _storage_root(later), _storage_root(values.get(key, later))
     root, changed = Trie(_node_reader(reader, prefix), before, nodes).update(leaves)
     if root != after:
-        raise NoWayBack(f"the history doesn't lead back to the storage of {recipient.hex()}")
+        raise HistoryMismatch(
+            f"the state history doesn't reproduce the storage root of {recipient.hex()}"
+        )
     return {prefix + path: node for path, node in changed.items()}
 
 

@@ -11,7 +11,7 @@ saves nothing.
 
 Most copies are branches of half a kilobyte, in which one child has changed. So three in four of those are *deltas*
 (`trie.writing`), which lead back from the node that has taken their place. That node is copied in its turn when it is
-overwritten, even within the period. So a chain of deltas ends at a whole copy, or at the present trie.
+overwritten, even within the period. So a chain of deltas ends at a whole copy, or at the current trie.
 
 Nothing commits to these rows, and replicas may have different ones. A node is found by its hash, and a proof must
 lead to its root. So a missing row can make a proof unavailable, but never wrong.
@@ -59,7 +59,7 @@ class Saving(NamedTuple):
 
 
 class TrieSaver:
-    """The present period of one database. After a restart, some nodes are copied again."""
+    """The current period of one database. After a restart, some nodes are copied again."""
 
     def __init__(self, reader: Reader) -> None:
         self._reader: Final = reader
@@ -68,7 +68,7 @@ class TrieSaver:
         self._read()
 
     def saving(self, root: Hash32, epoch: Epoch, size_bytes: int, tries: TrieWriter) -> Saving:
-        """The rows for an epoch that follows this root, and whose changed keys take so many bytes.
+        """Return the rows to save for `epoch`, which starts from `root`, and whose changed keys take `size_bytes`.
 
         An epoch that doesn't fit begins the next period. So no proof has to undo it, however large it is.
         """
@@ -91,20 +91,22 @@ class TrieSaver:
         return Saving(batch, begins_period, size_bytes, settled)
 
     def commit(self, saving: Saving) -> None:
-        """The epoch has been written."""
+        """Advance the period, after the rows of `saving` have been written."""
         if saving.begins_period:
             self._has_saved, self._size_bytes, self._touched = True, 0, set()
         self._size_bytes += saving.size_bytes
         self._touched |= saving.node_keys
 
     def rewound(self) -> None:
-        """The database has gone back. Without a saved trie, a period that seems too long does no harm."""
+        """Reload the period after the database was rewound. Without a saved trie, a period that seems too long
+        does no harm.
+        """
         self._touched = set()
         if self._has_saved:
             self._read()
 
     def _read(self) -> None:
-        last = max((each.epoch for each in saved_roots(self._reader, Epoch(0))), default=None)
+        last = max((head.epoch for head in saved_roots(self._reader, Epoch(0))), default=None)
         self._has_saved = last is not None
         self._size_bytes = changes_bytes(self._reader, last or Epoch(0), None, PERIOD_BYTES)
 
@@ -133,7 +135,9 @@ class SavedNodes(NodeCache):
         return None
 
     def _whole(self, epoch: Epoch, form: bytes) -> bytes:
-        """The node of which an epoch has made a copy. The result is wrong if a row is missing."""
+        """Reconstruct the node that `epoch` has saved as `form`, by following deltas. The result is wrong if a row
+        is missing.
+        """
         deltas = []
         while form[0] == DELTA:
             deltas.append(form)
@@ -146,26 +150,26 @@ class SavedNodes(NodeCache):
         return reduce(old_branch, reversed(deltas), form)
 
     def _copies(self, name: bytes, first: int) -> Iterator[tuple[Epoch, bytes]]:
-        """The copies of the nodes with a name that were made in the epoch `first` or later."""
+        """Yield the copies of the nodes with a name that were made in the epoch `first` or later."""
         prefix = OLD_NODE + name
         for key, form in self._reader.scan(prefix + encode_epoch(first), prefix_stop(prefix)):
             yield decode_epoch(key[-EPOCH_BYTES:]), form
 
 
 def saved_roots(reader: Reader, first: Epoch) -> Iterator[StateHead]:
-    """The saved tries of an epoch and all later ones, in order."""
+    """Yield the saved tries of an epoch and all later ones, in order."""
     for key, root in reader.scan(SAVED_ROOT + encode_epoch(first), prefix_stop(SAVED_ROOT)):
         yield StateHead(decode_epoch(key[len(SAVED_ROOT) :]), Hash32(root))
 
 
 def copying_epochs(reader: Reader, first: int) -> Iterator[tuple[Epoch, bytes]]:
-    """The epochs from this one on that have copied nodes, each with the list of them."""
+    """Yield each epoch from `first` on that has copied nodes, with the concatenated names of those nodes."""
     for key, listed in reader.scan(OLD_NODES + encode_epoch(first), prefix_stop(OLD_NODES)):
         yield decode_epoch(key[-EPOCH_BYTES:]), listed
 
 
 def forgetting_batch(epoch: Epoch, listed: bytes) -> WriteBatch:
-    """Delete the nodes that an epoch has copied, and the root that it has saved."""
+    """Return the deletions of the `listed` nodes that `epoch` has copied, and of the root that it has saved."""
     suffix, starts = encode_epoch(epoch), range(0, len(listed), NAME_BYTES)
     nodes = [OLD_NODE + listed[start : start + NAME_BYTES] + suffix for start in starts]
     return dict.fromkeys((*nodes, OLD_NODES + suffix, SAVED_ROOT + encode_epoch(epoch - 1)))

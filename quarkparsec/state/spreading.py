@@ -1,15 +1,16 @@
 """Spread contracts: their code runs in the caller's shard, and their storage is divided among all shards.
 
-Such a contract has no storage of its own. Each slot is in one of 256 *parts*, which are accounts without code:
+Such a contract has no storage of its own. Each slot is in one of 256 *storage partitions* (`part` in names), which
+are accounts without code:
 
     prefix   the first 19 bytes of keccak256("spread" ‖ contract)
     number   the last byte of keccak256(contract ‖ slot)
     part     prefix ‖ number
 
-The last byte of an address decides its home shard, so part n lives in shard n mod shard count, and locks, loans,
-proofs and splits treat it like any other account. The prefix is a hash: nobody can have a part's private key, or
+The last byte of an address decides its home shard, so partition n lives in shard n mod shard count, and locks, loans,
+proofs and splits treat it like any other account. The prefix is a hash: nobody can have a partition's private key, or
 create a contract there. It is as long as possible, because two contracts with one prefix could write each other's
-slots. A slot keeps its name within its part.
+slots. A slot keeps its name within its partition.
 
 In the two lists of roles, a slot is an account's address, and the number is its last byte. So each role lives in its
 holder's home shard (`chain.permissions.roles`).
@@ -44,27 +45,27 @@ SENDER_LIST: Final = Recipient(bytes.fromhex("0200000000000000000000000000000000
 
 PREFIX_BYTES: Final = RECIPIENT_BYTES - 1
 
-_ENDINGS: Final = [bytes((each,)) for each in range(256)]
-"""The last bytes of a contract's parts: as many as a chain can have shards."""
+_ENDINGS: Final = [bytes((number,)) for number in range(256)]
+"""The last bytes of a contract's partitions: as many as a chain can have shards."""
 
 Word = TypeVar("Word")
 
 
 @lru_cache(maxsize=1_024)
 def prefix_of(contract: Recipient) -> bytes:
-    """The beginning that the addresses of a contract's parts have in common."""
+    """Return the beginning that the addresses of a contract's partitions have in common."""
     return keccak(b"spread" + contract)[:PREFIX_BYTES]
 
 
 @lru_cache(maxsize=16_384)
 def part_of(contract: Recipient, slot: Slot) -> Recipient:
-    """The account that has a slot of a spread contract. Cached, because a transaction asks several times."""
+    """Return the account that has a slot of a spread contract. Cached, because a transaction asks several times."""
     deciding = slot if contract in (SENDER_LIST, DEPLOYER_LIST) else keccak(contract + slot)
     return Recipient(prefix_of(contract) + _ENDINGS[deciding[-1]])
 
 
 def outbox_of(contract: Recipient, shard_key: ShardKey) -> Recipient:
-    """The account with the changes that a contract's parts still lack (`shard.lanes.live_spreading`).
+    """Return the account with the changes that a contract's partitions still lack (`shard.lanes.live_spreading`).
 
     Its last byte keeps it in the contract's shard through all splits.
     """
@@ -78,14 +79,14 @@ def gather(
     shard_count: int,
     words_in: Callable[[ShardId, Recipient], Mapping[Slot, Word]],
 ) -> dict[Slot, Word]:
-    """The whole storage of a spread contract. `words_in` reads that of a part in its shard."""
+    """Return the whole storage of a spread contract. `words_in` reads that of a partition in its shard."""
     parts = (Recipient(prefix_of(contract) + ending) for ending in _ENDINGS)
     found = (words_in(shard_of(home_key(part), shard_count), part) for part in parts)
     return {slot: word for words in found for slot, word in words.items()}
 
 
 def by_part(contract: Recipient, words: Mapping[Slot, Word]) -> dict[Recipient, dict[Slot, Word]]:
-    """Some slots of a spread contract, by the accounts that have them."""
+    """Group `words` of a spread contract by the storage partitions that hold them."""
     parts: dict[Recipient, dict[Slot, Word]] = {}
     for slot, word in words.items():
         parts.setdefault(part_of(contract, slot), {})[slot] = word

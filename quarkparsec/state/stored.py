@@ -34,11 +34,11 @@ class StateHead(NamedTuple):
     root: Hash32
 
     def encode(self) -> bytes:
-        """The value of HEAD_KEY."""
+        """Return the value of HEAD_KEY."""
         return encode_epoch(self.epoch) + self.root
 
 
-def check_marks(reader: Reader, genesis_hash: Hash32) -> None:
+def check_format_and_genesis(reader: Reader, genesis_hash: Hash32) -> None:
     """Raise Incompatible if the database has another format, and Corrupt if it belongs to another chain."""
     mark = reader.get(FORMAT_ROW)
     if mark is None:
@@ -49,28 +49,28 @@ def check_marks(reader: Reader, genesis_hash: Hash32) -> None:
 
 
 def read_place(reader: Reader) -> Place:
-    """Which shard the database belongs to. Raises Corrupt."""
+    """Return which shard the database belongs to. Raises Corrupt."""
     return Place.decode(reader.get(PLACE_KEY) or b"")
 
 
 def read_sweep(reader: Reader) -> bytes:
-    """The recipient from which the sweep continues; b"" if it is finished. Raises Corrupt."""
+    """Return the recipient from which the sweep continues; b"" if it is finished. Raises Corrupt."""
     cursor = reader.get(SWEEP_KEY)
     if cursor is None or len(cursor) not in (0, RECIPIENT_BYTES):
-        raise Corrupt("the sweep's position is missing or malformed")
+        raise Corrupt("the garbage collection cursor is missing or malformed")
     return cursor
 
 
 def read_head(reader: Reader) -> StateHead:
-    """The last committed epoch. Raises Corrupt."""
+    """Return the last committed epoch. Raises Corrupt."""
     encoded = reader.get(HEAD_KEY)
     if encoded is None or len(encoded) != EPOCH_BYTES + 32:
-        raise Corrupt("the record of the head is missing or malformed")
+        raise Corrupt("the head record is missing or malformed")
     return StateHead(decode_epoch(encoded[:EPOCH_BYTES]), Hash32(encoded[EPOCH_BYTES:]))
 
 
 def read_oldest(reader: Reader) -> Epoch:
-    """The oldest epoch whose state can still be read. Raises Corrupt."""
+    """Return the oldest epoch whose state can still be read. Raises Corrupt."""
     encoded = reader.get(OLDEST_KEY)
     if encoded is None or len(encoded) != EPOCH_BYTES:
         raise Corrupt("the record of the oldest epoch is missing or malformed")
@@ -78,18 +78,18 @@ def read_oldest(reader: Reader) -> Epoch:
 
 
 def read_first_kept(reader: Reader) -> Epoch:
-    """The first block that isn't pruned; 0 if none is."""
+    """Return the first block that isn't pruned; 0 if none is."""
     return decode_epoch(reader.get(KEPT_KEY) or b"")
 
 
 def read_finalized(reader: Reader) -> Epoch | None:
-    """A block that the members have certified; None if no master has named one."""
+    """Return a block that the members have certified; None if no master has named one."""
     encoded = reader.get(FINALIZED_KEY)
     return None if encoded is None else decode_epoch(encoded)
 
 
 def read_joined(reader: Reader, epoch: Epoch) -> tuple[bytes, ...]:
-    """The contracts whose storages, one for each shard key, were joined by a migration after `epoch`."""
+    """Return the contracts whose storages, one for each shard key, were joined by a migration after `epoch`."""
     encoded = reader.get(JOINED_KEY) or b""
     if decode_epoch(encoded[:EPOCH_BYTES]) <= epoch:
         return ()
@@ -98,7 +98,7 @@ def read_joined(reader: Reader, epoch: Epoch) -> tuple[bytes, ...]:
 
 
 def read_code(reader: Reader, code_hash: Hash32) -> bytes:
-    """The code with this hash. Raises Corrupt if it is missing."""
+    """Return the code with this hash. Raises Corrupt if it is missing."""
     code = reader.get(code_key(code_hash))
     if code is None:
         raise Corrupt(f"the code {code_hash.hex()} is missing")
@@ -106,7 +106,7 @@ def read_code(reader: Reader, code_hash: Hash32) -> bytes:
 
 
 def decode_account(encoded: bytes) -> Account:
-    """An account from its table or from the trie. Raises Corrupt."""
+    """Return an account from its table or from the trie. Raises Corrupt."""
     try:
         return Account.decode(encoded)
     except InvalidInput as error:
@@ -114,12 +114,12 @@ def decode_account(encoded: bytes) -> Account:
 
 
 def decode_word(encoded: bytes | None) -> int:
-    """A storage word from its table; 0 if there is no row."""
+    """Return a storage word from its table; 0 if there is no row."""
     return int.from_bytes(encoded, "big") if encoded else 0
 
 
 def decode_flat_keys(encoded: bytes) -> list[bytes]:
-    """The flat keys that an epoch changed. Raises Corrupt."""
+    """Return the flat keys that an epoch changed. Raises Corrupt."""
     try:
         items = rlp.decode_list(encoded)
     except InvalidInput as error:

@@ -85,7 +85,7 @@ def storage_key(recipient: Recipient, slot: Slot) -> bytes:
 
 
 def storage_prefix(recipient: Recipient) -> bytes:
-    """The common prefix of an account's storage words."""
+    """Return the common prefix of an account's storage words."""
     return STORAGE + recipient
 
 
@@ -94,12 +94,12 @@ def code_key(code_hash: Hash32) -> bytes:
 
 
 def storage_node_prefix(recipient: Recipient) -> bytes:
-    """The common prefix of the nodes of an account's storage trie."""
+    """Return the common prefix of the nodes of an account's storage trie."""
     return STORAGE_NODE + recipient
 
 
 def diff_keys(flat_keys: Iterable[bytes], epoch: Epoch) -> list[bytes]:
-    """The keys of an epoch's diffs for these flat keys."""
+    """Return the keys of an epoch's diffs for these flat keys."""
     suffix = encode_epoch(epoch)
     return [DIFF + flat_key + suffix for flat_key in flat_keys]
 

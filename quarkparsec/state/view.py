@@ -44,7 +44,7 @@ class ShardView(StateSource, Protocol):
         """Which shard it is."""
 
     def code(self, code_hash: Hash32) -> bytes:
-        """The code of one of its accounts."""
+        """Return the code of one of its accounts."""
 
 
 class AmendedReader(ABC):
@@ -52,7 +52,9 @@ class AmendedReader(ABC):
 
     @abstractmethod
     def amended_rows(self, epoch: Epoch | None) -> WriteBatch:
-        """What takes the place of flat rows in the state after a root block, by default the last one."""
+        """Return the rows that override the flat tables in the state after `epoch`, by default the last root
+        block.
+        """
 
 
 class StateView:
@@ -78,7 +80,7 @@ class StateView:
         self._joined: Final = () if self._is_head else read_joined(snapshot, self.epoch)
 
     def account(self, recipient: Recipient, key: ShardKey | None = None) -> Account | None:
-        """An account as this shard sees it (`visibility`). `key` only chooses its `holder`."""
+        """Return an account as this shard sees it (`visibility`). `key` only chooses its `holder`."""
         encoded = self._value(account_key(recipient))
         if encoded is None:
             return None
@@ -92,13 +94,16 @@ class StateView:
         )
 
     def holder(self, recipient: Recipient, key: ShardKey | None) -> Recipient:
-        """The entry with an account's money and storage: its own, or before a migration its part under a key."""
+        """Return the recipient whose entry has an account's balance and storage: itself, or before a migration,
+        its entry for `key`.
+        """
         if recipient not in self._joined:
             return recipient
         return part_of(recipient, home_key(recipient) if key is None else key)
 
     def recipients(self, after: bytes, count: int) -> list[Recipient]:
-        """The next recipients that may have an account, in order. Those deleted since are only in the diffs."""
+        """Return the next recipients that may have an account, in order. Those deleted since are only in the
+        diffs."""
         start = prefix_stop(ACCOUNT + after) if after else ACCOUNT
         stop = prefix_stop(ACCOUNT)
         keys = {key for key, _ in islice(self._snapshot.scan(start, stop), count)}
@@ -107,13 +112,14 @@ class StateView:
         return [Recipient(key.removeprefix(ACCOUNT)) for key in sorted(keys)[:count]]
 
     def storage(self, recipient: Recipient, slot: Slot) -> int:
-        """The word in a slot. Raises Rejected if the contract had no single storage yet."""
+        """Return the word in a slot. Raises Rejected if the contract had no single storage yet."""
         if recipient in self._joined:
             raise _not_joined(recipient)
         return decode_word(self._value(storage_key(recipient, slot)))
 
     def own_words(self, holders: bytes) -> dict[Slot, bytes]:
-        """The storage of the own accounts whose recipients begin with these bytes. Raises Rejected if it is large."""
+        """Return the storage of the own accounts whose recipients begin with these bytes. Raises Rejected if it is
+        large."""
         if holders in self._joined:
             raise _not_joined(holders)
         prefix = STORAGE + holders
@@ -129,7 +135,7 @@ class StateView:
         end = len(STORAGE) + RECIPIENT_BYTES
         # After a split, the other half's words stay for a while.
         starts = {key[:end] for key in rows if key.startswith(prefix)}
-        own = {each for each in starts if self._owns(Recipient(each[len(STORAGE) :]))}
+        own = {start for start in starts if self._owns(Recipient(start[len(STORAGE) :]))}
         return {Slot(key[end:]): word for key, word in rows.items() if word and key[:end] in own}
 
     def _owns(self, recipient: Recipient) -> bool:

@@ -3,13 +3,16 @@
 An account lives in one place: a contract under the shard key that it got at its creation, a user at home. A shard may
 also have entries of others, which are *foreign*:
 
-- A *reference* says where a contract lives, and what its code is. The home of a contract's address has one, so
+- A *forwarding pointer* says where a contract lives, and what its code is. The home of a contract's address has one,
+so
   whoever looks for the contract finds it, and nobody can create another one there. Code never changes, so any shard
-  with a reference can run it. A shard that borrows a contract's code keeps one, too (`WorkingState.end_leg`).
+  with a forwarding pointer can run it. A shard that borrows a contract's code keeps one, too
+  (`WorkingState.end_leg`).
 - Of a user, only the nonce is left, so that no old transaction is accepted again.
 
 After a split, both halves have all entries. Those whose keys belong to the other half are visible only in this
-reduced form, until the sweep (`sweeping`) stores that form.
+reduced form, until garbage collection stores that form. Its first phase is the *sweep* (`next_piece`), which rewrites
+a bounded number of entries per block.
 
 The shard's entry of an account decides, together with the account's home (`readers.shard`):
 
@@ -18,7 +21,7 @@ The shard's entry of an account decides, together with the account's home (`read
     a contract with a key of this shard            lives here
     a user with a key of this shard, not at home   has been named with all 24 bytes; only such transactions see it
     none, at home                                  doesn't exist
-    a contract with another shard's key            lives there: the entry is a reference
+    a contract with another shard's key            lives there: the entry is a forwarding pointer
     without code, with another key, at home        the same, for a contract without code
     anything else                                  unknown here; its home knows
 """
@@ -52,7 +55,7 @@ FIRST: Final = Recipient(bytes(RECIPIENT_BYTES))
 
 
 def seen_in(place: Place, account: Account, code_of: CodeOf) -> Account | None:
-    """A stored account as its shard sees it, or None if it doesn't exist there."""
+    """Return a stored `account` as the shard at `place` sees it, or None if it doesn't exist there."""
     if place.owns(account.shard_key):
         return account
     reduced = _reduced(account, code_of)
@@ -60,7 +63,7 @@ def seen_in(place: Place, account: Account, code_of: CodeOf) -> Account | None:
 
 
 def seen_under(key: ShardKey | None, account: Account, code_of: CodeOf) -> Account:
-    """An account as somebody sees it who names it with `key`, or with none.
+    """Return `account` as it appears to a caller that names it with `key`, which may be None.
 
     A contract is the same under every key. Of a user with another key, only the nonce is shown.
     """
@@ -70,22 +73,14 @@ def seen_under(key: ShardKey | None, account: Account, code_of: CodeOf) -> Accou
 
 
 def is_contract(account: Account, code_of: CodeOf) -> bool:
-    """Whether an account has code of its own, and not only a delegation (EIP-7702)."""
+    """Return whether an account has code of its own, and not only a delegation (EIP-7702)."""
     return account.has_code and delegate_of(code_of(account.code_hash)) is None
 
 
 def _reduced(account: Account, code_of: CodeOf) -> Account:
+    """Return the form of a foreign account: no balance, no storage, and no delegation."""
     code_hash = account.code_hash if is_contract(account, code_of) else EMPTY_HASH
     return account._replace(balance=Wei(0), storage_root=EMPTY_TRIE_ROOT, code_hash=code_hash)
-
-
-# After a split, rewrites foreign entries in their reduced form (`visibility`), a bounded number per block.
-#
-# The sweep follows the flat table, in the order of recipients. The trie's order would touch fewer nodes, but its
-# paths are hashes, and the recipients behind them aren't stored.
-#
-# What a block sweeps depends only on the committed state and the cursor, so a replay sweeps the same entries. If the
-# block itself changes one of them, the block's version is stored.
 
 
 class Rewrite(NamedTuple):
@@ -103,15 +98,22 @@ class Piece(NamedTuple):
     rewrites: Mapping[Recipient, Rewrite]
 
 
-def no_piece(cursor: bytes) -> Piece:
-    """An empty piece, which leaves the cursor where it is."""
+def empty_piece(cursor: bytes) -> Piece:
+    """Return an empty piece, which leaves the cursor where it is."""
     return Piece(cursor, {})
 
 
 def next_piece(reader: Reader, place: Place, cursor: bytes) -> Piece:
-    """The piece that starts at `cursor`."""
+    """Return the foreign entries, from `cursor` on, that the next block rewrites in their reduced form.
+
+    The sweep follows the flat table, in the order of recipients. The trie's order would touch fewer nodes, but its
+    paths are hashes, and the recipients behind them aren't stored.
+
+    The piece depends only on the committed state and the cursor, so a replay sweeps the same entries. If the block
+    itself changes one of them, the block's version is stored.
+    """
     if not cursor:
-        return no_piece(cursor)
+        return empty_piece(cursor)
     rewrites: dict[Recipient, Rewrite] = {}
     scanned_max, rewrites_max = map(place.share_of, (SWEEP_SCANNED_MAX, SWEEP_ENTRIES_MAX))
     rows = reader.scan(account_key(Recipient(cursor)), prefix_stop(ACCOUNT))

@@ -1,4 +1,4 @@
-"""Where data format 2 kept the state of a well-known contract.
+"""Where data format 2 kept the state of a predeploy.
 
 Such a contract had an entry in every shard, which only held its code. What it stored and owned was separate for each
 shard key, in a *part*: an entry without code, at an address that follows from the contract and the key.
@@ -11,6 +11,6 @@ from quarkparsec.types import RECIPIENT_BYTES, SHARD_KEY_BYTES, Recipient, Shard
 
 
 def part_of(contract: Recipient, key: ShardKey) -> Recipient:
-    """The address of a well-known contract's part. `key` is its home key."""
+    """Return the address of a predeploy's part. `key` is its home key."""
     suffix = key.to_bytes(SHARD_KEY_BYTES, "big")
     return Recipient(keccak(contract + suffix)[: RECIPIENT_BYTES - SHARD_KEY_BYTES] + suffix)

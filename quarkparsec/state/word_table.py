@@ -85,7 +85,7 @@ class WordTable:
         self.missing: Final = Missing()
 
     def fork(self, words: Mapping[bytes, int]) -> WordTable:
-        """Another table that begins with these words."""
+        """Return a new table that starts with `words`."""
         other = WordTable(self.shard, self.stale, self.words)
         other.words.update(words)
         other.codes.update(self.codes)
@@ -95,7 +95,7 @@ class WordTable:
         return other
 
     def word(self, key: bytes) -> int:
-        """The present word of a key, or a guess."""
+        """Return the current word of a key, or a guess."""
         word = self.words.get(key)
         if word is None:
             self.guessed.add(key)
@@ -103,7 +103,7 @@ class WordTable:
         return word
 
     def look_up(self, recipient: Recipient) -> Entry | None:
-        """What is known or guessed about the code of an account."""
+        """Return the known or guessed contract at `recipient`; None if the account seems to have no code."""
         if recipient not in self.contracts:
             found = self.shard.contract(recipient)
             if found is None or not found.has_code:
@@ -115,7 +115,7 @@ class WordTable:
         return self.contracts[recipient]
 
     def place(self, key: bytes) -> tuple[Recipient, ShardKey]:
-        """The account that has a key's word, and where that probably lives."""
+        """Return the account that holds the word of `key`, and its probable shard key."""
         holder = Recipient(key[:RECIPIENT_BYTES])
         if contract := self.contracts.get(holder) or self.look_up(holder):
             if contract.spread is not Spread.STORAGE or len(key) < SLOT_KEY_BYTES:
@@ -124,7 +124,7 @@ class WordTable:
         return holder, home_key(holder)
 
     def known_code(self, contract: Entry) -> bytes | None:
-        """A contract's code, unless that has yet to come from another shard."""
+        """Return a contract's code, unless that has yet to come from another shard."""
         code_hash = contract.code_hash
         if code_hash not in self.codes:
             code = self.shard.code(contract)
@@ -133,7 +133,7 @@ class WordTable:
         return self.codes.get(code_hash)
 
     def bar(self, *_: object) -> NoReturn:
-        """End the running call, which sums can't express."""
+        """Abort the running call and mark it as barred, because sums can't express its effects."""
         self.read.add(_NO_KEY)
         raise KeysNeeded
 
@@ -183,7 +183,7 @@ class WordTable:
             raise KeysNeeded
         return code
 
-    def share_home(self, one: Recipient, other: Recipient) -> bool:
+    def have_same_home_shard(self, one: Recipient, other: Recipient) -> bool:
         return not (home_key(one) - home_key(other)) % self.shard.shard_count
 
     # Only explicit keys, creations and earlier revisions of the rules lead to these.

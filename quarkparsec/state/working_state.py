@@ -17,7 +17,7 @@ from quarkparsec.state.history_contract import HISTORY_ADDRESS, HistoryContract
 from quarkparsec.state.journal import Journal
 from quarkparsec.state.missing import StaleCopies
 from quarkparsec.state.place import Place
-from quarkparsec.state.readers.borrowed import BorrowedReader, StandIns
+from quarkparsec.state.readers.borrowed import BorrowedReader, Placeholders
 from quarkparsec.state.readers.history import HistoryReader
 from quarkparsec.state.readers.shard import ShardReader, StateSource
 from quarkparsec.state.readers.spread import SpreadReader
@@ -35,11 +35,13 @@ class WorkingState:
         history: HistoryContract | None = None,
         stale: StaleCopies | None = None,
     ) -> None:
-        """`history`: None in a block without that contract. `stale`: what stands in for missing entries."""
+        """Build the readers. `history` is None in a block without the history contract, and `stale` supplies
+        placeholders for missing entries.
+        """
         self.has_history: Final = history is not None
         self.shard_count: Final = place.shard_count
         self.shard: Final = ShardReader(source, place)
-        self.borrowed: Final = BorrowedReader(self.shard, StandIns(place.owns, stale))
+        self.borrowed: Final = BorrowedReader(self.shard, Placeholders(place.owns, stale))
         self.spread: Final = SpreadReader(self.borrowed)
         contracts = self.spread if history is None else HistoryReader(self.spread, history)
         self.journal: Final = Journal(self.borrowed, contracts)
@@ -49,26 +51,26 @@ class WorkingState:
         """The spread contracts whose storage the open leg has used."""
 
     def changes(self) -> dict[Recipient, EntryChange]:
-        """All entries of this shard that this epoch changed, ordered by recipient."""
+        """Return all entries of this shard that this epoch changed, ordered by recipient."""
         self.borrowed.release()
         return self.shard.changes(sorted(self.journal.dirty))
 
     # --- where code runs
 
     def runs_code(self, recipient: Recipient) -> bool:
-        """Whether a payment to this shard's entry of a recipient runs code."""
+        """Return whether a payment to this shard's entry of a recipient runs code."""
         is_history = self.has_history and recipient == HISTORY_ADDRESS
         return is_history or self.shard.row(recipient).has_code
 
     def runs_with_caller(self, recipient: Recipient) -> bool:
-        """Whether the code of an account that the transaction has called is portable."""
+        """Return whether the code of an account that the transaction has called is portable."""
         is_spread = self.journal.contracts.contract(recipient).spread is Spread.STORAGE
         return is_spread or is_portable(self.journal.code(recipient))
 
     # --- execution legs
 
     def keep_for_leg(self) -> None:
-        """The last transaction is in the block. What it has borrowed stays until `end_leg`."""
+        """Keep the borrowed accounts until `end_leg`, because the last transaction is included in the block."""
         self.borrowed.keep_for_leg()
         if self.spread.spread_slots:
             self._spread_in_leg.update(self.spread.spread_slots.values())
@@ -76,9 +78,9 @@ class WorkingState:
     def end_leg(self, borrowed: Sequence[EntryCopy], *, refers_to_all: bool = False) -> None:
         """End a leg that has borrowed these copies. Their codes stay in this shard.
 
-        If a code can run anywhere, its contract gets a reference, too. So the next leg needn't borrow it. A spread
-        contract gets one if its storage was used, because then every replay has its code. With `refers_to_all`, so
-        does each contract whose copy has brought its code.
+        If a code can run anywhere, its contract gets a forwarding pointer, too. So the next leg needn't borrow it. A
+        spread contract gets one if its storage was used, because then every replay has its code. With
+        `refers_to_all`, so does each contract whose copy has brought its code.
         """
         codes = {keccak(copy.code): copy.code for copy in borrowed if copy.code}
         self.shard.codes.update(codes)
@@ -90,24 +92,24 @@ class WorkingState:
                 (refers_to_all and has_final_code(copy))
                 or self._is_referable(copy.recipient, contract)
             ):
-                self._refer(copy.recipient, contract)
+                self._store_forwarding_pointer(copy.recipient, contract)
         self._spread_in_leg.clear()
 
     def _is_referable(self, recipient: Recipient, contract: Account) -> bool:
         is_spread = bool(contract.spread) and recipient in self._spread_in_leg
-        return is_spread or is_portable(self.borrowed.code_at_hand(contract.code_hash))
+        return is_spread or is_portable(self.borrowed.local_code(contract.code_hash))
 
-    def _refer(self, recipient: Recipient, contract: Account) -> None:
-        """Keep a reference to a contract, unless this shard has an entry of its recipient."""
+    def _store_forwarding_pointer(self, recipient: Recipient, contract: Account) -> None:
+        """Keep a forwarding pointer to a contract, unless this shard has an entry of its recipient."""
         row = self.shard.row(recipient)
         if not row.exists:
-            self.shard.codes[contract.code_hash] = self.borrowed.code_at_hand(contract.code_hash)
+            self.shard.codes[contract.code_hash] = self.borrowed.local_code(contract.code_hash)
             self.journal.overwrite(row, contract._replace(nonce=Nonce(1), balance=Wei(0)), {})
 
     # --- what arrives from other shards
 
     def take_back(self, copy: EntryCopy) -> None:
-        """Adopt what a leg in another shard has changed about an account that it borrowed here."""
+        """Apply the changes that a leg in another shard has made to an account that it borrowed from this shard."""
         self.journal.begin_transaction(self.journal.frame_key)
         row = self.shard.row(copy.recipient)
         for slot, _ in copy.slots:
@@ -125,7 +127,7 @@ class WorkingState:
         self.journal.end_transaction()
 
     def credit_row(self, credit: RowCredit) -> None:
-        """Add what arrives for a row."""
+        """Apply an incoming `credit` to its row."""
         self.journal.begin_transaction(home_key(credit.recipient))
         self.journal.credit_word(credit.recipient, credit.slot, credit.amount)
         self.journal.end_transaction()

@@ -50,7 +50,7 @@ Visit = Callable[[bytes, bytes], None]
 
 
 def build(items: Sequence[Item], depth: int, settle: Settle) -> Node:
-    """The node at `depth` above one or more sorted items that share their first nibbles.
+    """Return the node at `depth` above one or more sorted items that share their first nibbles.
 
     Its children are settled. The node itself isn't, because it may still merge with the one above.
     """
@@ -84,7 +84,7 @@ def groups(
 
 
 def rebuild(leaves: Iterable[tuple[bytes, bytes]], visit: Visit) -> Hash32:
-    """The root over (key, value) pairs in any order. No value may be empty."""
+    """Return the root over (key, value) pairs in any order. No value may be empty."""
     items = sorted((nibbles(key), value) for key, value in leaves)
     if not items:
         return EMPTY_TRIE_ROOT
@@ -92,7 +92,8 @@ def rebuild(leaves: Iterable[tuple[bytes, bytes]], visit: Visit) -> Hash32:
 
 
 def build_in_order(keys: Sequence[bytes], values: Iterator[bytes], visit: Visit) -> Hash32:
-    """The root over sorted keys, of which the first `KEY_BYTES` count. Their values are taken in the same order."""
+    """Return the root over sorted keys, of which the first `KEY_BYTES` count. Their values are taken in the same
+    order."""
     root = EMPTY_TRIE_ROOT
     if keys:
         top = _build_stretch(keys, range(len(keys)), values, 0, partial(_settle, visit))
@@ -104,7 +105,7 @@ def build_in_order(keys: Sequence[bytes], values: Iterator[bytes], visit: Visit)
 def _build_stretch(
     keys: Sequence[bytes], stretch: range, values: Iterator[bytes], depth: int, settle: Settle
 ) -> Node:
-    """`build` for a stretch of the keys."""
+    """Build the node at `depth` above the keys in `stretch`, holding at most LEAVES_AT_ONCE leaves at a time."""
     start, stop = stretch.start, stretch.stop
     if len(stretch) <= LEAVES_AT_ONCE:
         return build([(_path_of(key), next(values)) for key in keys[start:stop]], depth, settle)

@@ -31,12 +31,13 @@ _LONG_LEAF: Final = re.compile(rb"\xf8(.)([\x82-\xa1])([\x20\x30-\x3f])", re.DOT
 
 
 def pair_hash(key: bytes, value: bytes) -> int:
-    """What a pair adds to the sum."""
+    """Return what a pair adds to the sum."""
     return hash(nibbles(key) + value)
 
 
 def sum_of_leaves(root: Hash32, nodes: Iterable[tuple[bytes, bytes]]) -> int | None:
-    """The sum of `pair_hash` over a trie with keys of 32 bytes; None unless these are exactly its nodes, by path."""
+    """Return the sum of `pair_hash` over a trie with keys of 32 bytes; None unless these are exactly its nodes, by
+    path."""
     due = {} if root == EMPTY_TRIE_ROOT else {b"": hash_reference(root)}
     total = 0
     try:
@@ -50,7 +51,7 @@ def sum_of_leaves(root: Hash32, nodes: Iterable[tuple[bytes, bytes]]) -> int | N
 
 
 def _long_leaf(path: bytes, encoded: bytes) -> int:
-    """The hash of the most common node, without decoding it; 0 for any other."""
+    """Return the hash of the most common node, without decoding it; 0 for any other."""
     if _LONG_LEAF.match(encoded) is None:
         return 0
     end = encoded[2] - 0x7D

@@ -73,7 +73,7 @@ class Node(Record):
     """0 for none; the index of a node; or, negated, the position of the reference to a child that is untouched."""
 
     def only_child(self) -> int:
-        """The one child of a branch; 0 if it has several or none."""
+        """Return the one child of a branch; 0 if it has several or none."""
         only = 0
         for nibble in range(16 if self.kind == _BRANCH else 0):
             if only and self.children[nibble]:
@@ -119,8 +119,8 @@ class Forest(Record):
     """The roots are the nodes from 1 to this."""
     _wanted: Array[int] = array(_NODES_MAX)
     _changes: Array[Change] = array(CHANGES_MAX)
-    _waiting: Array[int] = array(CHANGES_MAX)
-    _waiting_count: int
+    _pending: Array[int] = array(CHANGES_MAX)
+    _pending_count: int
 
     @entry
     def begin(self, tries: Bytes, are_words: bool, makes_deltas: bool) -> int:
@@ -129,7 +129,7 @@ class Forest(Record):
         An empty value deletes its key. If the values `are_words`, the leaves get their RLP.
         """
         self._heap.size, self._stack.size, self._input.position = 1, 0, 0
-        self._makes_deltas, self._deletes, self._waiting_count = makes_deltas, False, 0
+        self._makes_deltas, self._deletes, self._pending_count = makes_deltas, False, 0
         self._empty_lists()
         self._trie_count = self._input.count(tries)
         self._node_count = 1
@@ -145,7 +145,7 @@ class Forest(Record):
                 self._add_change(root, key, self._input.item(tries), are_words)
             if self._heap.data[reference] == RLP_HASH:
                 self._open(root, reference)
-        return self._go_on()
+        return self._advance()
 
     @entry
     def bring(self, encodings: Bytes, origins: Bytes) -> int:
@@ -161,15 +161,15 @@ class Forest(Record):
             node.old_encoding = self._keep(encoded)
             self._unfold(node, node.old_encoding)
         self._empty_lists()
-        return self._go_on()
+        return self._advance()
 
     # --- downwards
 
     def _add_change(self, root: int, key: Bytes, value: Bytes, is_word: bool) -> None:
-        heap, index = self._heap, self._waiting_count
+        heap, index = self._heap, self._pending_count
         if index == CHANGES_MAX:
             raise BufferError
-        self._waiting[index], self._waiting_count = index, index + 1
+        self._pending[index], self._pending_count = index, index + 1
         change = self._changes[index]
         change.reached, change.key, change.value = root, heap.size, heap.size + _KEY_BYTES
         hash_into(heap.take(_KEY_BYTES), key)
@@ -181,12 +181,15 @@ class Forest(Record):
             heap.add(value)
         change.value_size = heap.size - change.value
 
-    def _go_on(self) -> int:
-        count, self._waiting_count = self._waiting_count, 0
+    def _advance(self) -> int:
+        """Push all pending changes down. Returns the number of nodes that are wanted next; 0 once the batch is
+        finished.
+        """
+        count, self._pending_count = self._pending_count, 0
         for index in range(count):
-            if not self._put(self._changes[self._waiting[index]]):
-                self._waiting[self._waiting_count] = self._waiting[index]
-                self._waiting_count += 1
+            if not self._put(self._changes[self._pending[index]]):
+                self._pending[self._pending_count] = self._pending[index]
+                self._pending_count += 1
         if self._deletes and not self.keys.count:
             for root in range(1, 1 + self._trie_count):
                 if not self._prune(self._nodes[root]):
@@ -213,7 +216,7 @@ class Forest(Record):
         return False
 
     def _child(self, branch: Node, nibble: int, key: int) -> int:
-        """The index of a branch's child, which gets a node if it has none. `key` leads there."""
+        """Return the index of a branch's child, which gets a node if it has none. `key` leads there."""
         child = branch.children[nibble]
         if child > 0:
             return child
@@ -230,6 +233,7 @@ class Forest(Record):
         return self._nodes[self._child(node, nibble, node.key)]
 
     def _open(self, index: int, reference: int) -> None:
+        """Unfold the node at `index` if its `reference` is inline, and otherwise request it from the caller."""
         node = self._nodes[index]
         if self._heap.data[reference] != RLP_HASH:
             self._unfold(node, reference)
@@ -455,7 +459,7 @@ def add_path(buffer: Buffer, key: Bytes, start: int, stop: int, is_leaf: bool) -
 
 
 def _is_branch(data: Bytes, start: int) -> bool:
-    """Whether the node at `start` has more than two items."""
+    """Return whether the node at `start` has more than two items."""
     return rlp_end(data, rlp_end(data, rlp_payload_start(data, start))) < rlp_end(data, start)
 
 
@@ -466,7 +470,7 @@ def _make_branch(node: Node) -> None:
 
 
 def nibble_of(key: Bytes, place: int) -> int:
-    """A half of a byte of `key`. The high half comes first."""
+    """Return a half of a byte of `key`. The high half comes first."""
     return key[place >> 1] & 15 if place & 1 else key[place >> 1] >> 4
 
 

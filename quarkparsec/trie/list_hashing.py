@@ -28,7 +28,7 @@ class ListHasher(Record):
     _rank_of_0: int
     _keys: memoryview = sized(2 * _KEY_BYTES_MAX)
     stack: Buffer = rest()
-    """The unfinished nodes above the present leaf. In the end, the reference to the subtree."""
+    """The unfinished nodes above the current leaf. In the end, the reference to the subtree."""
 
     @entry
     def hash(self, items: Bytes, rank_of_0: int, start: int, depth: int) -> None:
@@ -66,7 +66,8 @@ class ListHasher(Record):
             start = end
 
     def _key(self, rank: int, place: int) -> Bytes:
-        """The key of a rank, rlp(index). It is valid until the next call with the same `place`, which is 0 or 1."""
+        """Return the key of a rank, rlp(index). It is valid until the next call with the same `place`, which is 0 or
+        1."""
         key = self._keys[place * _KEY_BYTES_MAX :]
         if rank <= self._rank_of_0:
             key[0] = rank + 1 if rank < self._rank_of_0 else RLP_STRING

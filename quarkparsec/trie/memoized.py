@@ -25,7 +25,8 @@ MEMOIZED_SUBTREES_MAX: Final = 1_024
 
 
 def memoized_root(leaves: Iterable[tuple[bytes, bytes]]) -> Hash32:
-    """The root of a small trie that differs little from the last one. Only changed subtrees are hashed again."""
+    """Return the root of a small trie that differs little from the last one. Only changed subtrees are hashed
+    again."""
     items = tuple(sorted([(nibbles(key), value) for key, value in leaves]))
     return keccak(encode(_from_subtrees(items, 0))) if items else EMPTY_TRIE_ROOT
 

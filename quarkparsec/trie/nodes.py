@@ -49,18 +49,18 @@ _FLAG_DIGITS: Final = (b"00", b"1", b"20", b"3")
 
 
 def nibbles(key: bytes) -> bytes:
-    """The path of a key: twice as many bytes, each 0..15."""
+    """Return the path of a key: twice as many bytes, each 0..15."""
     return hexlify(key).translate(_NIBBLE_OF_DIGIT)
 
 
 def pack(path: bytes, *, is_leaf: bool) -> bytes:
-    """The hex-prefix encoding of a path."""
+    """Return the hex-prefix encoding of a path."""
     flag = (_LEAF if is_leaf else 0) | len(path) & _ODD
     return unhexlify(_FLAG_DIGITS[flag] + path.translate(_DIGIT_OF_NIBBLE))
 
 
 def unpack(packed: bytes) -> tuple[bytes, bool]:
-    """The path, and whether its node is a leaf. Raises InvalidInput for anything that `pack` can't produce."""
+    """Return the path, and whether its node is a leaf. Raises InvalidInput for anything that `pack` can't produce."""
     flagged = nibbles(packed)
     if not flagged or flagged[0] > _LEAF | _ODD:
         raise InvalidInput("trie: bad flag in a path")
@@ -73,7 +73,7 @@ def unpack(packed: bytes) -> tuple[bytes, bool]:
 
 
 def shared_length(first: bytes, second: bytes, start: int = 0) -> int:
-    """How many nibbles two paths share, counted from `start`."""
+    """Return how many nibbles two paths share, counted from `start`."""
     position, end = start, min(len(first), len(second))
     while position < end and first[position] == second[position]:
         position += 1
@@ -129,12 +129,12 @@ _AROUND_CHILD: Final = [
 
 
 def hash_reference(node_hash: Hash32) -> Reference:
-    """The reference to a node that is stored separately."""
+    """Return the reference to a node that is stored separately."""
     return _HASH_PREFIX + node_hash
 
 
 def is_hash_reference(reference: Reference) -> bool:
-    """True if the child is stored separately, False if it is inline or missing."""
+    """Return True if the child is stored separately, and False if it is inline or missing."""
     return reference[0] == _HASH_PREFIX_BYTE  # an inline node starts with a list's prefix
 
 
@@ -142,7 +142,7 @@ def is_hash_reference(reference: Reference) -> bool:
 
 
 def encode(node: Node) -> bytes:
-    """The RLP of a node."""
+    """Return the RLP of a node."""
     if isinstance(node, list):
         return rlp.wrap_list(b"".join(node))
     if isinstance(node, Leaf):
@@ -151,7 +151,7 @@ def encode(node: Node) -> bytes:
 
 
 def leaf_path(path: bytes) -> bytes:
-    """The first item of a leaf, encoded. A branch could only begin with it after a collision of hashes."""
+    """Return the first item of a leaf, encoded. A branch could only begin with it after a collision of hashes."""
     return rlp.encode_bytes(pack(path, is_leaf=True))
 
 
@@ -174,14 +174,15 @@ def decode(encoded: bytes) -> Node:
 
 
 def children_of(encoded: bytes) -> Branch | None:
-    """The items of a branch without inline children; None for any other node. It checks less than `decode`."""
+    """Return the items of a branch without inline children; None for any other node. It checks less than `decode`."""
     found = _CHILDREN.fullmatch(encoded)
     return list(found.groups()) if found else None
 
 
 def around_child(encoded: bytes, nibble: int) -> tuple[bytes, ...] | None:
-    """A branch without inline children in three pieces: the items before one child, that child, and those after
-    it."""
+    """Split a branch without inline children into the items before the child at `nibble`, that child, and the
+    items after it. Returns None for any other node.
+    """
     found = _AROUND_CHILD[nibble].fullmatch(encoded)
     return found.groups() if found else None
 
@@ -248,7 +249,8 @@ class NodeSource:
         self._cache: Final = cache
 
     def load(self, reference: Reference, path: bytes) -> Node:
-        """The node that a parent refers to, at its path. Raises Corrupt if the store has another one or none."""
+        """Return the node that a parent refers to, at its path. Raises Corrupt if the store has another one or
+        none."""
         if not is_hash_reference(reference):
             return decode_stored(reference, path)
         encoded = self._cache.get(reference)
@@ -258,7 +260,7 @@ class NodeSource:
         return decode_stored(encoded, path)
 
     def take(self, reference: Reference, path: bytes) -> bytes:
-        """The encoding of a stored node that is about to change. It leaves the cache.
+        """Return the encoding of a stored node that is about to change. It leaves the cache.
 
         Otherwise the cache would fill with old versions of nodes. If the change is dropped, the node is read again.
         """

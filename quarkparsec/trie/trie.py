@@ -38,7 +38,7 @@ class Trie:
         self._nodes: Final = NodeSource(read, cache)
 
     def get(self, key: bytes) -> bytes | None:
-        """The value of a key, or None. Raises Corrupt."""
+        """Return the value of a key, or None. Raises Corrupt."""
         path = nibbles(key)
         for depth, _, node in self._walk(path):
             if isinstance(node, Leaf) and path[depth:] == node.path:
@@ -46,7 +46,7 @@ class Trie:
         return None
 
     def prove(self, key: bytes) -> list[bytes]:
-        """The encoded nodes from the root towards a key (EIP-1186, like geth's eth_getProof).
+        """Return the encoded nodes from the root towards a key (EIP-1186, like geth's eth_getProof).
 
         They prove the key's value, or end at the node that shows that it has none. Inline nodes are part of their
         parents. An empty trie has an empty proof, because its root is proof enough. Raises Corrupt.
@@ -75,7 +75,7 @@ class Trie:
         return result
 
     def _walk(self, path: bytes) -> Iterator[tuple[int, Reference, Node]]:
-        """The nodes towards a key, each with the number of nibbles above it and the reference to it."""
+        """Yield the nodes towards a key, each with the number of nibbles above it and the reference to it."""
         child, depth = self._top(), 0
         while child != EMPTY:
             node = self._nodes.load(child, path[:depth])

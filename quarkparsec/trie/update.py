@@ -82,7 +82,7 @@ class Update:
     # --- a node, by kind
 
     def _change(self, child: Child, items: Sequence[Change], depth: int) -> Node | None:
-        """The node that replaces `child`, or None if nothing is left of it."""
+        """Return the node that replaces `child`, or None if nothing is left of it."""
         if child == EMPTY:
             return self._build(items, depth)
         path = items[0][0][:depth]
@@ -158,7 +158,7 @@ class Update:
         encoded = self._open(child, path)
         if branch := children_of(encoded):
             return self._settle(self._put_children(branch, items, depth), path)
-        return self._put_otherwise(encoded, items, depth)
+        return self._put_slow_path(encoded, items, depth)
 
     def _put_one(self, child: Reference, item: Item, depth: int) -> Reference:
         key, value = item
@@ -171,9 +171,9 @@ class Update:
         rest = leaf_path(key[depth:])
         if encoded == EMPTY or encoded.startswith(rest, rlp.list_payload_offset(encoded)):
             return self._store(rlp.wrap_list(rest + rlp.encode_bytes(value)), path)
-        return self._put_otherwise(encoded, (item,), depth)
+        return self._put_slow_path(encoded, (item,), depth)
 
-    def _put_otherwise(self, encoded: bytes, items: Sequence[Item], depth: int) -> Reference:
+    def _put_slow_path(self, encoded: bytes, items: Sequence[Item], depth: int) -> Reference:
         """Take the long way from a node that has been opened."""
         path = items[0][0][:depth]
         child = encoded if encoded == EMPTY else decode_stored(encoded, path)
@@ -196,7 +196,7 @@ class Update:
         return branch
 
     def _collapse(self, children: Mapping[int, Child], path: bytes) -> Node | None:
-        """The node that replaces a branch at `path` with at most one child left."""
+        """Return the node that replaces a branch at `path` with at most one child left."""
         for nibble, child in children.items():
             step = bytes((nibble,))
             if not isinstance(child, bytes):
@@ -209,7 +209,7 @@ class Update:
         return None
 
     def _prepend(self, step: bytes, node: Node | None, path: bytes) -> Node | None:
-        """The node at `path` that leads to `node` by the nibbles in `step`."""
+        """Return the node at `path` that leads to `node` by the nibbles in `step`."""
         if node is None or not step:
             return node
         if isinstance(node, Leaf):
@@ -221,7 +221,7 @@ class Update:
     # --- the store
 
     def _open(self, reference: Reference, path: bytes) -> bytes:
-        """The encoding of a node that is about to change, or EMPTY."""
+        """Return the encoding of a node that is about to change, or EMPTY."""
         if not is_hash_reference(reference):
             return reference
         self._writes[path] = None
@@ -242,7 +242,7 @@ class Update:
         return reference
 
     def _settle_root(self, node: Node | None) -> Hash32:
-        """The root hash. Unlike other nodes, the root is stored even if it is short."""
+        """Return the root hash. Unlike other nodes, the root is stored even if it is short."""
         if node is None:
             return EMPTY_TRIE_ROOT
         encoded = encode(node)
@@ -257,7 +257,7 @@ def _deletes_nothing(items: Sequence[Change]) -> TypeGuard[Sequence[Item]]:
 
 
 def _children(branch: Branch, changed: Mapping[int, Node | None]) -> dict[int, Child]:
-    """The children of a branch, changed ones included."""
+    """Return the children of a branch, changed ones included."""
     children: dict[int, Child | None] = {**dict(enumerate(branch)), **changed}
     return {
         nibble: child for nibble, child in children.items() if child is not None and child != EMPTY

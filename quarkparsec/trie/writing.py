@@ -53,7 +53,7 @@ class TrieWriter:
     def __init__(
         self, read: Callable[[bytes], bytes | None], cache: NodeCache, *, makes_deltas: bool = True
     ) -> None:
-        """`read` gives the row of a key."""
+        """Create a writer. `read` returns the stored row of a key."""
         self.rows: Final[dict[bytes, bytes | None]] = {}
         """The nodes to write; None for those to delete."""
         self.old: Final = OldNodes([], [], [], [])
@@ -102,7 +102,7 @@ class TrieWriter:
             # A delta must lead back from a node that is really stored, and a later piece may replace this one's.
             wanted = forest.begin(packed, are_words, self._makes_deltas and not is_piece)
             while wanted:
-                wanted = self._bring(forest)
+                wanted = self._supply_nodes(forest)
             keys, encodings = unpacked(forest.keys), unpacked(forest.encodings)
             self._cache.put_all(dict(zip(unpacked(forest.references), encodings, strict=False)))
             old = [*map(unpacked, (forest.old_keys, forest.old_names, forest.old_forms))]
@@ -113,7 +113,7 @@ class TrieWriter:
             self.rows.update(zip(keys, encodings, strict=True))
             return [root or EMPTY_TRIE_ROOT for root in unpacked(forest.roots)]
 
-    def _bring(self, forest: Forest) -> int:
+    def _supply_nodes(self, forest: Forest) -> int:
         """Give the kernel the nodes that it wants, and return how many it wants next.
 
         They leave the cache, which would otherwise fill with old versions. If the update is dropped, they are read
@@ -136,12 +136,12 @@ class TrieWriter:
 
 
 def successor_in(delta: bytes) -> tuple[bytes, bytes]:
-    """The name of the node from which a delta leads back, and the key of the row in which that was written."""
+    """Return the name of the node from which a delta leads back, and the key of the row in which that was written."""
     return delta[_NAME], delta[_NAME.stop + 1 : _NAME.stop + 1 + delta[_NAME.stop]]
 
 
 def old_branch(successor: bytes, delta: bytes) -> bytes:
-    """The branch that `successor` has replaced. Raises InvalidInput or IndexError if the two don't fit."""
+    """Return the branch that `successor` has replaced. Raises InvalidInput or IndexError if the two don't fit."""
     children, start = rlp.split_list(successor), _NAME.stop + 1 + delta[_NAME.stop]
     while start < len(delta):
         end = rlp_end(delta, start + 1)

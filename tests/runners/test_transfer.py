@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.runners.evm.runner import run_in_evm
 from quarkparsec.runners.outcome import NeedKeys
-from quarkparsec.runners.transfer import is_switch, is_transfer, transfer
+from quarkparsec.runners.transfer import is_spread_switch, is_transfer, transfer
 from quarkparsec.runners.validity import check
 from quarkparsec.state.account import DELEGATION_PREFIX
 from quarkparsec.state.spreading import SPREAD_ADDRESS
@@ -96,4 +96,7 @@ def test_a_payment_to_a_delegating_account_is_not_a_transfer() -> None:
 
 def test_the_switch_for_spread_contracts_can_be_turned_off_without_the_rule() -> None:
     block = scene().block
-    assert [is_switch(SPREAD_ADDRESS, each, block) for each in (b"\0", b"\1")] == [True, False]
+    assert [is_spread_switch(SPREAD_ADDRESS, each, block) for each in (b"\0", b"\1")] == [
+        True,
+        False,
+    ]

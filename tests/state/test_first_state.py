@@ -65,7 +65,7 @@ def test_a_state_that_was_cut_short_leaves_nothing_in_the_next_one(
 ) -> None:
     accounts, whole, in_pieces = accounts_from(range(50)), MemoryStore(), SmallDisk()
     root = create_state(whole, GENESIS_HASH, PLACE, accounts)
-    monkeypatch.setattr(shard_state, "FIRST_ROWS_AT_ONCE", 100)
+    monkeypatch.setattr(shard_state, "GENESIS_BATCH_ROWS", 100)
     with pytest.raises(DiskFull):
         create_state(in_pieces, GENESIS_HASH, PLACE, accounts_from(range(50, 100)))
     assert in_pieces.size_bytes()

@@ -129,5 +129,5 @@ def test_a_state_is_not_proven_if_too_much_has_changed_since(
 def test_a_root_that_the_history_does_not_lead_to_is_no_damage(store: MemoryStore) -> None:
     before_a_sweep = read_head(store)._replace(root=keccak(b"other"))
     change(store, 1)
-    with pytest.raises(PrunedHistory, match="doesn't lead back"):
+    with pytest.raises(PrunedHistory, match="doesn't reproduce"):
         prove(store, CONTRACT, [], before_a_sweep)

@@ -35,7 +35,7 @@ def list_accesses(
     *,
     buys_gas: bool = True,
 ) -> tuple[AccessList, CallResult]:
-    """The access list, and the result of the call with it. Raises the same errors as `call`.
+    """Return the access list, and the result of the call with it. Raises the same errors as `call`.
 
     Without `buys_gas`, the sender keeps its ether for the call's payments, as in an estimate's run with plenty.
     """
@@ -44,14 +44,14 @@ def list_accesses(
         bought = call.gas_limit if buys_gas else 0
         return call_with_effects(journal, call, block, out_of_time, bought).result
 
-    warm = _warm_anyway(journal, wanted, block)
+    warm = _initially_warm(journal, wanted, block)
     listed: Accesses = {}
     for recipient, slots in wanted.access_list:
         listed.setdefault(recipient, set()).update(slots)
     given = {recipient: place for place, recipient in enumerate(listed)}
     wanted = wanted._replace(access_list=_in_order(journal, listed, given))
     result = run(wanted)
-    while _grows(listed, result.accessed, warm):
+    while _add_accesses(listed, result.accessed, warm):
         longer = wanted._replace(access_list=_in_order(journal, listed, given))
         if result.error is None:
             longer = longer._replace(
@@ -69,22 +69,26 @@ def _gas_for(
     *,
     buys_gas: bool,
 ) -> Gas:
-    """A call's gas plus the price of its new entries, as far as the sender can pay. An estimate lacks that."""
-    before, after = (intrinsic_and_floor_gas(each, block.fork)[0] for each in (wanted, longer))
+    """Return `wanted`'s gas limit plus the intrinsic gas of the entries that `longer` adds, capped by what the
+    sender can pay. An estimate doesn't include that gas.
+    """
+    before, after = (
+        intrinsic_and_floor_gas(message, block.fork)[0] for message in (wanted, longer)
+    )
     most: int = GAS_UNLIMITED
     if buys_gas and wanted.max_fee_per_gas:
         most = min(most, (available(journal, wanted) - wanted.value) // wanted.max_fee_per_gas)
     return Gas(min(wanted.gas_limit + after - before, most))
 
 
-def _warm_anyway(journal: Journal, wanted: CallMessage, block: BlockContext) -> set[bytes]:
+def _initially_warm(journal: Journal, wanted: CallMessage, block: BlockContext) -> set[bytes]:
     target = wanted.to or create_address(wanted.sender, journal.entry(wanted.sender).nonce)
-    authorities = (each.authority() or b"" for each in wanted.authorizations)
+    authorities = (authorization.authority() or b"" for authorization in wanted.authorizations)
     return {wanted.sender, target, *PRECOMPILES[block.fork], *authorities}
 
 
-def _grows(listed: Accesses, accessed: Iterable[bytes], warm: set[bytes]) -> bool:
-    """Add what a call has accessed, and say whether any of it is new."""
+def _add_accesses(listed: Accesses, accessed: Iterable[bytes], warm: set[bytes]) -> bool:
+    """Add the `accessed` keys to `listed`, except for accounts in `warm`. Returns whether any key was new."""
     size = len(listed), sum(map(len, listed.values()))
     for key in accessed:
         recipient, slot = Recipient(key[:RECIPIENT_BYTES]), Slot(key[RECIPIENT_BYTES:])
@@ -100,4 +104,6 @@ def _in_order(journal: Journal, listed: Accesses, given: Mapping[Recipient, int]
         place = given.get(recipient, len(given))
         return place, not journal.has_code(recipient), -len(listed[recipient]), recipient
 
-    return tuple([(each, tuple(sorted(listed[each]))) for each in sorted(listed, key=rank)])
+    return tuple(
+        [(recipient, tuple(sorted(listed[recipient]))) for recipient in sorted(listed, key=rank)]
+    )

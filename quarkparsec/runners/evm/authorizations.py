@@ -61,7 +61,7 @@ def _apply(world: World, authorization: Authorization) -> None:
 
 
 def _is_meant(journal: Journal, entry: Entry, named_key: ShardKey | None) -> bool:
-    """Whether the account that the transaction sees is the one that the authorization is for."""
+    """Return whether the account that the transaction sees is the one that the authorization is for."""
     if named_key is not None:
         return entry.exists and entry.shard_key == named_key
     key = entry.shard_key if entry.exists else journal.key_of_new(entry.recipient)

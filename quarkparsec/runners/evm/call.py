@@ -26,11 +26,11 @@ from quarkparsec.runners.evm.outermost import make_warm, run_outermost
 from quarkparsec.runners.evm.rules import Rules
 from quarkparsec.runners.evm.runner import end
 from quarkparsec.runners.evm.world import World
-from quarkparsec.runners.validity import GasTerms, check_type, insufficient_funds, is_meant
+from quarkparsec.runners.validity import GasTerms, check_type, insufficient_funds, is_named_account
 from quarkparsec.state.journal import Journal
 from quarkparsec.types import RECIPIENT_BYTES, Gas, Recipient, Slot, Wei
 
-_ALL_BUT_DATA: Final = attrgetter(*[each for each in CallMessage._fields if each != "data"])
+_ALL_BUT_DATA: Final = attrgetter(*[name for name in CallMessage._fields if name != "data"])
 
 Effects = dict[object, object]
 """What a call does, apart from its fee: its output, each log, and each account and word that it changes."""
@@ -144,8 +144,8 @@ def call_each(
             world = _begin(journal, alike[0], seen, terms, out_of_time, rules)
             interpreter.watch_hashes(world, hashed)
             start, accessed = world.checkpoint(), frozenset(journal.accessed)
-            for each in alike:
-                yield _run(world, each)
+            for member in alike:
+                yield _run(world, member)
                 world.restart(start, accessed)
         finally:
             journal.rollback(0)
@@ -154,7 +154,7 @@ def call_each(
 def prepare(
     journal: Journal, call: CallMessage, block: BlockContext, bought: int | None = None
 ) -> tuple[BlockContext, GasTerms]:
-    """The block that the call sees, and what it pays. Raises Rejected if it can't start.
+    """Return the block that the call sees, and what it pays. Raises Rejected if it can't start.
 
     The sender must afford `bought` gas, by default the call's limit.
     """
@@ -192,9 +192,9 @@ def call_and_keep(
 
 
 def available(journal: Journal, call: CallMessage) -> int:
-    """What the sender can spend, in wei."""
+    """Return what the sender can spend, in wei."""
     sender = journal.entry(call.sender)
-    return sender.balance if is_meant(sender, call.key) else 0
+    return sender.balance if is_named_account(sender, call.key) else 0
 
 
 def check_fees(call: CallMessage, block: BlockContext) -> None:
@@ -209,7 +209,7 @@ def check_fees(call: CallMessage, block: BlockContext) -> None:
 
 
 def _terms(call: CallMessage, block: BlockContext) -> GasTerms:
-    """What the call pays. Raises Rejected if no transaction could be like it."""
+    """Return what the call pays. Raises Rejected if no transaction could be like it."""
     if call.authorizations:
         check_type(call.unsigned(), block.fork)
         if call.to is None:
@@ -219,7 +219,7 @@ def _terms(call: CallMessage, block: BlockContext) -> GasTerms:
 
 
 def _gas_of_data(call: CallMessage, block: BlockContext) -> tuple[Gas, Gas]:
-    """The intrinsic gas and the floor. Raises GasTooLow."""
+    """Return the intrinsic gas and the floor. Raises GasTooLow."""
     both = intrinsic_and_floor_gas(call, block.fork)
     if call.gas_limit < max(both):
         raise GasTooLow(f"intrinsic gas too low: have {call.gas_limit}, want {max(both)}")

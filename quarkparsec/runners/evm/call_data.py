@@ -40,7 +40,7 @@ class Window:
 
 
 def call_data(memory: bytearray, start: int, size: int) -> CallData:
-    """The input at `start`."""
+    """Return the input at `start`."""
     if size > COPIED_BYTES_MAX:
         return Window(memory, start, size)
     return bytes(memory[start : start + size])

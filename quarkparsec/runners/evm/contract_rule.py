@@ -25,14 +25,14 @@ from quarkparsec.types import Hash32, Recipient
 
 
 def visible_code(world: World, recipient: Recipient) -> bytes:
-    """The code that this transaction sees at an account. Raises KeysNeeded."""
+    """Return the code that this transaction sees at an account. Raises KeysNeeded."""
     if world.block.any_key or not _is_barred(world, recipient):
         return world.journal.code(recipient)
     return STUB
 
 
 def visible_code_hash(world: World, recipient: Recipient) -> Hash32:
-    """The hash of `visible_code`."""
+    """Return the hash of `visible_code`."""
     if world.block.any_key or not _is_barred(world, recipient):
         return world.journal.code_hash(recipient)
     return STUB_HASH

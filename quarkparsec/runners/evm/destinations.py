@@ -51,7 +51,7 @@ class Destinations:
         return True
 
     def _instruction_from(self, start: int, position: int) -> int:
-        """The first instruction at `position` or later. `start` must be the position of an instruction."""
+        """Return the first instruction at `position` or later. `start` must be the position of an instruction."""
         if start >= position:
             return start
         found = _INSTRUCTIONS.match(self._code, start, position)

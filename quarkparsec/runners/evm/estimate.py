@@ -3,9 +3,9 @@
 **The rule: with its estimate, a transaction does everything that it always does with plenty of gas.**
 
 *Plenty* is the highest limit that the transaction could get, and that its sender can buy beside its payments.
-*Always* leaves out what follows the exact limit, such as a logged `gasleft()`, or a die that it seeds (`effects`).
-Success alone, which geth asks for, isn't enough: a contract may go on when an inner call has run out of gas, or skip
-work when little is left.
+*Always* leaves out what follows the exact limit, such as a logged `gasleft()`, or a die that it seeds (`is_like`).
+Success alone, which geth asks for, isn't enough: a contract may continue when an inner call has run out of gas, or
+skip work when little is left.
 
 Few senders are short of ether, so the first search compares with a run that gets the highest limit for free. Only if
 no limit matches that run does a second search find out how much gas the payments leave room for.
@@ -108,7 +108,7 @@ class _Estimator:
         is_plain = _is_plain(self._journal, self._wanted) and self._highest >= TRANSACTION_GAS
         if is_plain and self.run(TRANSACTION_GAS):
             return Gas(TRANSACTION_GAS)
-        spent = self._with_plenty().spent
+        spent = self._baseline_run().spent
         gas = _bisect(self.suffices, spent - 1, self._highest, _guess(spent))
         if self.suffices(gas):
             return gas
@@ -117,12 +117,12 @@ class _Estimator:
         self._highest = affordable
         # A call that is cut short burns its gas, so what that run has spent is no lower bound.
         return _bisect(
-            self.suffices, TRANSACTION_GAS, affordable, _guess(self._with_plenty().spent)
+            self.suffices, TRANSACTION_GAS, affordable, _guess(self._baseline_run().spent)
         )
 
     def suffices(self, gas_limit: int, bought: int | None = None) -> bool:
-        """Whether the call does with this limit everything that it always does with plenty."""
-        plenty, trial = self._with_plenty(), self.run(gas_limit, bought)
+        """Return whether the call does with this limit everything that it always does with plenty."""
+        plenty, trial = self._baseline_run(), self.run(gas_limit, bought)
         if trial is None:
             return False
         if trial.effects == plenty.effects and trial.failed_frames <= plenty.failed_frames:
@@ -143,15 +143,15 @@ class _Estimator:
     def _highest_beside_payments(self) -> int | None:
         """Find the highest limit with which the call succeeds and makes its payments, if there is one."""
         limits = range(self._highest + 1)
-        gas = bisect_left(limits, True, key=lambda limit: self._is_too_dear(limit, limit)) - 1
+        gas = bisect_left(limits, True, key=lambda limit: self._is_unaffordable(limit, limit)) - 1
         # A contract may begin work that this limit can't finish, and skip that work with a lower one.
-        while gas >= TRANSACTION_GAS and (not self.run(gas) or self._is_too_dear(gas, gas)):
+        while gas >= TRANSACTION_GAS and (not self.run(gas) or self._is_unaffordable(gas, gas)):
             gas -= gas // 8
         # If no purchase could harm the run, the limit is too low to reach the payments.
-        return gas if self._is_too_dear(gas, self._highest) else None
+        return gas if self._is_unaffordable(gas, self._highest) else None
 
-    def _is_too_dear(self, gas_limit: int, bought: int) -> bool:
-        """Whether paying for `bought` gas costs a run something that the run does with free gas."""
+    def _is_unaffordable(self, gas_limit: int, bought: int) -> bool:
+        """Return whether paying for `bought` gas makes a run fail or lose effects that it has with free gas."""
         if (free := self.run(gas_limit, 0)) is None:
             return False
         if (trial := self.run(gas_limit, bought)) is None:
@@ -170,7 +170,7 @@ class _Estimator:
                 return Gas(gas)
             self._bought = gas
         if not self.run(self._bought):
-            self._with_plenty()  # raises the reason, if more gas wouldn't help
+            self._baseline_run()  # raises the reason, if more gas wouldn't help
             raise ExceedsAllowance(self._bought)
         return Gas(self._bought)
 
@@ -200,7 +200,8 @@ class _Estimator:
             runs.append(run)
         return runs[1:]
 
-    def _with_plenty(self) -> Trial:
+    def _baseline_run(self) -> Trial:
+        """Return the run with plenty of gas. Raises ExceedsAllowance or AlwaysFails if it fails."""
         trial = self._try(self._highest, self._bought)
         if trial is None or trial.result.error == OUT_OF_GAS:
             raise ExceedsAllowance(self._highest)
@@ -229,12 +230,14 @@ def estimate_gas(
     gas_cap: Gas,
     out_of_time: Callable[[], bool],
 ) -> Gas:
-    """The gas limit to sign, whichever of these blocks comes next.
+    """Return a gas limit that suffices in each of `blocks`, the candidates for the next block.
 
     `wanted.gas_limit` is the sender's own limit; below 21,000 it doesn't count. Raises AlwaysFails, and Rejected as
     `call` does. OutOfTime limits all runs together.
     """
-    first, *others = (_Estimator(journal, wanted, each, gas_cap, out_of_time) for each in blocks)
+    first, *others = (
+        _Estimator(journal, wanted, context, gas_cap, out_of_time) for context in blocks
+    )
     gas = first.estimate()
     expected = first.run(gas)
     for other in others:
@@ -255,6 +258,9 @@ def _guess(spent: int) -> int:
 
 
 def _bisect(suffices: Callable[[int], bool], too_low: int, enough: int, guess: int) -> Gas:
+    """Return a limit in (`too_low`, `enough`] that `suffices`, within TOLERANCE of the lowest. `guess` is tried
+    first.
+    """
     if guess < enough:
         if suffices(guess):
             enough = guess
@@ -282,7 +288,8 @@ def _bisect(suffices: Callable[[int], bool], too_low: int, enough: int, guess: i
 
 
 def _highest(journal: Journal, wanted: CallMessage, block: BlockContext, gas_cap: Gas) -> int:
-    """The lowest of: the sender's own limit or else the block's, what the sender can pay for, and `gas_cap`."""
+    """Return the lowest of: the sender's own limit or else the block's, what the sender can pay for, and
+    `gas_cap`."""
     highest = wanted.gas_limit if wanted.gas_limit >= TRANSACTION_GAS else block.gas_limit
     if wanted.max_fee_per_gas:
         left = available(journal, wanted) - wanted.value
@@ -296,12 +303,6 @@ def _is_plain(journal: Journal, wanted: CallMessage) -> bool:
     return wanted.to is not None and not wanted.data and not journal.has_code(wanted.to)
 
 
-# Compares the effects of one call's runs with different gas limits, for `estimate`.
-#
-# A run may differ from the run with plenty of gas only in what *follows the limit*, such as a stored `gasleft()` or a
-# die that it seeds. Other runs show which bits those are. So a flag in the same log or slot still counts.
-
-
 class _Word(NamedTuple):
     """A word of an effect, in the run with one limit."""
 
@@ -310,13 +311,15 @@ class _Word(NamedTuple):
 
 
 def does_same_work(trial: Trial, plenty: Trial) -> bool:
-    """Whether two runs cost the same, apart from writes that happen to change nothing in one of them."""
-    is_as_dear = abs(_work(trial) - _work(plenty)) < BRANCH_GAS
-    return is_as_dear and trial.failed_frames == plenty.failed_frames
+    """Return whether two runs cost the same, apart from writes that happen to change nothing in one of them."""
+    costs_the_same = abs(_work(trial) - _work(plenty)) < BRANCH_GAS
+    return costs_the_same and trial.failed_frames == plenty.failed_frames
 
 
 def is_like(trial: Trial, samples: Sequence[Trial], nearby: Sequence[Trial] = ()) -> bool:
-    """Whether `trial` does the work of the first sample, and differs only in what follows the limit.
+    """Return whether `trial` does the work of the first sample, and differs only in what *follows the limit*, such
+    as a stored `gasleft()` or a random number that it seeds. The other runs show which bits follow the limit, so a
+    flag in the same log or slot still counts as a difference.
 
     `samples` have had plenty of gas. The runs in `nearby` have had a little more than `trial`.
     """
@@ -337,7 +340,8 @@ def is_like(trial: Trial, samples: Sequence[Trial], nearby: Sequence[Trial] = ()
 
 
 def _work(trial: Trial) -> int:
-    """The gas of a run, less what its SSTOREs cost for changing a word, or for filling an empty one (EIP-2929)."""
+    """Return the gas of a run, less what its SSTOREs cost for changing a word, or for filling an empty one
+    (EIP-2929)."""
     prices = (RESET_GAS if word else SET_GAS for word in trial.replaced.values())
     return trial.spent - sum(price - WARM_SLOT_GAS for price in prices)
 
@@ -352,7 +356,7 @@ def _works_as_much(trial: Trial, samples: Sequence[Trial]) -> bool:
 
 
 def _adds_other_amounts(trial: Trial, samples: Sequence[Trial]) -> bool:
-    """Whether all samples add the same amounts to the slots that their limits choose, and `trial` doesn't."""
+    """Return whether all samples add the same amounts to the slots that their limits choose, and `trial` doesn't."""
     fixed = set.intersection(*({*sample.replaced} for sample in samples))
     own, first, *others = (
         sorted(
@@ -364,7 +368,7 @@ def _adds_other_amounts(trial: Trial, samples: Sequence[Trial]) -> bool:
 
 
 def _unused_by(trial: Trial, names: Sequence[object]) -> list[bytes]:
-    """The accounts and slots among `names` that `trial` neither changes nor reads."""
+    """Return the accounts and slots among `names` that `trial` neither changes nor reads."""
     # Without their accounts, because a spread contract's effects have the addresses of its parts.
     slots = {key[RECIPIENT_BYTES:] for key in trial.result.accessed} - {b""}
     keys = (name for name in names if isinstance(name, bytes) and name not in trial.effects)
@@ -374,7 +378,7 @@ def _unused_by(trial: Trial, names: Sequence[object]) -> list[bytes]:
 def _follows_limit(
     name: object, trial: Trial, samples: Sequence[Trial], nearby: Sequence[Trial]
 ) -> bool:
-    """Whether the limit explains every bit in which an effect of `trial` differs from the first sample's."""
+    """Return whether the limit explains every bit in which an effect of `trial` differs from the first sample's."""
     runs = trial, *samples, *nearby
     unchanged = next((run.replaced[name] for run in runs if name in run.replaced), None)
     values = [run.effects.get(name, unchanged) for run in runs]
@@ -393,7 +397,9 @@ def _follows_limit(
 
 
 def _explains(low: Sequence[_Word], high: Sequence[_Word]) -> bool:
-    """Whether the changes of a word among low limits, and among high ones, explain how the first of both differ."""
+    """Return whether a word's variation among `low` limits and among `high` limits explains why `low[0]` and
+    `high[0]` differ.
+    """
     own, wanted = low[0], high[0]
     # Runs with the same limit differ only in the gas that their sender has bought.
     records_balance = any(word != wanted for word in high if word.gas_limit == wanted.gas_limit)
@@ -414,7 +420,8 @@ def _explains(low: Sequence[_Word], high: Sequence[_Word]) -> bool:
 
 
 def _slope(words: Sequence[_Word]) -> float:
-    """How much a word changes for each gas of the limit, in its flattest step; 0 unless it keeps one direction."""
+    """Return how much a word changes for each gas of the limit, in its flattest step; 0 unless it keeps one
+    direction."""
     slopes = [
         (after.value - before.value) / (after.gas_limit - before.gas_limit)
         for before, after in pairwise(sorted({*words}))

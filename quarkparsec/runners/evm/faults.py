@@ -67,5 +67,5 @@ _REASONS: Final[dict[type[VMError], str]] = {
 
 
 def reason_for(fault: VMError) -> str:
-    """The message for users. Faults that aren't in the table have their own."""
+    """Return the message for users. Faults that aren't in the table have their own."""
     return _REASONS.get(type(fault)) or str(fault)

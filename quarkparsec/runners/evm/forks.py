@@ -38,7 +38,7 @@ def use_interpreter(
 
 
 def rules_in(block: BlockContext) -> Rules:
-    """The rules in a block, in which a call may have moved precompiled contracts."""
+    """Return the rules in a block, in which a call may have moved precompiled contracts."""
     rules = RULES[block.fork]
     if block.precompiles is None:
         return rules

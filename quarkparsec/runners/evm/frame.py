@@ -90,7 +90,7 @@ class Frame:
             self.memory += bytes(self.pay_for_memory(had, start, size) - had)
 
     def pay_for_memory(self, had: int, start: int, size: int) -> int:
-        """Pay for what a memory of `had` bytes lacks of a range. Returns its new size."""
+        """Charge for expanding a memory of `had` bytes to include [start, start + size). Returns the new size."""
         before, words = had // WORD_BYTES, (start + size + 31) // WORD_BYTES
         if not size or words <= before:
             return had

@@ -178,7 +178,7 @@ class FrameHost:
         return row
 
     def _settled_row(self, holder: Recipient, slot: Hash32) -> RowPlace:
-        """Like `_row`, with the running transaction's own credits added."""
+        """Find a row as `_row` does, and first apply the running transaction's deferred credits to it."""
         row = self._row(holder, slot)
         self._frame.state.journal.settle_credit(*row)
         return row

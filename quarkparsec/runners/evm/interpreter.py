@@ -41,7 +41,9 @@ _allow_deep_calls()
 
 
 def watch_hashes(world: World, hashed: dict[int, bytes] | None) -> None:
-    """Collect the short inputs that are hashed, if there is a place for them. Machine code wouldn't tell."""
+    """Record short hash preimages in `hashed`, unless it is None. This selects the plain interpreter, because
+    machine code doesn't report them.
+    """
     if hashed is not None:
         world.hashed, world.run = hashed, run
 

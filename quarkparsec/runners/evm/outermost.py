@@ -1,4 +1,4 @@
-"""The outermost frame, which transactions (executor) and unsigned calls (call) have in common."""
+"""The outermost frame, which transactions (`runner`) and unsigned calls (`call`) have in common."""
 
 from __future__ import annotations
 
@@ -12,8 +12,8 @@ from quarkparsec.runners.evm.contract_rule import visible_code
 from quarkparsec.runners.evm.faults import VMError
 from quarkparsec.runners.evm.frame import Frame, Message
 from quarkparsec.runners.evm.world import World
-from quarkparsec.runners.permits import make_admin, may_delegate, names_admin, refill_reserve
-from quarkparsec.runners.transfer import is_switch
+from quarkparsec.runners.permits import grants_admin_role, make_admin, may_delegate, refill_reserve
+from quarkparsec.runners.transfer import is_spread_switch
 from quarkparsec.state.account import delegate_of
 from quarkparsec.state.spreading import SPREAD_ADDRESS, SWITCH_ON
 from quarkparsec.types import Recipient
@@ -29,8 +29,9 @@ class Outermost(Struct, frozen=True):
 
 
 def make_warm(world: World, to: Recipient | None, access_list: AccessList) -> None:
-    """Make warm what is warm from the start (EIP-2929, EIP-2930, EIP-3651), and note what the access list asks
-    for."""
+    """Warm the accounts and slots that start warm (EIP-2929, EIP-2930, EIP-3651), and record whether `access_list`
+    requests spread contracts.
+    """
     journal, block = world.journal, world.block
     journal.begin_warm(PRECOMPILES[block.fork])
     journal.begin_warm((world.origin, block.coinbase, to or world.origin))
@@ -46,9 +47,9 @@ def run_outermost(
     """Run a call, or a creation if `to` is None. `gas` is what the intrinsic gas leaves."""
     if to is None:
         return _create(world, value, data, gas)
-    if is_switch(to, data, world.block):
+    if is_spread_switch(to, data, world.block):
         world.journal.spread_creations(world.origin, is_on=data == SWITCH_ON)
-    if names_admin(world.block, world.origin, to, data):
+    if grants_admin_role(world.block, world.origin, to, data):
         make_admin(world.journal, to, world.origin)
         refill_reserve(world.journal, world.block, to, data)
     rules = world.rules
@@ -66,7 +67,7 @@ def run_outermost(
 
 
 def give_up(world: World, to: Recipient | None) -> Outermost:
-    """The result of a transaction that is given up without a run: no effects, and no gas left."""
+    """Return the result of a transaction that is given up without a run: no effects, and no gas left."""
     return Outermost(0, b"", None if to else _contract(world), VMError(faults.GIVEN_UP))
 
 
@@ -79,5 +80,5 @@ def _create(world: World, value: int, initcode: bytes, gas: int) -> Outermost:
 
 
 def _contract(world: World) -> Recipient:
-    """The address of the new contract. The sender's nonce already includes this transaction."""
+    """Return the address of the new contract. The sender's nonce already includes this transaction."""
     return create_address(world.origin, world.journal.entry(world.origin).nonce - 1)

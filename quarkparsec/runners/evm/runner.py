@@ -74,7 +74,7 @@ def run_in_evm(
             if _must_end_run(error):
                 raise
             journal.faults.append(Fault(transaction.hash, error))
-            # Another run would take the stand-ins for the true values.
+            # Another run would take the placeholders for the true values.
             if journal.accounts.missing:
                 return _missing(journal, transaction)
             journal.rollback(0)
@@ -82,7 +82,7 @@ def run_in_evm(
             rules = rules._replace(run=interpreter.run)
     cause = journal.faults[-1].error
     raise ExecutionFault(
-        f"this node has failed to run transaction 0x{transaction.hash.hex()}: {cause!r}"
+        f"internal error while executing transaction 0x{transaction.hash.hex()}: {cause!r}"
     ) from cause
 
 
@@ -91,7 +91,7 @@ def run_batch(
     block: BlockContext,
     calls: Sequence[BatchCall],
     read_word: ReadWord,
-    tells_accesses: bool,
+    reports_accesses: bool,
 ) -> tuple[list[BatchResult], object]:
     """Run the first calls of a batch, perhaps none (`native.batches`). Only the readers of the journal change.
 
@@ -102,7 +102,7 @@ def run_batch(
     if rules.run_batch is not None:
         world = World(journal, block, rules, calls[0][0].sender, 0)
         try:
-            return rules.run_batch(world, calls, read_word, tells_accesses)  # type: ignore[no-any-return]
+            return rules.run_batch(world, calls, read_word, reports_accesses)  # type: ignore[no-any-return]
         except (QuarkparsecError, InvariantBroken):
             raise
         except Exception as error:
@@ -113,8 +113,8 @@ def run_batch(
 
 
 def _must_end_run(error: Exception) -> bool:
-    """Whether an error has come out of one of the journal's operations, which may be half done, or from a debugger
-    that is told to quit."""
+    """Return whether an error has come out of one of the journal's operations, which may be half done, or from a
+    debugger that is told to quit."""
     package = Journal.__module__.rpartition(".")[0]  # it has the readers, too
     modules = (frame.f_globals.get("__name__", "") for frame, _ in walk_tb(error.__traceback__))
     return any(module.startswith(f"{package}.") or module == "bdb" for module in modules)
@@ -128,7 +128,8 @@ def run_again(
     trial: Trial,
     watcher: Watcher,
 ) -> Outcome:
-    """Run a transaction under the eyes of `watcher`: one that has already run, or that nobody keeps.
+    """Run a transaction with `watcher` as its tracer. The transaction has already been executed, or its effects
+    will be discarded.
 
     Raises OutOfTime, and the watcher's errors.
     """
@@ -167,7 +168,7 @@ def _run_once(
         outermost.contract,
         reason_for(fault) if fault else None,
         trial.abandoned_gas,
-        tuple([RowCredit.of(*each) for each in credited.items()]) if credited else (),
+        tuple([RowCredit.of(*credit) for credit in credited.items()]) if credited else (),
         tuple(sorted(world.callees)) if world.callees else (),
     )
 
@@ -175,7 +176,7 @@ def _run_once(
 def _missing(
     journal: Journal, transaction: Transaction, stop: KeysNeeded | None = None
 ) -> NeedKeys:
-    """Undo the run, and say what it has needed of other shards."""
+    """Undo the run, and return the entries of other shards that it has needed."""
     noted = journal.accounts.missing.needs(journal.touches(()))
     last = () if stop is None else stop.needs
     left = 0 if stop is None else stop.gas_left

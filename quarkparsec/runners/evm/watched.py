@@ -1,11 +1,11 @@
-"""Lets a *watcher* see an execution: each call as it begins and ends, and each instruction if it wants to.
+"""Tracing hooks: a *watcher* is notified as each call begins and ends, and optionally of each instruction.
 
 A watched execution has rules of its own. They report what happens, and let the fork's rules do it. So an execution
 without a watcher has nothing to check and nothing to pay. A watcher of instructions needs the plain
 interpreter. For any other, the code between two calls runs in machine code, so that a block which only computes can
 be traced in time.
 
-The watcher learns what geth tells its tracers (core/tracing): a call that can't begin, for want of money or because
+The watcher learns what geth tells its tracers (core/tracing): a call that can't begin, for lack of funds or because
 it is nested too deeply, is reported as one that failed. A contract that destroys itself counts as a call.
 """
 
@@ -34,7 +34,7 @@ _WITH_VALUE: Final = (0xF1, 0xF2)
 
 _NOBODY: Final = Recipient(bytes(RECIPIENT_BYTES))
 _TOO_DEEP: Final = VMError("max call depth exceeded")
-_TOO_POOR: Final = VMError("insufficient balance for transfer")
+_INSUFFICIENT_BALANCE: Final = VMError("insufficient balance for transfer")
 
 
 class CallBegun(NamedTuple):
@@ -68,21 +68,21 @@ class Watcher(Protocol):
     """Whether it wants to know about each instruction."""
 
     def begin(self, call: CallBegun, world: World) -> None:
-        """A call begins, inside the one that has begun last and hasn't ended yet."""
+        """Handle the start of `call`, which is nested in the innermost running call."""
 
     def end(self, result: CallEnded, world: World) -> None:
-        """The last call that has begun ends. If it failed, its effects are already undone."""
+        """Handle the end of the innermost running call. If it failed, its effects are already undone."""
 
     def before(self, frame: Frame, opcode: int, gas: int) -> None:
-        """An instruction is about to run. `gas` is its constant price, which hasn't been paid yet."""
+        """Handle an instruction that is about to run. `gas` is its constant price, which hasn't been paid yet."""
 
     def after(self, frame: Frame, opcode: int, fault: VMError | None) -> None:
-        """An instruction has run, or failed with `fault`. The calls that it made have ended."""
+        """Handle an instruction that has run, or failed with `fault`. The calls that it made have ended."""
 
 
 def watched(rules: Rules, watcher: Watcher) -> Rules:
-    """The rules for one execution that `watcher` sees."""
-    reports = _Reports(rules, watcher)
+    """Return the rules for one execution that `watcher` sees."""
+    reports = _Reporter(rules, watcher)
     instructions = list(rules.instructions)
     for opcode in (*CALLS, *CREATIONS):
         instructions[opcode] = _replaced(instructions[opcode], reports.caller(opcode))
@@ -90,7 +90,7 @@ def watched(rules: Rules, watcher: Watcher) -> Rules:
         instructions[_SELFDESTRUCT], reports.selfdestruct(instructions[_SELFDESTRUCT][0])
     )
     if watcher.sees_steps:
-        instructions = [_step(watcher, *each) for each in enumerate(instructions)]
+        instructions = [_step(watcher, *numbered) for numbered in enumerate(instructions)]
     return rules._replace(
         instructions=tuple(instructions),
         run=interpreter.run if watcher.sees_steps else rules.run,
@@ -105,7 +105,8 @@ def _replaced(instruction: Instruction, execute: Callable[[Frame], None]) -> Ins
 
 
 def _step(watcher: Watcher, opcode: int, instruction: Instruction) -> Instruction:
-    """An instruction that the watcher sees, even if its price can't be paid. So it checks everything itself."""
+    """Return an instruction that the watcher sees, even if its price can't be paid. So it checks everything
+    itself."""
     execute, gas, stack_min, stack_max = instruction
 
     def step(frame: Frame) -> None:
@@ -125,8 +126,8 @@ def _step(watcher: Watcher, opcode: int, instruction: Instruction) -> Instructio
     return step, 0, 0, STACK_WORDS_MAX
 
 
-class _Asked(NamedTuple):
-    """What an instruction asks for, from the stack."""
+class _CallRequest(NamedTuple):
+    """The stack operands of an instruction that calls or creates a contract."""
 
     to: Recipient | None
     value: int
@@ -137,7 +138,7 @@ class _Asked(NamedTuple):
     size: int
 
     @classmethod
-    def by(cls, opcode: int, frame: Frame) -> _Asked:
+    def by(cls, opcode: int, frame: Frame) -> _CallRequest:
         words = frame.stack[:-8:-1]
         if opcode in CREATIONS:
             value, start, size, *_ = words
@@ -147,7 +148,7 @@ class _Asked(NamedTuple):
         return cls(recipient_of(to), value, gas, rest[0], rest[1])
 
 
-class _Reports:
+class _Reporter:
     """Runs calls as the fork does, and reports them."""
 
     def __init__(self, rules: Rules, watcher: Watcher) -> None:
@@ -180,7 +181,7 @@ class _Reports:
         spent = message.value if opcode in _WITH_VALUE else 0
         is_too_deep = message.depth > CALL_DEPTH_MAX
         if is_too_deep or (spent and world.journal.entry(own).balance < spent):
-            fault = _TOO_DEEP if is_too_deep else _TOO_POOR
+            fault = _TOO_DEEP if is_too_deep else _INSUFFICIENT_BALANCE
             self._report_refusal(
                 CallBegun(kind, own, to, spent, message.data, callee.gas), fault, world
             )
@@ -207,33 +208,35 @@ class _Reports:
         return fault
 
     def caller(self, opcode: int) -> Callable[[Frame], None]:
-        """An instruction that calls or creates a contract."""
+        """Return the instruction `opcode`, which calls or creates a contract, wrapped so that the call is
+        reported.
+        """
         execute = self._rules.instructions[opcode][0]
         kind = CALLS.get(opcode) or CREATIONS[opcode]
 
         def run(frame: Frame) -> None:
-            asked = _Asked.by(opcode, frame)
-            self._next = kind, asked.to
+            requested = _CallRequest.by(opcode, frame)
+            self._next = kind, requested.to
             try:
                 execute(frame)
                 if self._next is not None:
-                    self._refused(frame, kind, asked)
+                    self._refused(frame, kind, requested)
             finally:
                 self._next = None
 
         return run
 
-    def _refused(self, frame: Frame, kind: str, asked: _Asked) -> None:
-        """A call that couldn't begin. Its gas is already back in the frame."""
+    def _refused(self, frame: Frame, kind: str, requested: _CallRequest) -> None:
+        """Report a call that couldn't start. Its gas is already back in `frame`."""
         world, own = frame.state, frame.msg.storage_address
-        stipend = CALL_STIPEND_GAS if asked.value and asked.to is not None else 0
+        stipend = CALL_STIPEND_GAS if requested.value and requested.to is not None else 0
         available = frame.gas - stipend
-        gas = min(asked.gas, available - available // 64) + stipend
-        data = call_data(frame.memory, asked.start, asked.size)
-        fault = _TOO_DEEP if frame.msg.depth >= CALL_DEPTH_MAX else _TOO_POOR
+        gas = min(requested.gas, available - available // 64) + stipend
+        data = call_data(frame.memory, requested.start, requested.size)
+        fault = _TOO_DEEP if frame.msg.depth >= CALL_DEPTH_MAX else _INSUFFICIENT_BALANCE
         frame.gas -= gas
-        to = asked.to or _NOBODY
-        self._report_refusal(CallBegun(kind, own, to, asked.value, data, gas), fault, world)
+        to = requested.to or _NOBODY
+        self._report_refusal(CallBegun(kind, own, to, requested.value, data, gas), fault, world)
         frame.gas += gas
 
     def _report_refusal(self, call: CallBegun, fault: VMError, world: World) -> None:
@@ -241,7 +244,7 @@ class _Reports:
         self._watcher.end(CallEnded(0, b"", reason_for(fault)), world)
 
     def selfdestruct(self, execute: Callable[[Frame], None]) -> Callable[[Frame], None]:
-        """SELFDESTRUCT."""
+        """Wrap `execute`, the SELFDESTRUCT instruction, so that it is reported as a call."""
 
         def run(frame: Frame) -> None:
             world, own = frame.state, frame.msg.storage_address

@@ -143,7 +143,7 @@ class World:
 
     def log_transfer(self, sender: Recipient, recipient: Recipient, value: int) -> None:
         """Log a payment like a transfer of a token that has the contract of ERC-7528."""
-        words = (each.rjust(32, b"\0") for each in (sender, recipient))
+        words = (party.rjust(32, b"\0") for party in (sender, recipient))
         topics = (TRANSFER_TOPIC, *map(Hash32, words))
         self.logs.append(Log(MONEY, topics, value.to_bytes(32, "big")))
 

@@ -8,6 +8,11 @@
     library       what programs can use by name: storage, calls, events and more
     values        numbers with 256 bits in Lua; arithmetic, conversion
     prices        what everything costs
+    running       a running program and its gas allowance
+    bridge        the callbacks through which Lua calls Python
+    parts         loads the .lua files into a sandboxed runtime
+    spares        a pool of idle runtimes
+    failures      errors of programs, and their revert data
 """
 
 from quarkparsec.runners.lua.machine import PREFIX, check, deployable, run

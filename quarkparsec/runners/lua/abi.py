@@ -62,7 +62,7 @@ for _name in ("string", "bytes"):
 
 
 def type_named(name: str) -> AbiType:
-    """The type with a name. Raises InvalidInput."""
+    """Return the type with a name. Raises InvalidInput."""
     found = _TYPES.get(name)
     if found is None:
         raise InvalidInput(f"the type {name} isn't supported")
@@ -70,7 +70,7 @@ def type_named(name: str) -> AbiType:
 
 
 def decode(types: Sequence[AbiType], data: bytes) -> list[AbiValue]:
-    """The values in `data`. Raises InvalidInput."""
+    """Return the values in `data`. Raises InvalidInput."""
     room = len(data) - len(types) * WORD_BYTES
     if room < 0:
         raise InvalidInput("the data is too short")
@@ -91,7 +91,7 @@ def decode(types: Sequence[AbiType], data: bytes) -> list[AbiValue]:
 
 
 def encode(types: Sequence[AbiType], values: Sequence[AbiValue]) -> bytes:
-    """The encoded values. Raises InvalidInput if one isn't of its type."""
+    """Return the encoded values. Raises InvalidInput if one isn't of its type."""
     if len(values) != len(types):
         raise InvalidInput(f"{len(types)} values expected, not {len(values)}")
     heads: list[bytes] = []

@@ -12,7 +12,7 @@ import re
 from collections.abc import Callable, Mapping
 from typing import Any, Final
 
-from quarkparsec.runners.lua.failures import DIVISION_BY_ZERO, Mistake, panic
+from quarkparsec.runners.lua.failures import DIVISION_BY_ZERO, ProgramError, panic
 from quarkparsec.runners.lua.values import (
     NUMBER_MAX,
     LuaValue,
@@ -36,11 +36,11 @@ def _on_bits(calculate: Callable[[int, int], int]) -> Callable[[LuaValue, LuaVal
 def _bits(value: LuaValue) -> int:
     number = number_of(value)
     if number < 0:
-        raise Mistake("a negative number has no bits; write uint256(x)")
+        raise ProgramError("a negative number has no bits; write uint256(x)")
     return number
 
 
-def _split(a: int, b: int) -> int:
+def _divide(a: int, b: int) -> int:
     if b == 0:
         raise panic(DIVISION_BY_ZERO)
     return a // b
@@ -61,33 +61,35 @@ def _shift_right(a: int, b: int) -> int:
 
 
 def bit_not(value: LuaValue) -> LuaValue:
-    """All 256 bits, inverted."""
+    """Invert all 256 bits of `value`."""
     return to_lua(NUMBER_MAX ^ _bits(value))
 
 
 def less(a: LuaValue, b: LuaValue) -> bool:
-    """Whether a < b. Strings are compared byte by byte."""
+    """Return whether a < b. Strings are compared byte by byte."""
     first, second = type_of(a), type_of(b)
     if first == second == "number":
         return number_of(a) < number_of(b)
     if first == second == "string":
         return text_of(a) < text_of(b)
-    raise Mistake(f"{first} and {second} can't be compared")
+    raise ProgramError(f"{first} and {second} can't be compared")
 
 
 def turns(first: LuaValue, last: LuaValue, step: LuaValue) -> int:
-    """How often `for i = first, last, step` goes on after the first turn. Below 0 if there is none."""
+    """Return the number of iterations of `for i = first, last, step` after the first; -1 if the loop doesn't run
+    at all.
+    """
     distance = number_of(last) - number_of(first)
     return max(-1, min(distance // number_of(step), 2**63 - 1))
 
 
 def digits(value: LuaValue) -> bytes:
-    """A number in decimal."""
+    """Return a number in decimal."""
     return str(number_of(value)).encode()
 
 
 def read_number(literal: bytes) -> LuaValue:
-    """The value of 12, 0xff, 1e18 or 1.5e18. None if it isn't whole, or out of range."""
+    """Return the value of 12, 0xff, 1e18 or 1.5e18. None if it isn't whole, or out of range."""
     if literal[:2] in (b"0x", b"0X"):
         number = int(literal, 16)
     else:
@@ -105,7 +107,7 @@ ARITHMETIC: Final[Mapping[str, Callable[..., Any]]] = {
     "add": _operation(operator.add),
     "subtract": _operation(operator.sub),
     "multiply": _operation(operator.mul),
-    "divide": _operation(_split),
+    "divide": _operation(_divide),
     "remainder": _operation(_remainder),
     "bit_and": _on_bits(operator.and_),
     "bit_or": _on_bits(operator.or_),

@@ -14,7 +14,7 @@ from typing import Any
 
 from quarkparsec.limits import PROGRAM_DEPTH_MAX, SENT_BYTES_MAX
 from quarkparsec.runners.lua.arithmetic import ARITHMETIC
-from quarkparsec.runners.lua.failures import Mistake
+from quarkparsec.runners.lua.failures import ProgramError
 from quarkparsec.runners.lua.library import FACTS, SERVICES
 from quarkparsec.runners.lua.prices import Prices
 from quarkparsec.runners.lua.running import Running
@@ -43,15 +43,15 @@ class Bridge:
         self.arguments = self.results = ()
 
     def begun(self) -> tuple[LuaValue, ...]:
-        """Lua begins to run the program."""
+        """Return the program's arguments. Lua calls this when the program starts."""
         return self.arguments
 
     def ended(self, *results: LuaValue) -> None:
-        """The program has ended."""
+        """Store the program's `results`. Lua calls this when the program ends."""
         self.results = results
 
     def plain(self, function: LuaCallable) -> LuaCallable:
-        """A function that needs only its arguments."""
+        """Wrap `function`, which needs only its arguments, so that no exception passes through Lua."""
 
         def call(*arguments: LuaValue) -> LuaValue:
             try:
@@ -63,7 +63,8 @@ class Bridge:
         return call
 
     def service(self, function: LuaCallable) -> LuaCallable:
-        """A function that uses the host. It gets the rest of the program's allowance, and returns a new one.
+        """Wrap `function`, which uses the host. The wrapper takes the rest of the program's gas allowance, and
+        returns a new allowance before the results.
 
         As in Lua, it doesn't see the arguments for which it has no parameters.
         """
@@ -84,7 +85,7 @@ class Bridge:
         return call
 
     def host(self, prices: Prices) -> dict[str, Any]:
-        """What Lua knows of Python."""
+        """Return the functions and constants that Python exposes to Lua."""
         services: dict[str, LuaCallable] = {
             "refill": _refill,
             "fail": _fail,
@@ -108,7 +109,7 @@ class Bridge:
 
 @cache  # there are few functions, and many runtimes
 def _parameters_of(function: LuaCallable) -> int | None:
-    """How many values a function takes from Lua, besides the running program. None if it takes any number."""
+    """Return how many values a function takes from Lua, besides the running program. None if it takes any number."""
     parameters = signature(function).parameters.values()
     if any(parameter.kind is Parameter.VAR_POSITIONAL for parameter in parameters):
         return None
@@ -116,22 +117,22 @@ def _parameters_of(function: LuaCallable) -> int | None:
 
 
 def _refill(_: Running) -> tuple[()]:
-    """The program has used its allowance, and gets a new one."""
+    """Do nothing: calling any service renews the gas allowance."""
     return ()
 
 
 def _fail(_: Running, reason: bytes) -> None:
-    """The program has made a mistake."""
-    raise Mistake(reason.decode())
+    """End the program with a runtime error."""
+    raise ProgramError(reason.decode())
 
 
 def _fact(running: Running, name: bytes) -> LuaValue:
-    """Something that the program can read about its call."""
+    """Return the value of the context variable `name`, such as `msg.sender`."""
     return FACTS[name.decode()](running)
 
 
 def _sort(running: Running, keys: LuaValue) -> LuaValue:
-    """The order of a table's keys, which are all strings in Lua: first the numbers, then the others.
+    """Return the order of a table's keys, which are all strings in Lua: first the numbers, then the others.
 
     It is a list of places. The keys themselves would be new strings in Lua, which nobody has paid for.
     """

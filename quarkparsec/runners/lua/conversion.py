@@ -12,7 +12,7 @@ from lupa.lua54 import lua_type
 from quarkparsec.errors import InvalidInput
 from quarkparsec.runners.lua import abi
 from quarkparsec.runners.lua.abi import WORD_BYTES, AbiType, AbiValue
-from quarkparsec.runners.lua.failures import Mistake
+from quarkparsec.runners.lua.failures import ProgramError
 from quarkparsec.runners.lua.interface import LINE_BYTES_MAX
 from quarkparsec.runners.lua.running import Running
 from quarkparsec.runners.lua.values import (
@@ -39,7 +39,7 @@ def encode(running: Running, types: tuple[AbiType, ...], values: tuple[LuaValue,
     try:
         return abi.encode(types, [_from_program(running, value) for value in values])
     except InvalidInput as error:
-        raise Mistake(str(error)) from None
+        raise ProgramError(str(error)) from None
 
 
 def decode(running: Running, types: tuple[AbiType, ...], data: bytes) -> tuple[LuaValue, ...]:
@@ -47,13 +47,13 @@ def decode(running: Running, types: tuple[AbiType, ...], data: bytes) -> tuple[L
     try:
         values = abi.decode(types, data)
     except InvalidInput as error:
-        raise Mistake(str(error)) from None
+        raise ProgramError(str(error)) from None
     running.host.consume_gas(sum(map(_words, values)) * running.prices.data_word)
     return tuple([to_program(running, value) for value in values])
 
 
 def to_program(running: Running, value: AbiValue) -> LuaValue:
-    """A value of the ABI, for a program."""
+    """Return a value of the ABI, for a program."""
     kind = type(value)
     if kind is int:
         return to_lua(value)  # type: ignore[arg-type]
@@ -65,28 +65,28 @@ def to_program(running: Running, value: AbiValue) -> LuaValue:
 
 
 def recipient_of(value: LuaValue) -> Recipient:
-    """The account at an address, which is a number to programs."""
+    """Return the account at an address, which is a number to programs."""
     word = word_of(value)
     if not word.startswith(_BEFORE_RECIPIENT):
-        raise Mistake("this number isn't an address")
+        raise ProgramError("this number isn't an address")
     return Recipient(word[len(_BEFORE_RECIPIENT) :])
 
 
 def address_of(recipient: Recipient) -> LuaValue:
-    """The opposite."""
+    """Return `recipient` as a Lua number: the inverse of `recipient_of`."""
     return to_lua(int.from_bytes(recipient, "big"))
 
 
 def unsigned(value: LuaValue) -> int:
-    """A number that fits in a word of the EVM."""
+    """Return a number that fits in a word of the EVM."""
     return int.from_bytes(word_of(value), "big")
 
 
 def line_of(running: Running, text: LuaValue) -> str:
-    """A line in the form of an interface, or a name from there."""
+    """Return a line in the form of an interface, or a name from there."""
     line = text_of(text)
     if len(line) > LINE_BYTES_MAX:
-        raise Mistake("this is too long")
+        raise ProgramError("this is too long")
     running.host.consume_gas(len(line) * running.prices.line_byte)
     return line.decode("latin-1")
 
@@ -98,14 +98,14 @@ def _from_program(running: Running, value: LuaValue) -> AbiValue:
     if kind is int or kind is bool:
         return value  # type: ignore[no-any-return]
     if lua_type(value) != "table":
-        raise Mistake(f"a value expected, not {type_of(value)}")
+        raise ProgramError(f"a value expected, not {type_of(value)}")
     size = len(value)
     running.host.consume_gas(size * running.prices.list_item)
     return [_item(value[place]) for place in range(1, size + 1)]
 
 
 def _item(value: LuaValue) -> Any:
-    """An item of a list. No list has strings: each would be a copy, and they could be one long string."""
+    """Return an item of a list. No list has strings: each would be a copy, and they could be one long string."""
     return number_of(value) if type(value) is bytes else value
 
 

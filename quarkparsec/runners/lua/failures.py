@@ -24,12 +24,12 @@ class ProgramReverted(QuarkparsecError):
         self.output: Final = output
 
 
-class Mistake(QuarkparsecError):
-    """The program did something that it can't, as adding a string. Its caller learns the line."""
+class ProgramError(QuarkparsecError):
+    """A runtime error of the program, such as adding a string. The revert data names the line."""
 
 
 def panic(code: int) -> ProgramReverted:
-    """A failure with a code of Solidity's."""
+    """Return a failure with a code of Solidity's."""
     return ProgramReverted(PANIC_SELECTOR + code.to_bytes(32, "big"))
 
 

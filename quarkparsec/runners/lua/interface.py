@@ -134,7 +134,7 @@ def interface_of(lines: Iterable[str]) -> Interface:
 
 def types_of(text: str) -> tuple[AbiType, ...]:
     """Read types between commas. Raises InvalidInput."""
-    return tuple([each.kind for each in _parameters(text)])
+    return tuple([parameter.kind for parameter in _parameters(text)])
 
 
 def _parse(line: str) -> Signature:
@@ -148,19 +148,19 @@ def _parse(line: str) -> Signature:
         raise InvalidInput("this isn't a line of an interface")
     name = name or kind
     parameters, results = _parameters(inputs), _parameters(outputs or "")
-    types = tuple([each.kind for each in parameters])
-    indexed = tuple([each.is_indexed for each in parameters])
+    types = tuple([parameter.kind for parameter in parameters])
+    indexed = tuple([parameter.is_indexed for parameter in parameters])
     if sum(indexed) > (INDEXED_MAX if kind == "event" else 0):
         raise InvalidInput("too many indexed values")
-    topic = keccak(f"{name}({','.join([each.name for each in types])})".encode())
+    topic = keccak(f"{name}({','.join([abi_type.name for abi_type in types])})".encode())
     return Signature(
         kind,
         name,
         topic,
         types,
         indexed,
-        outputs=tuple([each.kind for each in results]),
-        names=tuple([each.name for each in (*parameters, *results)]),
+        outputs=tuple([result.kind for result in results]),
+        names=tuple([parameter.name for parameter in (*parameters, *results)]),
         is_payable="payable" in words or kind == "receive",
         is_view=bool(words & {"view", "pure"}),
     )

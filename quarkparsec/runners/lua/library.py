@@ -1,4 +1,5 @@
-"""What programs can use by name, if it needs the host or Python's numbers. execution/library.lua has the rest.
+"""The built-in functions that need the host or Python's integers: storage, rows, calls, events and hashes.
+execution/library.lua has the rest.
 
 Each function gets the running program, and the values from Lua.
 """
@@ -25,7 +26,7 @@ from quarkparsec.runners.lua.conversion import (
 from quarkparsec.runners.lua.failures import (
     ASSERTION,
     DIVISION_BY_ZERO,
-    Mistake,
+    ProgramError,
     ProgramReverted,
     error_data,
     panic,
@@ -49,35 +50,32 @@ CAUGHT_BYTES_MAX: Final = 1_024
 """What a program gets of the revert data of a call that it tries. With more, the called contract could use up its
 caller's gas."""
 
-_NOWHERE: Final = Hash32(bytes(WORD_BYTES))
+_ROOT_SLOT: Final = Hash32(bytes(WORD_BYTES))
 _NAME_BYTES_MAX: Final = 32
 _name_hash: Final = lru_cache(1024)(keccak)
 """Programs use the same few names again and again."""
 
 
-# The storage of contracts: their own, and rows that live with their holders.
-
-
 def get(running: Running, *keys: LuaValue) -> LuaValue:
-    """A number of the contract's own storage."""
+    """Return a number of the contract's own storage."""
     return to_lua(running.host.load(_slot(running, keys)))
 
 
 def put(running: Running, *keys_and_value: LuaValue) -> None:
     """Set a number of the contract's own storage."""
-    *keys, value = _some(keys_and_value)
+    *keys, value = _require_values(keys_and_value)
     running.check_may_change()
     running.host.store(_slot(running, tuple(keys)), unsigned(value))
 
 
 def read(running: Running, holder: LuaValue = None, *names: LuaValue) -> LuaValue:
-    """A number that lives with its holder."""
+    """Return a number that lives with its holder."""
     return to_lua(running.host.load_row(recipient_of(holder), _slot(running, names)))
 
 
 def write(running: Running, holder: LuaValue = None, *names_and_value: LuaValue) -> None:
     """Set a number that lives with its holder."""
-    *names, value = _some(names_and_value)
+    *names, value = _require_values(names_and_value)
     running.check_may_change()
     slot = _slot(running, tuple(names))
     running.host.store_row(recipient_of(holder), slot, unsigned(value))
@@ -85,29 +83,30 @@ def write(running: Running, holder: LuaValue = None, *names_and_value: LuaValue)
 
 def credit(running: Running, holder: LuaValue = None, *names_and_amount: LuaValue) -> None:
     """Add to a number that lives with its holder, without reading it."""
-    *names, amount = _some(names_and_amount)
+    *names, amount = _require_values(names_and_amount)
     running.check_may_change()
     slot = _slot(running, tuple(names))
     running.host.credit_row(recipient_of(holder), slot, unsigned(amount))
 
 
 def hash_of(running: Running, text: LuaValue) -> Hash32:
-    """The hash of a program's string."""
+    """Return the hash of a program's string."""
     data = text_of(text)
     running.host.consume_gas(len(data) // WORD_BYTES * HASH_WORD)
     return keccak(data)
 
 
 def _slot(running: Running, keys: tuple[LuaValue, ...]) -> Hash32:
-    """The place of a number. Each key is hashed with the place of the keys before it, as in Solidity's mappings.
+    """Return the place of a number. Each key is hashed with the place of the keys before it, as in Solidity's
+    mappings.
 
     A string counts by its hash. Its place is the next one, because a number could be that hash, too. So no two lists
     of keys have the same place.
     """
     if not keys:
-        raise Mistake("a key is missing")
+        raise ProgramError("a key is missing")
     running.host.consume_gas(len(keys) * running.prices.key)
-    slot = _NOWHERE
+    slot = _ROOT_SLOT
     for key in keys:
         if type(key) is not bytes or is_big(key):
             slot = running.host.hash_pair(word_of(key), slot)
@@ -123,14 +122,14 @@ def _next(slot: Hash32) -> Hash32:
     return Hash32((number & WORD_MAX).to_bytes(WORD_BYTES, "big"))
 
 
-def _some(values: tuple[LuaValue, ...]) -> tuple[LuaValue, ...]:
+def _require_values(values: tuple[LuaValue, ...]) -> tuple[LuaValue, ...]:
     if not values:
-        raise Mistake("a value is missing")
+        raise ProgramError("a value is missing")
     return values
 
 
 def balance(running: Running, account: LuaValue = None) -> LuaValue:
-    """An account's balance, in wei."""
+    """Return an account's balance, in wei."""
     return to_lua(running.host.balance(recipient_of(account)))
 
 
@@ -172,13 +171,13 @@ def _call(
     if amount:
         running.check_may_change()
         if function.is_view:
-            raise Mistake("a view function takes no ether")
+            raise ProgramError("a view function takes no ether")
     limit = None if gas is None else unsigned(gas)
     is_static = function.is_view or running.is_view
     recipient = recipient_of(to)
     result = running.host.call(recipient, data, value=amount, gas=limit, is_static=is_static)
     if result.succeeded and not result.output and not running.host.has_code(recipient):
-        raise Mistake(f"there is no contract at 0x{recipient.hex()}")
+        raise ProgramError(f"there is no contract at 0x{recipient.hex()}")
     return function, result
 
 
@@ -186,9 +185,9 @@ def _function(line: str) -> Signature:
     try:
         function = signature_of(line)
     except InvalidInput as error:
-        raise Mistake(str(error)) from None
+        raise ProgramError(str(error)) from None
     if function.kind != "function":
-        raise Mistake(f"this isn't a function: {line}")
+        raise ProgramError(f"this isn't a function: {line}")
     return function
 
 
@@ -197,9 +196,9 @@ def emit(running: Running, name: LuaValue = None, *values: LuaValue) -> None:
     running.check_may_change()
     event = running.interface.events.get(line_of(running, name))
     if event is None:
-        raise Mistake("the interface has no such event")
+        raise ProgramError("the interface has no such event")
     if len(values) != len(event.inputs):
-        raise Mistake(f"{event.name} has {len(event.inputs)} values, not {len(values)}")
+        raise ProgramError(f"{event.name} has {len(event.inputs)} values, not {len(values)}")
     topics, types, data = [event.topic], [], []
     for kind, is_indexed, value in zip(event.inputs, event.indexed, values, strict=True):
         if not is_indexed:
@@ -221,7 +220,7 @@ def revert(running: Running, reason: LuaValue = None, *values: LuaValue) -> None
     if error is not None:
         raise ProgramReverted(error.selector + encode(running, error.inputs, values))
     if values:
-        raise Mistake("the interface has no such error")
+        raise ProgramError("the interface has no such error")
     raise ProgramReverted(error_data(text))
 
 
@@ -237,7 +236,7 @@ _PARITY_BASE: Final = 27
 
 
 def keccak256(running: Running, text: LuaValue = None) -> LuaValue:
-    """The hash of a string, as a number."""
+    """Return the hash of a string, as a number."""
     return to_lua(int.from_bytes(hash_of(running, text), "big"))
 
 
@@ -248,7 +247,7 @@ def ecrecover(
     r: LuaValue = None,
     s: LuaValue = None,
 ) -> LuaValue:
-    """Who has signed a hash, or 0. Of the two signatures that fit, only the canonical one counts."""
+    """Return who has signed a hash, or 0. Of the two signatures that fit, only the canonical one counts."""
     message_hash = Hash32(word_of(digest))
     try:
         signer = recover(message_hash, number_of(v) - _PARITY_BASE, number_of(r), number_of(s))
@@ -258,14 +257,14 @@ def ecrecover(
 
 
 def abi_encode(running: Running, types: LuaValue = None, *values: LuaValue) -> LuaValue:
-    """abi.encode("address,uint256", to, amount)"""
+    """Implement `abi.encode("address,uint256", to, amount)`."""
     return text_to_lua(encode(running, _types(running, types), values))
 
 
 def abi_decode(
     running: Running, types: LuaValue = None, data: LuaValue = None
 ) -> tuple[LuaValue, ...]:
-    """abi.decode("address,uint256", data)"""
+    """Implement `abi.decode("address,uint256", data)`."""
     return decode(running, _types(running, types), text_of(data))
 
 
@@ -273,22 +272,22 @@ def _types(running: Running, text: LuaValue) -> tuple[AbiType, ...]:
     try:
         return types_of(line_of(running, text))
     except InvalidInput as error:
-        raise Mistake(str(error)) from None
+        raise ProgramError(str(error)) from None
 
 
 def uint256(_: Running, value: LuaValue = None) -> LuaValue:
-    """The number from 0 with the same 256 bits."""
+    """Return the number from 0 with the same 256 bits."""
     return to_lua(number_of(value) & NUMBER_MAX)
 
 
 def int256(_: Running, value: LuaValue = None) -> LuaValue:
-    """The number from -2^255 with the same 256 bits."""
+    """Return the number from -2^255 with the same 256 bits."""
     number = number_of(value)
     return to_lua(number - 2**256 if number >= 2**255 else number)
 
 
 def muldiv(_: Running, a: LuaValue = None, b: LuaValue = None, c: LuaValue = None) -> LuaValue:
-    """a * b // c, where a * b may be of any size."""
+    """Return a * b // c, where a * b may be of any size."""
     divisor = number_of(c)
     if divisor == 0:
         raise panic(DIVISION_BY_ZERO)

@@ -18,13 +18,13 @@ from quarkparsec.runners.host import Host
 from quarkparsec.runners.lua import abi
 from quarkparsec.runners.lua.bridge import Bridge
 from quarkparsec.runners.lua.conversion import encode, to_program
-from quarkparsec.runners.lua.failures import Mistake, ProgramReverted, error_data
+from quarkparsec.runners.lua.failures import ProgramError, ProgramReverted, error_data
 from quarkparsec.runners.lua.interface import Interface, Signature
 from quarkparsec.runners.lua.parts import EXECUTION, Lua
 from quarkparsec.runners.lua.prices import FIRST_PRICES, PRICES, Prices
 from quarkparsec.runners.lua.running import Running
 from quarkparsec.runners.lua.script import Script, script_from, script_of, translate
-from quarkparsec.runners.lua.spares import Spares
+from quarkparsec.runners.lua.spares import RuntimePool
 from quarkparsec.runners.lua.values import LuaValue
 
 PREFIX: Final = b"\xefLua"
@@ -39,12 +39,12 @@ and hashes the source, which would take longer than its gas pays for."""
 
 
 def deployable(source: bytes) -> bytes:
-    """The init code for a source: what a wallet sends to nobody, followed by the constructor's arguments."""
+    """Return the init code for `source`. A creation transaction sends it, followed by the constructor's arguments."""
     return PREFIX + b"\x00" + len(source).to_bytes(_SIZE_BYTES, "big") + source
 
 
 def check(source: bytes) -> Interface:
-    """What a source says about itself. Raises InvalidInput if no contract can be created from it."""
+    """Return the interface that `source` declares. Raises InvalidInput if no contract can be created from it."""
     translation = translate(source, _TOKENS_MAX)
     if translation is None or len(PREFIX) + len(source) > CODE_BYTES_MAX:
         raise InvalidInput("the program is too long")
@@ -121,20 +121,18 @@ def _run(host: Host, script: Script, function: Signature, data: bytes) -> bytes:
         results = runtime.run(running, script.program, function.name, 4 * words, arguments)
         expected = len(function.outputs)
         return encode(running, function.outputs, tuple(results[:expected]))
-    except Mistake as mistake:
+    except ProgramError as mistake:
         raise ProgramReverted(error_data(f"{function.name}: {mistake}".encode())) from None
     finally:
         spares.give_back(runtime)
 
 
-# A Lua runtime, in which one program runs at a time.
-#
-# A program that calls another contract waits in its runtime, and the called one gets a runtime of its own. Nothing of
-# a program remains when it ends, except garbage.
-
-
 class Runtime:
-    """One Lua runtime, for programs with certain prices."""
+    """A Lua runtime for programs with one price table, in which one program runs at a time.
+
+    A program that calls another contract waits in its runtime, and the callee gets a runtime of its own. Nothing
+    of a program remains when it ends, except garbage.
+    """
 
     def __init__(self, prices: Prices = PRICES) -> None:
         self._bridge: Final = Bridge()
@@ -150,7 +148,7 @@ class Runtime:
         return self._lua.bytes_used
 
     def make_table(self, items: list[Any]) -> LuaValue:
-        """A list for this runtime."""
+        """Return a list for this runtime."""
         return self._lua.table(items)
 
     def run(
@@ -190,17 +188,19 @@ class Runtime:
         return function
 
     def _failure(self, running: Running, left: int, line: LuaValue) -> BaseException:
-        """What has ended the program at `line`, or after it. The program pays for what it has used."""
+        """Return the exception that ended the program at `line` or after it, and charge the gas that it has used."""
         if isinstance(line, BaseException):
             return line
         if type(line) is not int:
             return MemoryError(f"Lua: {line}")
-        error = self._bridge.error or Mistake("only functions can be called")
-        if isinstance(error, Mistake) and line:
+        error = self._bridge.error or ProgramError("only functions can be called")
+        if isinstance(error, ProgramError) and line:
             error = ProgramReverted(error_data(f"line {line}: {error}".encode()))
-        if isinstance(error, Mistake | ProgramReverted):
+        if isinstance(error, ProgramError | ProgramReverted):
             running.settle(left)
         return error
 
 
-RUNTIMES: Final = {prices: Spares(partial(Runtime, prices)) for prices in (FIRST_PRICES, PRICES)}
+RUNTIMES: Final = {
+    prices: RuntimePool(partial(Runtime, prices)) for prices in (FIRST_PRICES, PRICES)
+}

@@ -26,7 +26,7 @@ for name in next, globals do globals[name] = nil end
 
 
 def _compiled(path: str) -> bytes:
-    """A file as bytecode, which loads ten times as fast."""
+    """Return a file as bytecode, which loads ten times as fast."""
     code = files(__package__).joinpath(path).read_bytes()
     dump = LuaRuntime(encoding=None).eval("function(code) return string.dump(load(code)) end")
     return bytes(dump(code))
@@ -59,7 +59,7 @@ class Lua:
         self._runtime.execute(_CLEANER)
 
     def table(self, content: Mapping[str, Any] | Sequence[Any]) -> Any:
-        """A table of Lua, also for the mappings inside."""
+        """Return a table of Lua, also for the mappings inside."""
         if not isinstance(content, Mapping):
             return self._runtime.table_from(content)
         return self._runtime.table_from(

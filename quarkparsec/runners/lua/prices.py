@@ -109,9 +109,9 @@ PRICES: Final = Prices(
         "int256": 120,
     },
 )
-"""The present ones."""
+"""The current ones."""
 
 
 def prices_in(revision: int) -> Prices:
-    """The prices in a block."""
+    """Return the prices in a block."""
     return PRICES if revision >= ONLY_GAS_DECIDES else FIRST_PRICES

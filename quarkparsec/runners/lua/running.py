@@ -14,7 +14,7 @@ from typing import Any
 
 from quarkparsec.limits import UNWATCHED_GAS_MAX
 from quarkparsec.runners.host import Host
-from quarkparsec.runners.lua.failures import Mistake
+from quarkparsec.runners.lua.failures import ProgramError
 from quarkparsec.runners.lua.interface import Interface
 from quarkparsec.runners.lua.prices import Prices
 from quarkparsec.runners.lua.values import LuaValue
@@ -43,9 +43,9 @@ class Running:
         self.allowance = 0
 
     def check_may_change(self) -> None:
-        """Refuse what a view function can't do."""
+        """Raise ProgramError if the running function is a view function."""
         if self.is_view:
-            raise Mistake("a view function can't change anything")
+            raise ProgramError("a view function can't change anything")
 
     def settle(self, left: int) -> None:
         """Pay for what the program has used, if `left` is left of its allowance. Raises OutOfGas."""
@@ -53,7 +53,7 @@ class Running:
         self.host.consume_gas(used)
 
     def allow(self) -> int:
-        """How much gas the program may use before the next visit."""
+        """Return how much gas the program may use before the next visit."""
         gas = self.host.gas
         self.allowance = gas if gas < UNWATCHED_GAS_MAX else UNWATCHED_GAS_MAX
         return self.allowance

@@ -29,7 +29,7 @@ from quarkparsec.runners.lua.prices import (
     Prices,
     prices_in,
 )
-from quarkparsec.runners.lua.spares import Spares
+from quarkparsec.runners.lua.spares import RuntimePool
 
 
 class Script(NamedTuple):
@@ -94,7 +94,7 @@ def translate(
 
 
 def script_from(translation: Translation | Refusal, prices: Prices = PRICES) -> Script:
-    """The script of a translated source. Raises InvalidInput if it isn't a program."""
+    """Return the script of a translated source. Raises InvalidInput if it isn't a program."""
     if isinstance(translation, Refusal):
         raise InvalidInput(translation.reason)
     interface = interface_of(translation.lines)
@@ -103,9 +103,10 @@ def script_from(translation: Translation | Refusal, prices: Prices = PRICES) -> 
 
 
 def _check_names(interface: Interface, translation: Translation) -> None:
-    """Whether there is a function for each line of the interface, and every function can be called."""
+    """Raise InvalidInput unless each line of the interface has a function, and every function can be called."""
     announced = {
-        each.name for each in (*interface.functions.values(), *interface.special.values())
+        signature.name
+        for signature in (*interface.functions.values(), *interface.special.values())
     }
     for name in sorted(announced - translation.functions):
         raise InvalidInput(f"function {name} is missing")
@@ -171,5 +172,5 @@ class Translator:
 
 
 TRANSLATORS: Final = {
-    prices: Spares(partial(Translator, prices)) for prices in (FIRST_PRICES, PRICES)
+    prices: RuntimePool(partial(Translator, prices)) for prices in (FIRST_PRICES, PRICES)
 }

@@ -1,4 +1,4 @@
-"""Lua runtimes that wait for their next use.
+"""An object pool of idle Lua runtimes.
 
 A new one takes as long as ten calls. A transaction may need hundreds of them, one for each call that is waiting for
 another one, and soon again. So those that are too many are dropped one by one. One that has grown is always dropped,
@@ -26,27 +26,27 @@ class Reusable(Protocol):
 T = TypeVar("T", bound=Reusable)
 
 
-class Spares(Generic[T]):
+class RuntimePool(Generic[T]):
     """Spare objects of one kind. Several threads may use them."""
 
     def __init__(self, make: Callable[[], T]) -> None:
         self._make: Final = make
-        self._waiting: Final[list[T]] = []
+        self._idle: Final[list[T]] = []
         self._uses = 0
 
     def __len__(self) -> int:
-        return len(self._waiting)
+        return len(self._idle)
 
     def take(self) -> T:
-        """A spare object that nobody else uses."""
+        """Return a spare object that nobody else uses."""
         try:
-            return self._waiting.pop()
+            return self._idle.pop()
         except IndexError:
             return self._make()
 
     def give_back(self, used: T) -> None:
-        """Keep it for the next use, or drop it."""
+        """Put `used` back into the pool, unless it has grown too large or is dropped as surplus."""
         self._uses += 1
-        is_surplus = len(self._waiting) >= SPARE_RUNTIMES_MAX and self._uses % SURPLUS_USES == 0
+        is_surplus = len(self._idle) >= SPARE_RUNTIMES_MAX and self._uses % SURPLUS_USES == 0
         if used.bytes_used < SPARE_RUNTIME_BYTES_MAX and not is_surplus:
-            self._waiting.append(used)
+            self._idle.append(used)

@@ -11,7 +11,7 @@ from typing import Any, Final
 
 from lupa.lua54 import lua_type
 
-from quarkparsec.runners.lua.failures import OVERFLOW, Mistake, panic
+from quarkparsec.runners.lua.failures import OVERFLOW, ProgramError, panic
 
 NUMBER_MIN: Final = -(2**255)
 """The least int256."""
@@ -29,7 +29,7 @@ LuaValue = Any
 
 
 def to_lua(number: int) -> int | bytes:
-    """A number for Lua. Panics if it is out of range."""
+    """Return a number for Lua. Panics if it is out of range."""
     if -(2**63) <= number < 2**63:
         return number
     if 0 < number <= NUMBER_MAX:
@@ -40,12 +40,12 @@ def to_lua(number: int) -> int | bytes:
 
 
 def is_big(value: bytes) -> bool:
-    """Whether a string stands for a number."""
+    """Return whether a string stands for a number."""
     return len(value) == _NUMBER_BYTES and value.startswith(MARK)
 
 
 def number_of(value: LuaValue) -> int:
-    """A number from Lua. It's the program's mistake if the value isn't one."""
+    """Return a number from Lua. It's the program's mistake if the value isn't one."""
     if type(value) is int:
         return value
     if type(value) is bytes and len(value) == _NUMBER_BYTES:
@@ -53,30 +53,30 @@ def number_of(value: LuaValue) -> int:
             return int.from_bytes(value[8:], "big")
         if value.startswith(NEGATIVE):
             return int.from_bytes(value[8:], "big", signed=True)
-    raise Mistake(f"a number expected, not {type_of(value)}")
+    raise ProgramError(f"a number expected, not {type_of(value)}")
 
 
 def word_of(value: LuaValue) -> bytes:
-    """A number from Lua as 32 bytes. It's the program's mistake if it is negative."""
+    """Return a number from Lua as 32 bytes. It's the program's mistake if it is negative."""
     if type(value) is bytes and value.startswith(POSITIVE) and len(value) == _NUMBER_BYTES:
         return value[8:]
     number = number_of(value)
     if number < 0:
-        raise Mistake("this number can't be negative; write uint256(x)")
+        raise ProgramError("this number can't be negative; write uint256(x)")
     return number.to_bytes(32, "big")
 
 
 def text_of(value: LuaValue) -> bytes:
-    """A string from Lua. It's the program's mistake if the value isn't one."""
+    """Return a string from Lua. It's the program's mistake if the value isn't one."""
     if type(value) is bytes and len(value) < _NUMBER_BYTES:
         return value
     if type(value) is not bytes or is_big(value):
-        raise Mistake(f"a string expected, not {type_of(value)}")
+        raise ProgramError(f"a string expected, not {type_of(value)}")
     return value[:-1] if _is_ambiguous(value) else value
 
 
 def text_to_lua(text: bytes) -> bytes:
-    """A string for Lua. One that could be taken for a number has one more byte there."""
+    """Return a string for Lua. One that could be taken for a number has one more byte there."""
     return text + b"\x00" if _is_ambiguous(text) else text
 
 
@@ -85,7 +85,7 @@ def _is_ambiguous(text: bytes) -> bool:
 
 
 def type_of(value: LuaValue) -> str:
-    """The name of a value's type, in Lua's words."""
+    """Return the name of a value's type, in Lua's words."""
     if type(value) is bytes:
         return "number" if is_big(value) else "string"
     return _PLAIN_TYPES.get(type(value)) or str(lua_type(value))

@@ -68,7 +68,7 @@ class Pattern:
         self._adopt(uses)
 
     def promise(self, call: Transaction, table: WordTable, *, reads: bool) -> dict[bytes, int]:
-        """What a call adds to each key. Keys that follow from stored words are only among them if this `reads`."""
+        """Predict what `call` adds to each key. Keys that depend on stored words are included only with `reads`."""
         values, promised = self._values(call, table), dict[bytes, int]()
         callees, uses = (self.callees, self.uses) if reads else self._direct
         for number in callees:
@@ -82,7 +82,8 @@ class Pattern:
         return promised
 
     def conflict_keys(self, call: Transaction, table: WordTable) -> list[bytes]:
-        """Names for a call's conflict keys: a contract ‖ the arguments that choose the slot, such as a market.
+        """Return the names of `call`'s conflict keys: a contract ‖ the arguments that choose the slot, such as a
+        market.
 
         So a market has one name, whichever of its words a function depends on.
         """
@@ -90,13 +91,15 @@ class Pattern:
         return [b"".join([values[number] for number in name]) for name in self.conflict_names]
 
     def holder_of(self, call: Transaction, key: bytes) -> bytes:
-        """The address whose entry of a mapping a call's contract ‖ slot is; b"" if no formula knows one."""
+        """Return the address whose entry of a mapping a call's contract ‖ slot is; b"" if no formula knows one."""
         values, holders = self.formulas.values(call), self.formulas.holders
         found = [values[holder] for slot, holder in holders.items() if key.endswith(values[slot])]
         return found[0] if found else b""
 
     def errors(self, samples: Sequence[Sample]) -> int:
-        """How many keys and writes of these runs the pattern lacks, and how many conflict keys it has in vain."""
+        """Count the keys and writes of `samples` that the pattern misses, and the conflict keys that they don't
+        use.
+        """
         count = 0
         for call, run in samples:
             values = self.formulas.values(call, run.seen.get)
@@ -133,7 +136,8 @@ class Pattern:
         self._adopt(kept)
 
     def _values(self, call: Transaction, table: WordTable) -> Values:
-        """What follows from the named contracts alone, such as a pair's address, is computed once for a table."""
+        """Return what follows from the named contracts alone, such as a pair's address, is computed once for a
+        table."""
         known = None
         if self.named:
             name = self, *[call.data[at : at + RECIPIENT_BYTES] for at in self.named]

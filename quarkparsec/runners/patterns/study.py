@@ -43,11 +43,11 @@ class Study:
         table.words[call.sender] = call.nonce * NONCE + cost
 
     def sample(self) -> Sample:
-        """The call with a run."""
+        """Return the call with a run."""
         return self._call, self._run({})
 
     def pattern(self) -> Pattern:
-        """The pattern for similar calls."""
+        """Return the pattern for similar calls."""
         call, table, hashed = self._call, self._runner.table, dict[int, bytes]()
         run = self._run({}, hashed)
         accounts = {Recipient(key) for key in table.read if len(key) == RECIPIENT_BYTES}
@@ -110,7 +110,7 @@ def _by_slot(key: bytes) -> tuple[bytes, bytes]:
 
 
 def _amount(call: Transaction, key: bytes, added: int) -> Amount:
-    """The formula for what a call has added. A small number that is also an argument is taken for chance."""
+    """Return the formula for what a call has added. A small number that is also an argument is taken for chance."""
     size, sign = min((added, 1), (-added & MASKS[len(key)], -1))
     start = (call.data + call.value.to_bytes(SLOT_BYTES)).rfind(
         (size & WORD_MAX).to_bytes(SLOT_BYTES)

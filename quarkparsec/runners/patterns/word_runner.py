@@ -10,7 +10,7 @@ from quarkparsec.chain.permissions.roles import ROLE_CONTRACTS
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.errors import ExecutionFault, Rejected
 from quarkparsec.runners import dispatch
-from quarkparsec.runners.batch import BATCH_GAS_MAX, GivenUp, done_of, special_targets
+from quarkparsec.runners.batch import BATCH_GAS_MAX, BatchAborts, done_of, special_targets
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.outcome import Done
 from quarkparsec.runners.trial import FIRST_TRIAL, Trial
@@ -40,7 +40,7 @@ class WordRunner:
         self.journal: Final = WordJournal(table)
         self._block: Final = block
         self._special: Final = special_targets(block)
-        self._given_up: Final = GivenUp()
+        self._aborts: Final = BatchAborts()
         # The history contract isn't stored, and the check of a transaction reads roles under other keys.
         table.barred.update([HISTORY_ADDRESS, *ROLE_CONTRACTS])
 
@@ -53,7 +53,7 @@ class WordRunner:
         journal.overwritten.clear()
         journal.begin_transaction(journal.frame_key)
         try:
-            terms = dispatch.terms_on(journal, call, block)
+            terms = dispatch.check_on_journal(journal, call, block)
             read.discard(call.sender)
             if trial is FIRST_TRIAL and (run := self._run_as_batch(call, terms)):
                 return run
@@ -64,7 +64,7 @@ class WordRunner:
             if (new := words[key]) != old:
                 added[key] = (new - old) & WORD_MAX
             elif not old and not table.look_up(holder := table.place(key)[0]):
-                # Writing a zero creates and deletes a missing part or row, and that would end the leg.
+                # Writing a zero creates and deletes a missing partition or row, and that would end the leg.
                 read.add(holder + EXISTS)
                 table.word(holder + EXISTS)
         read.update(journal.accessed, journal.overwritten)
@@ -86,11 +86,11 @@ class WordRunner:
         if not (is_usual and to in table.at_hand and to and call.gas_limit <= BATCH_GAS_MAX):
             return None
         code = journal.code(to)
-        if code[0] == RESERVED_BYTE or to in self._special or self._given_up.excludes(call):
+        if code[0] == RESERVED_BYTE or to in self._special or self._aborts.excludes(call):
             return None
         calls = [(call, call.gas_limit - terms.intrinsic_gas, terms.gas_price, code)]
         results, version = dispatch.the_batch_runner()(journal, block, calls, self._word, True)
-        self._given_up.note(len(results), None if results else call)
+        self._aborts.note(len(results), None if results else call)
         if not results:
             journal.version = version
             return None

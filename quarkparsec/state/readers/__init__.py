@@ -3,12 +3,12 @@
     journal ─┬─ codes, words ─→ history ─→ spread ─┐
              └─ accounts ──────────────────────────┴─→ borrowed ─┬─→ shard ─→ the committed state
                                                                  ├─→ a lender, under a ticket
-                                                                 └─→ stand_ins
+                                                                 └─→ placeholders
 
-protocols   what a journal asks of its readers
+protocols   the interfaces that a journal needs from its readers
 history     the history contract, which every shard derives from the hashes of the root blocks
-spread      the slots of a spread contract are those of its parts
-borrowed    accounts of other shards, for one transaction or execution leg
+spread      the slots of a spread contract are those of its partitions
+borrowed    accounts of other shards, for one transaction or execution leg, and placeholders for missing ones
 shard       this shard's own entries
 
 `state.working_state` puts them together.

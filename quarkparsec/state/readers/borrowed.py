@@ -5,9 +5,9 @@ covers this shard's own entry of the same recipient, and is one of these:
 
 - a copy that another shard has lent; `returned` says what has changed about it;
 - an entry of this shard that only a transaction with an explicit shard key can see, because its home is elsewhere;
-- a stand-in, if the copy is missing.
+- a placeholder, if the copy is missing.
 
-The code of a contract needs no loan if there is a *reference* to it, here (`visibility`) or in a copy.
+The code of a contract needs no loan if there is a *forwarding pointer* to it, here (`visibility`) or in a copy.
 """
 
 from __future__ import annotations
@@ -37,45 +37,47 @@ from quarkparsec.wire.borrowing import EntryCopy, Need, code_key_of
 
 
 class Lender(Protocol):
-    """Has entries of other shards that are locked for the running transaction, if it wants them."""
+    """A source of copies of other shards' entries that are locked for the running transaction."""
 
     def account(
         self, recipient: Recipient, shard_key: ShardKey | None, slot: Slot | None = None
     ) -> EntryCopy | None:
-        """A copy without slots, once. `shard_key`: where a reference says that the account lives.
+        """Return a copy of `recipient`'s account without slots; None if there is none, or it was already lent.
 
-        `slot`: the word that will be asked for next, if that is known.
+        `shard_key` is where a forwarding pointer says that the account lives.
+
+        `slot` is the slot that will be read next, if that is known.
         """
 
     def has_word(self, recipient: Recipient, slot: Slot) -> bool:
-        """Whether `word` will give one."""
+        """Return whether `word` can supply this slot."""
 
     def word(self, recipient: Recipient, slot: Slot) -> int | None:
-        """A word of an account that it has given."""
+        """Return the word in `slot` of an account that was already lent, or None if it isn't available."""
 
     def code(self, recipient: Recipient) -> bytes:
-        """The code of an account that it has given, or b""."""
+        """Return the code of an account that was already lent, or b""."""
 
 
 class BorrowedReader:
     """An `AccountReader`: the residents of a shard, and what its transactions have borrowed."""
 
-    def __init__(self, shard: ShardReader, stand_ins: StandIns) -> None:
+    def __init__(self, shard: ShardReader, placeholders: Placeholders) -> None:
         self.entries: Final = shard.entries
         self.codes: Final = shard.codes
-        self.missing: Final = stand_ins.missing
+        self.missing: Final = placeholders.missing
         self.named: Final[dict[Recipient, ShardKey]] = {}
         self.is_in_leg = False
         """Whether the borrowed accounts stay for the next transaction, because it belongs to the same leg."""
         self._shard: Final = shard
-        self._stand_ins: Final = stand_ins
+        self._placeholders: Final = placeholders
         self._lender: Lender | None = None
         self._covered: Final[set[Recipient]] = set()
         """All borrowed accounts."""
         self._copies: Final[dict[Recipient, EntryCopy]] = {}
         """The borrowed accounts of other shards, as they came. They go back in that form."""
-        self._guessed: Final[set[Recipient]] = set()
-        """The borrowed accounts that are stand-ins."""
+        self._placeholder_accounts: Final[set[Recipient]] = set()
+        """The borrowed accounts that are placeholders."""
         self._references: Final[dict[Recipient, Entry]] = {}
         """What other shards know about accounts that don't live there either."""
         self._lent_codes: Final[dict[Hash32, bytes]] = {}
@@ -109,11 +111,11 @@ class BorrowedReader:
         self._lender = lender  # last, so that a copy that raises leaves no lender behind
 
     def end_loan(self) -> None:
-        """The run is over. What it has borrowed stays."""
+        """Detach the lender after a run. The borrowed accounts stay visible."""
         self._lender = None
 
     def keep_for_leg(self) -> None:
-        """The last transaction is in the block. What it has borrowed stays until `end_leg`."""
+        """Keep the borrowed accounts until `end_leg`, because the last transaction is included in the block."""
         self.is_in_leg = True
 
     def end_leg(self) -> None:
@@ -128,27 +130,29 @@ class BorrowedReader:
             self._shard.uncover(recipient)
         self._covered.clear()
         self._copies.clear()
-        self._guessed.clear()
+        self._placeholder_accounts.clear()
         self._references.clear()
         self._lent_codes.clear()
         self.named.clear()
 
-    def unname(self, recipient: Recipient) -> None:
-        """Find a named entry of this shard as if it had no key in its name. No run has used it yet."""
+    def clear_named_key(self, recipient: Recipient) -> None:
+        """Treat `recipient` as if the transaction hadn't named it with a shard key. No run may have used it yet."""
         del self.named[recipient]
         if recipient not in self._copies:
             self._covered.discard(recipient)
             del self.entries[recipient]
 
-    def name_again(self, address: Address) -> None:
-        """Let a named entry of this shard count, whatever was borrowed of its recipient. No run has used that."""
+    def restore_named_key(self, address: Address) -> None:
+        """Make this shard's own entry visible under `address`, and drop any borrowed copy of its recipient. No run
+        may have used that copy.
+        """
         self._copies.pop(address.recipient, None)
         self._references.pop(address.recipient, None)
         self._cover(self._shard.row(address.recipient))
         self.named[address.recipient] = address.shard_key
 
     def returned(self) -> tuple[EntryCopy, ...]:
-        """What has changed about the entries of other shards since they were borrowed."""
+        """Return the changes to borrowed accounts, as copies to send back to their lenders."""
         copies = [
             returned_copy(self._copies[recipient], self.entries[recipient], self._shard.code)
             for recipient in sorted(self._copies)
@@ -156,26 +160,28 @@ class BorrowedReader:
         return tuple([copy for copy in copies if copy is not None])
 
     def has_changed(self, key: bytes) -> bool:
-        """Whether a borrowed account, or a recipient ‖ slot of one, is different from what was lent."""
+        """Return whether a borrowed account, or a recipient ‖ slot of one, is different from what was lent."""
         recipient, slot = Recipient(key[:RECIPIENT_BYTES]), Slot(key[RECIPIENT_BYTES:])
         copy = self._copies.get(recipient)
         return copy is not None and has_changed(copy, self.entries[recipient], slot)
 
     def lent_contract(self, recipient: Recipient) -> Account | None:
-        """A contract as it came, if it is borrowed, wholly or as a reference."""
+        """Return a contract's account as it was lent, in full or as a forwarding pointer; None for other accounts."""
         copy, reference = self._copies.get(recipient), self._references.get(recipient)
         account = facts_of(copy).account if copy else reference.before if reference else None
         return account if account and account.has_code else None
 
-    def code_at_hand(self, code_hash: Hash32) -> bytes:
-        """A code that this shard has, or that has come with a copy; else b""."""
+    def local_code(self, code_hash: Hash32) -> bytes:
+        """Return a code that this shard has, or that has come with a copy; else b""."""
         code = self.codes.get(code_hash) or self._lent_codes.get(code_hash)
         return code or self._shard.source.code(code_hash) or b""
 
     # --- accounts
 
     def find(self, recipient: Recipient, slot: Slot | None = None) -> Entry:
-        """Load a resident, or borrow an account. Raises KeysNeeded for it and for the slot that is wanted of it."""
+        """Load a resident, or borrow an account. Raises KeysNeeded for the account, and for `slot` if one is
+        given.
+        """
         row = self._shard.row(recipient)
         if recipient in self.entries:
             return row
@@ -184,13 +190,13 @@ class BorrowedReader:
         if self._take(recipient, reference.shard_key if reference else None, slot):
             return self.entries.get(recipient) or self.find(recipient, slot)
         is_user = reference is None and known is not row
-        stand_in = self._stand_ins.account(recipient, reference, slot, is_user=is_user)
-        self._cover(stand_in)
-        self._guessed.add(recipient)
-        return stand_in
+        placeholder = self._placeholders.account(recipient, reference, slot, is_user=is_user)
+        self._cover(placeholder)
+        self._placeholder_accounts.add(recipient)
+        return placeholder
 
     def reference(self, recipient: Recipient) -> Entry | None:
-        """The reference to a contract, if the transaction sees no more of it than that."""
+        """Return the forwarding pointer to a contract, or None if there is none or the account itself is visible."""
         known = self._references.get(recipient) or self._shard.row(recipient)
         return known if recipient not in self.entries and self._is_reference(known) else None
 
@@ -202,12 +208,12 @@ class BorrowedReader:
             or self._shard.owns(home_key(recipient))
         )
 
-    def share_home(self, one: Recipient, other: Recipient) -> bool:
+    def have_same_home_shard(self, one: Recipient, other: Recipient) -> bool:
         count = self._shard.shard_count
         return shard_of(home_key(one), count) == shard_of(home_key(other), count)
 
     def is_stand_in(self, recipient: Recipient) -> bool:
-        return recipient in self._guessed
+        return recipient in self._placeholder_accounts
 
     def is_vacant(self, entry: Entry) -> bool:
         return self._shard.is_vacant(entry)
@@ -219,7 +225,8 @@ class BorrowedReader:
     # --- codes and words
 
     def contract(self, recipient: Recipient) -> Entry:
-        """The account, or if it lives elsewhere, a reference to it: that suffices for its code. Raises KeysNeeded."""
+        """Return the account, or if it lives elsewhere, a forwarding pointer to it: that suffices for its code.
+        Raises KeysNeeded."""
         found = self.entries.get(recipient) or self.reference(recipient)
         if found is not None:
             return found
@@ -227,12 +234,12 @@ class BorrowedReader:
         return self.contract(recipient) if is_taken else self.find(recipient)
 
     def code(self, contract: Entry) -> bytes:
-        """The code of an entry that `contract` has given. Raises KeysNeeded."""
+        """Return the code of an entry that `contract` has given. Raises KeysNeeded."""
         code_hash = contract.code_hash
         if code_hash == EMPTY_HASH:
             # A new contract may have the frames' key by now, which isn't where its address must be locked.
-            is_guess = contract.recipient in self._guessed and not contract.created
-            return self._stand_ins.no_code(contract) if is_guess else b""
+            is_guess = contract.recipient in self._placeholder_accounts and not contract.created
+            return self._placeholders.no_code(contract) if is_guess else b""
         code = (
             self._read_codes.get(code_hash)
             or self.codes.get(code_hash)
@@ -243,23 +250,26 @@ class BorrowedReader:
         return self._foreign_code(contract) if code is None else code
 
     def load_word(self, holder: Entry, slot: Slot) -> int:
-        """Raises KeysNeeded if the entry is borrowed, and this slot isn't: others may write to it."""
+        """Load the word in `slot` of `holder`.
+
+        Raises KeysNeeded if `holder` is borrowed without this slot, because other transactions may write to it.
+        """
         recipient = holder.recipient
         is_copy = recipient in self._copies
         # A contract begins without storage, and the lock of its whole account keeps others from its slots.
         is_new = holder.created or holder.is_new_contract
-        if is_new or not (is_copy or recipient in self._guessed):
+        if is_new or not (is_copy or recipient in self._placeholder_accounts):
             return self._shard.word(holder, slot)
         word = self._lender.word(recipient, slot) if is_copy and self._lender is not None else None
         if word is None:
-            word = self._stand_ins.word(holder, slot)
+            word = self._placeholders.word(holder, slot)
         holder.storage[slot] = holder.loaded[slot] = word
         return word
 
     def _foreign_code(self, contract: Entry) -> bytes:
-        """A code that this shard has never had. Raises KeysNeeded."""
+        """Return a code that this shard has never had. Raises KeysNeeded."""
         recipient = contract.recipient
-        is_guess = recipient in self._guessed
+        is_guess = recipient in self._placeholder_accounts
         if recipient in self.entries and not (is_guess or recipient in self._copies):
             raise Corrupt(f"the code {contract.code_hash.hex()} is missing")
         if self._lender is not None and not is_guess:
@@ -267,7 +277,7 @@ class BorrowedReader:
             self._bring_code(self._lender.code(recipient))
             if (code := self._lent_codes.get(contract.code_hash)) is not None:
                 return code
-        return self._stand_ins.code(contract)
+        return self._placeholders.code(contract)
 
     # --- borrowing
 
@@ -286,7 +296,8 @@ class BorrowedReader:
     def _take(
         self, recipient: Recipient, shard_key: ShardKey | None, slot: Slot | None = None
     ) -> bool:
-        """Borrow an account, or a reference to it, if the lender has one that the transaction hasn't seen yet."""
+        """Borrow an account, or a forwarding pointer to it, if the lender has one that the transaction hasn't seen
+        yet."""
         copy = None if self._lender is None else self._lender.account(recipient, shard_key, slot)
         if copy is not None:
             self._borrow(copy)
@@ -307,6 +318,7 @@ class BorrowedReader:
             self._references[recipient] = entry
 
     def _cover(self, entry: Entry) -> None:
+        """Make `entry` visible to transactions in place of this shard's own entry of the same recipient."""
         self._covered.add(entry.recipient)
         self.entries[entry.recipient] = entry
 
@@ -319,11 +331,11 @@ class BorrowedReader:
         return is_lent or self._shard.is_reference(known)
 
 
-# Guesses for what a run lacks of other shards. Each is noted as `missing`, so the run counts for nothing.
+class Placeholders:
+    """Guesses for entries of other shards that a run lacks: stale copies if there are any, else empty values.
 
-
-class StandIns:
-    """Answers from stale copies, and otherwise as if nothing were there. Each answer may raise KeysNeeded instead."""
+    Each guess is recorded in `missing`, so the run will be discarded. Each method may raise KeysNeeded instead.
+    """
 
     def __init__(self, owns: Callable[[ShardKey], bool], stale: StaleCopies | None) -> None:
         self.missing: Final = Missing()
@@ -333,7 +345,8 @@ class StandIns:
     def account(
         self, recipient: Recipient, reference: Account | None, slot: Slot | None, *, is_user: bool
     ) -> Entry:
-        """An account, of which `slot` is wanted next. `reference`: where it lives, if that is known.
+        """Return a placeholder for an account, of which `slot` is read next. `reference` is its forwarding
+        pointer, if one is known.
 
         `is_user`: whether another shard has said that it knows of no such contract.
         """
@@ -349,18 +362,20 @@ class StandIns:
         return Entry(recipient, account, shard_key)
 
     def word(self, holder: Entry, slot: Slot) -> int:
-        """A word of an account that is borrowed without it, or is a stand-in itself."""
+        """Return a word of an account that is borrowed without it, or is a placeholder itself."""
         self.missing.note(Need(holder.recipient + slot, holder.shard_key))
         return 0 if self._stale is None else self._stale.word(holder.recipient, slot)
 
     def code(self, contract: Entry) -> bytes:
-        """A code that this shard has never had."""
+        """Return a code that this shard has never had."""
         # Both from where the contract lives: a transaction gets one copy of an account, from one shard.
         keys = contract.recipient, code_key_of(contract.recipient)
         self.missing.note(*[Need(key, contract.shard_key) for key in keys])
         return b"" if self._stale is None else self._stale.code(contract.recipient)
 
-    def no_code(self, stand_in: Entry) -> bytes:
-        """The code of a stand-in that has none. The real account may have some."""
-        self.missing.note(Need(code_key_of(stand_in.recipient), stand_in.shard_key))
+    def no_code(self, placeholder: Entry) -> bytes:
+        """Return b"" for a placeholder without code, and record the code as missing: the real account may have
+        code.
+        """
+        self.missing.note(Need(code_key_of(placeholder.recipient), placeholder.shard_key))
         return b""

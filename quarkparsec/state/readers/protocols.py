@@ -1,7 +1,7 @@
-"""What a journal asks of its readers.
+"""The interfaces that a journal needs from its readers.
 
 A reader makes the working copy of an account when that is first wanted, and gives the same `Entry` from then on. What
-it can't find, it notes in `missing`. That raises KeysNeeded, unless the run may go on with a stand-in.
+it can't find, it notes in `missing`. That raises KeysNeeded, unless the run may continue with a placeholder.
 """
 
 from __future__ import annotations
@@ -31,28 +31,28 @@ class AccountReader(Protocol):
 
     @property
     def missing(self) -> Missing:
-        """What the running transaction has wanted in vain."""
+        """The entries that the running transaction has needed and not found."""
 
     def begin(self, named: Iterable[Address]) -> bool:
-        """A transaction begins. Returns whether it may see other accounts than the last one did."""
+        """Start a transaction. Returns whether it may see different accounts than the previous one."""
 
     def find(self, recipient: Recipient) -> Entry:
-        """An account that isn't in `entries` yet. Raises KeysNeeded."""
+        """Load an account that isn't in `entries` yet. Raises KeysNeeded."""
 
     def has_word(self, recipient: Recipient, slot: Slot) -> bool:
-        """Whether a slot can be read without anything missing."""
+        """Return whether a slot can be read without anything missing."""
 
-    def share_home(self, one: Recipient, other: Recipient) -> bool:
-        """Whether two recipients have their homes in the same shard."""
+    def have_same_home_shard(self, one: Recipient, other: Recipient) -> bool:
+        """Return whether two recipients have their homes in the same shard."""
 
     def is_stand_in(self, recipient: Recipient) -> bool:
-        """Whether an account in `entries` is only a guess."""
+        """Return whether an account in `entries` is only a guess."""
 
     def is_vacant(self, entry: Entry) -> bool:
-        """Whether an entry is only the nonce that a user has left behind. A payment gives it a new key."""
+        """Return whether an entry is only the nonce that a user has left behind. A payment gives it a new key."""
 
     def hidden_by(self, entry: Entry) -> Entry | None:
-        """The entry that a new contract at this account replaces, if that is another one."""
+        """Return this shard's own entry that a new contract at the borrowed `entry` would replace, or None."""
 
 
 class ContractReader(Protocol):
@@ -60,19 +60,20 @@ class ContractReader(Protocol):
 
     @property
     def spread_slots(self) -> dict[bytes, Recipient]:
-        """part ‖ slot → contract, for the slots of spread contracts that the running transaction has used."""
+        """partition ‖ slot → contract, for the slots of spread contracts that the running transaction has used."""
 
     def begin(self) -> object:
-        """A transaction begins."""
+        """Start a transaction."""
 
     def contract(self, recipient: Recipient) -> Entry:
-        """An entry that says whether an account has code, and which. Its balance may be wrong. Raises KeysNeeded."""
+        """Return an entry that says whether an account has code, and which. Its balance may be wrong. Raises
+        KeysNeeded."""
 
     def code(self, contract: Entry) -> bytes:
-        """The code of such an entry; b"" if it has none. Raises KeysNeeded."""
+        """Return the code of an entry that `contract` has returned; b"" if it has none. Raises KeysNeeded."""
 
     def holder(self, recipient: Recipient, slot: Slot) -> Entry:
-        """The entry whose storage has a slot of an account. Raises KeysNeeded."""
+        """Return the entry whose storage has a slot of an account. Raises KeysNeeded."""
 
     def load_word(self, holder: Entry, slot: Slot) -> int:
         """Load a slot that isn't in the holder's storage yet, and return its word. Raises KeysNeeded."""

@@ -1,7 +1,7 @@
-"""One shard's own entries during an epoch, and what it tells other shards about them.
+"""One shard's own entries during an epoch, and the copies of them that it lends to other shards.
 
 Transactions see only the *residents*: contracts with a key of this shard, and users whose home is here. The other
-entries are references, or what is left of users (`visibility`).
+entries are forwarding pointers, or what is left of users (`visibility`).
 """
 
 from __future__ import annotations
@@ -22,13 +22,13 @@ class StateSource(Protocol):
     """The committed state of a shard. It doesn't change while a reader uses it."""
 
     def account(self, recipient: Recipient) -> Account | None:
-        """The account, or None."""
+        """Return the account, or None."""
 
     def storage(self, recipient: Recipient, slot: Slot) -> int:
-        """The word in a slot; 0 if there is none."""
+        """Return the word in a slot; 0 if there is none."""
 
     def code(self, code_hash: Hash32) -> bytes | None:
-        """The code with this hash, or None if this shard has never had it."""
+        """Return the code with this hash, or None if this shard has never had it."""
 
 
 class ShardReader:
@@ -43,13 +43,13 @@ class ShardReader:
         self.codes: Final[dict[Hash32, bytes]] = {}
         """Codes that this epoch deployed or borrowed."""
         self._rows: Final[dict[Recipient, Entry]] = {}
-        self._away: Final[set[Recipient]] = set()
-        """The loaded entries that aren't residents."""
+        self._non_residents: Final[set[Recipient]] = set()
+        """The recipients of the loaded entries that aren't residents. Always a subset of the keys of `_rows`."""
 
     # --- entries
 
     def row(self, recipient: Recipient) -> Entry:
-        """This shard's own entry of a recipient, whether that lives here or not."""
+        """Return this shard's own entry of `recipient`, whether or not the account lives here."""
         row = self._rows.get(recipient)
         if row is None:
             row = Entry(recipient, self.source.account(recipient), home_key(recipient))
@@ -60,7 +60,7 @@ class ShardReader:
         return seen if seen.is_new_contract else row
 
     def place(self, row: Entry) -> None:
-        """Decide whether an entry is a resident. It is new, or has been overwritten."""
+        """Register `row`, which is new or has been overwritten, and decide whether it is a resident."""
         recipient = row.recipient
         self._rows[recipient] = row
         home = home_key(recipient)
@@ -71,35 +71,35 @@ class ShardReader:
             is_resident = is_here and not self.is_delegated(row)
         if is_resident:
             self.entries[recipient] = row
-            self._away.discard(recipient)
+            self._non_residents.discard(recipient)
         else:
             self.entries.pop(recipient, None)
-            self._away.add(recipient)
+            self._non_residents.add(recipient)
 
     def uncover(self, recipient: Recipient) -> None:
         """Take a borrowed account out of `entries`. If it has become a contract, it stays as a resident."""
         row = self.row(recipient)
         if self.is_resident(row):
             self._rows[recipient] = self.entries[recipient] = row
-            self._away.discard(recipient)
+            self._non_residents.discard(recipient)
         else:
             del self.entries[recipient]
 
     def is_resident(self, row: Entry) -> bool:
-        """Whether the account of an own entry lives here."""
-        return row.recipient not in self._away or row is not self._rows[row.recipient]
+        """Return whether the account of an own entry lives here."""
+        return row.recipient not in self._non_residents or row is not self._rows[row.recipient]
 
     def is_reference(self, row: Entry) -> bool:
-        """Whether an own entry says where a contract lives."""
+        """Return whether `row` is a forwarding pointer to a contract in another shard."""
         is_foreign = row.exists and not self.owns(row.shard_key)
         return is_foreign and (row.has_code or self.owns(home_key(row.recipient)))
 
     def is_vacant(self, row: Entry) -> bool:
-        """Whether this is a foreign user account, of which only the nonce is left."""
+        """Return whether this is a foreign user account, of which only the nonce is left."""
         return not (self.owns(row.shard_key) or row.has_code)
 
     def word(self, row: Entry, slot: Slot) -> int:
-        """The word in a slot of an own entry, loaded on first use."""
+        """Return the word in a slot of an own entry, loaded on first use."""
         value = row.storage.get(slot)
         if value is None:
             is_empty = row.storage_root == EMPTY_TRIE_ROOT
@@ -108,13 +108,13 @@ class ShardReader:
         return value
 
     def code(self, row: Entry) -> bytes:
-        """The code of an own entry."""
+        """Return the code of an own entry."""
         if not row.has_code:
             return b""
         return self.codes.get(row.code_hash) or self.source.code(row.code_hash) or b""
 
     def changes(self, recipients: Iterable[Recipient]) -> dict[Recipient, EntryChange]:
-        """What the epoch has changed about the own entries of these recipients, in their order."""
+        """Return what the epoch has changed about the own entries of these recipients, in their order."""
         rows = filter(None, map(self._rows.get, recipients))
         found = {row.recipient: EntryChange.of(row) for row in rows}
         return {
@@ -126,30 +126,32 @@ class ShardReader:
     # --- what the lanes ask
 
     def key_of(self, address: Address) -> ShardKey:
-        """The key under which the recipient of a payment to `address` is found in this shard."""
+        """Return the key under which the recipient of a payment to `address` is found in this shard."""
         row = self.row(address.recipient)
         if self.is_resident(row) or self.is_reference(row):
             return row.shard_key
         return address.shard_key if not row.exists or self.is_vacant(row) else row.shard_key
 
     def contract(self, recipient: Recipient) -> Entry | None:
-        """A contract that lives here, or a reference to it. None if this shard doesn't know of one."""
+        """Return a contract that lives here, or a forwarding pointer to it. None if this shard doesn't know of
+        one."""
         row = self.row(recipient)
         is_here = row.has_code and self.is_resident(row)
         return row if is_here or self.is_reference(row) else None
 
     def is_portable(self, contract: Entry) -> bool:
-        """Whether a contract's code runs in the shard of its caller."""
+        """Return whether a contract's code runs in the shard of its caller."""
         return contract.spread is Spread.STORAGE or is_portable(self.code(contract))
 
     def is_delegated(self, row: Entry) -> bool:
-        """Whether the code of an own entry is a delegation (EIP-7702)."""
+        """Return whether the code of an own entry is a delegation (EIP-7702)."""
         return delegate_of(self.code(row)) is not None
 
     # --- what other shards ask
 
     def lend(self, address: Address, slots: Iterable[Slot], *, with_code: bool) -> EntryCopy:
-        """A copy of what this shard has of an account, for a transaction in another shard that has locked it."""
+        """Return a copy of what this shard has of an account, for a transaction in another shard that has locked
+        it."""
         recipient, shard_key = address
         row = self.row(recipient)
         is_named = row.exists and row.shard_key == shard_key and self.owns(shard_key)
@@ -163,13 +165,15 @@ class ShardReader:
         return EntryCopy(recipient, b"", is_reference=True)
 
     def _lent_code(self, row: Entry, wanted: bool) -> bytes:
-        """Code is only sent if it is wanted. A delegation is short, and the borrower can't know it yet."""
+        """Return the code to send with a copy: only if `wanted`, or if it is a delegation, which is short and
+        which the borrower can't know about yet.
+        """
         code = self.code(row)
         return code if wanted or delegate_of(code) is not None else b""
 
 
 def as_lent(row: Entry) -> Account:
-    """An account with a storage root that says whether it has any storage now."""
+    """Return `row` as an account whose storage root is non-empty if the epoch has given it storage."""
     account = row.to_account()
     if account.storage_root == EMPTY_TRIE_ROOT and any(row.storage.values()):
         return account._replace(storage_root=UNSEALED_ROOT)

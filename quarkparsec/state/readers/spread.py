@@ -1,4 +1,5 @@
-"""Finds the slots of a spread contract in other accounts, its parts (`spreading`). A reference to it suffices."""
+"""Finds the slots of a spread contract in other accounts, its partitions (`spreading`). A forwarding pointer to it
+suffices."""
 
 from __future__ import annotations
 
@@ -24,14 +25,14 @@ class SpreadReader:
         self._below: Final = below
         self._entries: Final = below.entries
         self._referred: Final[set[Recipient]] = set()
-        """The spread contracts whose references the running transaction has found."""
+        """The spread contracts whose forwarding pointers the running transaction has found."""
 
     def begin(self) -> None:
         self.spread_slots.clear()
         self._referred.clear()
 
     def holder(self, recipient: Recipient, slot: Slot) -> Entry:
-        """The account's own entry, or a part. Raises KeysNeeded."""
+        """Return the account's own entry, or a partition. Raises KeysNeeded."""
         entry = self._entries.get(recipient)
         if entry is None and recipient not in self._referred:
             reference = self._below.reference(recipient)
@@ -46,5 +47,5 @@ class SpreadReader:
         return self._entries.get(part) or self._below.find(part, slot)
 
     def used_parts(self) -> set[bytes]:
-        """The accounts in which the running transaction has used slots of spread contracts."""
+        """Return the accounts in which the running transaction has used slots of spread contracts."""
         return {key[:RECIPIENT_BYTES] for key in self.spread_slots}

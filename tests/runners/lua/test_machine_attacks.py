@@ -16,7 +16,7 @@ from quarkparsec.limits import SPARE_RUNTIME_BYTES_MAX
 from quarkparsec.runners.lua.machine import Runtime
 from quarkparsec.runners.lua.prices import PRICES
 from quarkparsec.runners.lua.script import _SCRIPTS, Translation, Translator, translate
-from quarkparsec.runners.lua.spares import Spares
+from quarkparsec.runners.lua.spares import RuntimePool
 from quarkparsec.types import Hash32
 from tests.runners.lua.small_world import GAS, SmallHost, SmallWorld, evaluate, outcome
 
@@ -287,13 +287,13 @@ def test_the_host_never_copies_one_string_many_times(body: str, reason: str) -> 
 def grown(monkeypatch: pytest.MonkeyPatch) -> list[int]:
     """What the runtimes had allocated at the end of each call."""
     sizes: list[int] = []
-    give_back = Spares.give_back
+    give_back = RuntimePool.give_back
 
-    def record(spares: Spares[Runtime], runtime: Runtime) -> None:
+    def record(spares: RuntimePool[Runtime], runtime: Runtime) -> None:
         sizes.append(runtime.bytes_used)
         give_back(spares, runtime)
 
-    monkeypatch.setattr(Spares, "give_back", record)
+    monkeypatch.setattr(RuntimePool, "give_back", record)
     return sizes
 
 
@@ -315,7 +315,7 @@ def test_a_full_blocks_gas_buys_little_memory(body: str, grown: list[int]) -> No
 
 
 def test_a_runtime_that_has_grown_is_dropped() -> None:
-    spares = Spares(Runtime)
+    spares = RuntimePool(Runtime)
     runtime = spares.take()
     spares.give_back(runtime)
     assert spares.take() is runtime

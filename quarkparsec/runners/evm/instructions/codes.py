@@ -26,6 +26,6 @@ def extcodehash(frame: Frame) -> None:
 
 
 def code_hash(world: World, recipient: Recipient) -> int:
-    """The hash of an account's code. Zero if the account doesn't exist or is empty (EIP-1052)."""
+    """Return the hash of an account's code. Zero if the account doesn't exist or is empty (EIP-1052)."""
     visible = b"" if world.journal.is_dead(recipient) else visible_code_hash(world, recipient)
     return int.from_bytes(visible, "big")

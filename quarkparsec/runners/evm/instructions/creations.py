@@ -50,7 +50,8 @@ def create2(frame: Frame) -> None:
 
 
 def has_collision(world: World, recipient: Recipient) -> bool:
-    """Whether the address is already taken (EIP-684, EIP-7610). Its home knows every contract that was created there.
+    """Return whether the address is already taken (EIP-684, EIP-7610). Its home knows every contract that was created
+    there.
 
     If the coinbase is paid at its home, a contract can only be created at its address under its home key.
     """
@@ -139,7 +140,7 @@ def _deploy(frame: Frame) -> VMError | None:
 
 
 def _is_deployable(frame: Frame) -> bool:
-    """Whether the machine of the returned code has run the init code, too."""
+    """Return whether the machine of the returned code has run the init code, too."""
     machine = machine_of(frame.output)
     return machine is not None and machine is machine_of(frame.code)
 

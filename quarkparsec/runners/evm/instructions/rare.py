@@ -14,7 +14,7 @@ _SIGN: Final = 2**255
 
 
 def _signed(word: int) -> int:
-    """A word, read as two's complement."""
+    """Return a word, read as two's complement."""
     return (word ^ _SIGN) - _SIGN
 
 

@@ -75,7 +75,7 @@ def credit(frame: Frame, account: Recipient, slot: Slot, amount: int) -> None:
     frame.consume_gas(SET_GAS + COLD_SLOT_GAS * is_cold)
     if world.block.credits_by_sender:
         is_used = not (is_cold or account + slot in journal.row_credits)
-        is_now = is_used or journal.accounts.share_home(account, world.origin)
+        is_now = is_used or journal.accounts.have_same_home_shard(account, world.origin)
     else:
         is_now = journal.accounts.has_word(account, slot)
     if is_now:
@@ -99,14 +99,14 @@ def tstore(frame: Frame) -> None:
 
 
 def _store_gas(original: int, current: int, value: int) -> int:
-    """The price of a store to a warm slot. It is only high for the slot's first change in a transaction."""
+    """Return the price of a store to a warm slot. It is only high for the slot's first change in a transaction."""
     if value == current or original != current:
         return WARM_SLOT_GAS
     return RESET_GAS if original else SET_GAS
 
 
 def _store_refund(original: int, current: int, value: int) -> int:
-    """The refund for a change from `current` to `value`. A negative one takes back an earlier refund."""
+    """Return the refund for a change from `current` to `value`. A negative one takes back an earlier refund."""
     refund = 0
     if original:
         refund -= 0 if current else CLEAR_REFUND

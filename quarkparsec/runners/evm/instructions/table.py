@@ -135,7 +135,7 @@ def _table(defined: Mapping[int, _Definition]) -> tuple[Instruction, ...]:
 
 
 def instructions_with(features: Features) -> tuple[Instruction, ...]:
-    """The 256 instructions of a fork."""
+    """Return the 256 instructions of a fork."""
     return ALL if features.has_clz else _WITHOUT_CLZ
 
 

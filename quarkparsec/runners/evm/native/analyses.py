@@ -18,7 +18,7 @@ ANALYSES_MAX: Final = 512
 
 
 def address_of(code: bytes) -> int:
-    """Where the bytes are, as long as they live."""
+    """Return where the bytes are, as long as they live."""
     return ctypes.c_void_p.from_buffer(ctypes.c_char_p(code)).value or 0
 
 
@@ -48,7 +48,7 @@ class Analyses:
         return len(self._in_use) > ANALYSES_MAX or self._has_long_code
 
     def of_contract(self, code: bytes) -> Analysis:
-        """The analysis of a code that may run again. It lives until `release`."""
+        """Return the analysis of a code that may run again. It lives until `release`."""
         analysis = self._in_use.get(code)
         if analysis is None:
             analysis = self._cached.get(code)
@@ -62,7 +62,7 @@ class Analyses:
         return analysis
 
     def fresh(self, code: bytes) -> Analysis:
-        """An analysis that isn't kept here. That is right for init code, of which each creation can bring another."""
+        """Analyse `code` without caching the result. That suits init code, which can differ for each creation."""
         marks = bytearray(len(code) // 8 + 1)
         code_address = address_of(code)
         marks_address = ctypes.addressof(ctypes.c_char.from_buffer(marks))
@@ -70,6 +70,6 @@ class Analyses:
         return Analysis(code_address, marks_address, code, marks)
 
     def release(self) -> None:
-        """The host has forgotten all codes, and no frame is running."""
+        """Unpin all analyses. The host must have dropped all codes, and no frame may be running."""
         self._in_use.clear()
         self._has_long_code = False

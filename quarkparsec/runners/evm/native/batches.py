@@ -1,4 +1,5 @@
-"""A host that can also run many calls in a row, without a word to the journal in between. It is in the subset.
+"""A host that also runs many calls in a row, without updating the journal in between. It is written in the kernel
+subset.
 
 Such a call has no value, and its sender isn't charged yet (`runners.batch`). So the host *gives up* a call that
 asks for more than words, codes and precompiled contracts: it undoes that call, and the batch ends before it.
@@ -56,13 +57,13 @@ class BatchHost(Host):
     _calls: Buffer = sized(CALLS_BYTES_MAX + 2**8)
     _position: int
     _base: int
-    """The outermost frame of the present call."""
-    _tells_accesses: bool
+    """The outermost frame of the current call."""
+    _reports_accesses: bool
 
     @entry
-    def begin_batch(self, calls: Bytes, tells_accesses: bool) -> int:
+    def begin_batch(self, calls: Bytes, reports_accesses: bool) -> int:
         """Take `Call`s, and run them until there is a request. END says that the results are complete."""
-        self._calls.size, self._position, self._tells_accesses = 0, 0, tells_accesses
+        self._calls.size, self._position, self._reports_accesses = 0, 0, reports_accesses
         self._calls.add(calls)
         self.results.begin_list()
         self._begin_call()
@@ -70,12 +71,12 @@ class BatchHost(Host):
 
     @entry
     def resume_batch(self) -> int:
-        """Take the answer to the last request, and go on."""
+        """Take the answer to the last request, and continue."""
         return self._run_batch(self._take_answer())
 
     @entry
     def give_up(self) -> int:
-        """Undo the present call, and end the batch."""
+        """Undo the current call, and end the batch."""
         self.events.undo(Registers(self.arena[self._base :]), self.table)
         return END
 
@@ -85,7 +86,7 @@ class BatchHost(Host):
             if request in (READ_WORD, READ_CODE, COMPUTE, CHECK_TIME):
                 return request
             has_ended = request == END and self.status in (at.HALTED, at.REVERTED, at.OUT_OF_GAS)
-            if not (has_ended and self.events.can_summarize(self.table, self._tells_accesses)):
+            if not (has_ended and self.events.can_summarize(self.table, self._reports_accesses)):
                 return self.give_up()
             self._report()
             if self._position == self._calls.size:
@@ -121,4 +122,4 @@ class BatchHost(Host):
         self._pack_error()
         results.pack_number(self._frame().gas if has_output else 0)
         results.pack(self.arena[at.RETURNED :][: Mailbox(self.arena).returned_bytes * has_output])
-        self.events.summarize(results, self.table, self._tells_accesses)
+        self.events.summarize(results, self.table, self._reports_accesses)

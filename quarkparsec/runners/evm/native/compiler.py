@@ -14,20 +14,20 @@ from quarkparsec.runners.evm.instructions.table import ALL, instructions_with
 from quarkparsec.runners.evm.native import routines
 from quarkparsec.runners.evm.native.interpreter import MachineCode
 from quarkparsec.runners.evm.native.machine import Machine
-from quarkparsec.runners.evm.native.opcodes import IN_PLACE, MEANINGS
+from quarkparsec.runners.evm.native.opcodes import EMITTERS, IN_PLACE
 from quarkparsec.versions import RELEASE
 
 
 def target() -> str:
-    """Everything but source on which the machine code may depend: compiler, system, processor, release, prices and
-    limits."""
+    """Return everything but source on which the machine code may depend: compiler, system, processor, release, prices
+    and limits."""
     prices = [instruction[1:] for instruction in ALL]
     numbers = {name: value for name, value in vars(limits).items() if isinstance(value, int)}
     return repr((llvm.target(), RELEASE, prices, numbers))
 
 
 def compile_machine() -> bytes:
-    """The machine as an object file. This takes about a second. Raises RuntimeError if LLVM fails."""
+    """Return the machine as an object file. This takes about a second. Raises RuntimeError if LLVM fails."""
     for table in map(instructions_with, FEATURES.values()):
         differing = {n for n in range(256) if table[n][1:] != ALL[n][1:]}
         invariant(differing <= {op.CLZ}, "one machine fits all forks", opcodes=differing)
@@ -44,4 +44,4 @@ def load(compiled: bytes) -> MachineCode:
 
 def _write(module: Any) -> None:
     routines.analyse(module)
-    Machine(module).write(ALL, MEANINGS, IN_PLACE)
+    Machine(module).write(ALL, EMITTERS, IN_PLACE)

@@ -1,4 +1,4 @@
-"""What the host has done since it has last told the journal. It is in the subset.
+"""The host's event log: its changes since the last flush to the journal. It is written in the kernel subset.
 
 The events are the host's undo log, too. An event that is undone stays, because locks must cover what a failed frame
 has tried.
@@ -111,8 +111,9 @@ class Events(Record):
         out.pack_number(self.failed_frames)
         self.reset()
 
-    def can_summarize(self, table: Table, tells_accesses: bool) -> bool:
-        """Whether a summary says all that the journal would make of a whole transaction's events.
+    def can_summarize(self, table: Table, reports_accesses: bool) -> bool:
+        """Return whether `summarize` captures every effect that a whole transaction's events would have on the
+        journal.
 
         A payment of nothing may delete an account. So may a zero in place of a zero, where accesses matter.
         """
@@ -121,12 +122,12 @@ class Events(Record):
             row = table.rows[event.row]
             is_store = event.kind in (STORED, TRIED_TO_STORE)
             if event.kind == TOUCHED or (
-                tells_accesses and is_store and row.word == row.original == _ZERO
+                reports_accesses and is_store and row.word == row.original == _ZERO
             ):
                 return False
         return True
 
-    def summarize(self, out: Buffer, table: Table, tells_accesses: bool) -> None:
+    def summarize(self, out: Buffer, table: Table, reports_accesses: bool) -> None:
         """Write five values about a whole transaction: its refund, logs and callees, a map of the words that it has
         changed, and the keys that it has accessed, if those are wanted."""
         out.pack_number(self.refund)
@@ -142,7 +143,7 @@ class Events(Record):
                 count += 1
         out.close_map(start, count)
         start, count = out.open_value(), 0
-        for index in range(self.count if tells_accesses else 0):
+        for index in range(self.count if reports_accesses else 0):
             event = self._events[index]
             row = table.rows[event.row]
             if event.kind in (WARMED, TRIED_TO_ACCESS):

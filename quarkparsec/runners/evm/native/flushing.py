@@ -1,7 +1,7 @@
 """Keeps the host's table and the journal in step.
 
-The journal remains the only truth between transactions. The table has copies of its words and codes. Two rules keep
-them alike:
+The journal is the only source of truth between transactions. The table has copies of its words and codes. Two rules
+keep them alike:
 
 1. The host's events are *flushed* into the journal before Python changes that, and when the outermost frame ends.
 2. The table is emptied if the journal has another `version` than after the last flush.
@@ -42,7 +42,7 @@ class Flusher:
         self._flushed: Final = host.events.flushed
 
     def apply(self, world: World) -> None:
-        """Tell the journal the host's last flush (`Events.flushed`)."""
+        """Apply the host's last flush (`Events.flushed`) to the journal."""
         journal, flushed, self.version = world.journal, self._flushed, None
         segments, tried, callees, failed_frames = _decode(flushed.data[: flushed.size])
         for depth, warmed, changes, logs, refund in reversed(segments):

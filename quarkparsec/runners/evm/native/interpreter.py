@@ -30,7 +30,7 @@ from quarkparsec.runners.evm.native import layout as at
 from quarkparsec.runners.evm.native.analyses import Analyses
 from quarkparsec.runners.evm.native.batches import BatchHost
 from quarkparsec.runners.evm.native.flushing import Flusher
-from quarkparsec.runners.evm.native.host import END, LASTS, PAY, READ_WORD
+from quarkparsec.runners.evm.native.host import CACHEABLE, END, PAY, READ_WORD
 from quarkparsec.runners.evm.native.layout import (
     BOX,
     FRAMES,
@@ -108,7 +108,7 @@ class NativeInterpreter:
             self._idle.append(runner)
 
     def run_batch(
-        self, world: World, calls: Sequence[BatchCall], read_word: ReadWord, tells_accesses: bool
+        self, world: World, calls: Sequence[BatchCall], read_word: ReadWord, reports_accesses: bool
     ) -> tuple[list[BatchResult], object]:
         """Run calls in a row, up to one that the host gives up (`batches`). The journal doesn't change.
 
@@ -116,7 +116,7 @@ class NativeInterpreter:
         """
         runner = self._take()
         try:
-            return runner.run_batch(world, calls, read_word, tells_accesses)
+            return runner.run_batch(world, calls, read_word, reports_accesses)
         finally:
             runner.release(0)
             self._idle.append(runner)
@@ -163,7 +163,7 @@ class _HostRunner:
         self._run(frame, at.FRAMES, self._host.begin)
 
     def run_batch(
-        self, world: World, calls: Sequence[BatchCall], read_word: ReadWord, tells_accesses: bool
+        self, world: World, calls: Sequence[BatchCall], read_word: ReadWord, reports_accesses: bool
     ) -> tuple[list[BatchResult], object]:
         """See `NativeInterpreter.run_batch`."""
         host, arena, numbers, parts = self._host, self._arena, self._numbers, list[bytes]()
@@ -178,13 +178,13 @@ class _HostRunner:
                 ),
                 data,
             )
-        request, resume = host.begin_batch(b"".join(parts), tells_accesses), host.resume_batch
+        request, resume = host.begin_batch(b"".join(parts), reports_accesses), host.resume_batch
         try:
             while request != END:
                 if request != READ_WORD:
                     self._requests.answers[request](world)
                 elif (word := read_word(*_read_slot(arena))) is not None:
-                    arena[_RESULT], numbers[_ANSWER] = word.to_bytes(WORD), LASTS
+                    arena[_RESULT], numbers[_ANSWER] = word.to_bytes(WORD), CACHEABLE
                 else:
                     break
                 request = resume()
@@ -220,7 +220,7 @@ class _HostRunner:
             self._analyses.release()
 
     def _describe(self, block: BlockContext, *, is_watched: bool) -> None:
-        """Tell the machine about a block, and have the table emptied."""
+        """Write `block`'s fields to the mailbox, and mark the table as outdated."""
         box, self._block, self._flusher.version = self._box, None, None
         box.has_clz = FEATURES[block.fork].has_clz
         box.precompiles[:] = bytes(len(box.precompiles))
@@ -240,7 +240,7 @@ class _HostRunner:
             block.base_fee.to_bytes(WORD),
         )
         box.blob_base_fee[:] = block.blob_base_fee.to_bytes(WORD)
-        self._host.leaves_calls = is_watched or block.precompiles is not None
+        self._host.delegates_calls = is_watched or block.precompiles is not None
         self._block, self._is_watched = block, is_watched
 
     def _run(self, frame: Frame, start: int, begin: Callable[[], int]) -> None:
@@ -319,7 +319,9 @@ class _HostRunner:
         raise _FAULTS[status]
 
     def _abandon(self, frame: Frame) -> None:
-        """A run that lacks something is charged what all its frames have used, and locks what they have."""
+        """Wind up a run that has raised KeysNeeded: flush its accesses, which must be locked, and set `frame.gas`
+        to the gas left in all its frames.
+        """
         self._host.flush()
         self._flusher.apply(frame.state)
         registers = self._requests.running_frame()
@@ -329,12 +331,12 @@ class _HostRunner:
             frame.gas += registers.gas
 
 
-# The memory of a host. Before and behind its arena (`layout`) are pages that nothing may touch, so a mistake of the
-# machine ends the process instead of changing its other memory.
-
-
 def guarded_host() -> BatchHost:
-    """Reserve the memory. Raises OSError if the system refuses the addresses."""
+    """Allocate a host. Raises OSError if the system refuses the memory.
+
+    Its arena (`layout`) lies between inaccessible guard pages, so a bug in the machine ends the process instead of
+    corrupting other memory.
+    """
     host = new_instance(BatchHost)
     for guard in (host.guard_before, host.guard_behind):
         start, size = ctypes.c_void_p(address_of(guard)), ctypes.c_size_t(len(guard))
@@ -344,10 +346,12 @@ def guarded_host() -> BatchHost:
 
 
 def shrink(host: BatchHost) -> None:
-    """Give the system back what a transaction with deep calls, a large memory or large logs has touched."""
+    """Return to the operating system the pages that deep calls, a large memory or large logs have touched in
+    `host`.
+    """
     mapped, events = cast("mmap.mmap", host.memory.obj), host.events
     buffers = events.logs, events.flushed, host.results
-    parts = host.arena[RETURNED:FRAMES], host.arena[FRAMES:], *[one.data for one in buffers]
+    parts = host.arena[RETURNED:FRAMES], host.arena[FRAMES:], *[offset.data for offset in buffers]
     for part in parts:
         start = address_of(part) - address_of(host.memory)
         first, last = (

@@ -31,7 +31,7 @@ class Mailbox(Record):
     frame: int
     """The running frame."""
     resume: int
-    """How the running frame goes on."""
+    """How the running frame continues."""
     returned_bytes: int
     callee: int
     wanted_gas: int
@@ -144,9 +144,9 @@ BASE_MAX: Final = ARENA_BYTES - MEMORY_BYTES_MAX - 3 * FRAME_BYTES
 """A later frame might not have room for its memory, so it is left to the plain interpreter. No block can pay for
 one."""
 
-# --- how the running frame goes on
+# --- how the running frame continues
 
-GO_ON, PUSH_RESULT, COPY_CODE, BEGIN, CALL_FAILED, CALL_SUCCEEDED = range(6)
+CONTINUE, PUSH_RESULT, COPY_CODE, BEGIN, CALL_FAILED, CALL_SUCCEEDED = range(6)
 
 # --- why the machine has returned. A number below 256 is an opcode for the host
 

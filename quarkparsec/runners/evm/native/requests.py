@@ -23,7 +23,7 @@ from quarkparsec.runners.evm.native import host as requests
 from quarkparsec.runners.evm.native import layout as at
 from quarkparsec.runners.evm.native.analyses import Analyses
 from quarkparsec.runners.evm.native.flushing import Flusher
-from quarkparsec.runners.evm.native.host import HAS_ORIGINAL, LASTS, Host
+from quarkparsec.runners.evm.native.host import CACHEABLE, HAS_ORIGINAL, Host
 from quarkparsec.runners.evm.native.layout import BOX, FRAME, PADDING, WORD, Mailbox, Registers
 from quarkparsec.runners.evm.native.table import ROWS_MAX
 from quarkparsec.runners.evm.world import World
@@ -68,7 +68,7 @@ class Requests:
             requests.MAKE_CALL: self._make_call,
             requests.RUN_INSTRUCTION: self._run_instruction,
             requests.ROLL_BACK: self._roll_back,
-            requests.MAKE_ROOM: self._make_room,
+            requests.FREE_CAPACITY: self._free_capacity,
         }
         """By request. An answer may raise what the plain interpreter's instruction would."""
 
@@ -81,7 +81,7 @@ class Requests:
         journal, (recipient, slot) = world.journal, _read_slot(self._arena)
         self._arena[_RESULT] = journal.storage(recipient, slot).to_bytes(WORD)
         is_noted = journal.notes_all_spread_slots and journal.contracts.spread_slots
-        self._numbers[_ANSWER] = 0 if is_noted else LASTS
+        self._numbers[_ANSWER] = 0 if is_noted else CACHEABLE
         if journal.originals:
             self._box.original[:] = journal.original_storage(recipient, slot).to_bytes(WORD)
             self._numbers[_ANSWER] |= HAS_ORIGINAL
@@ -101,10 +101,10 @@ class Requests:
         _CODE.pack_into(self._arena, BOX.code, address, marks, len(code))
         if not code:
             prints = recipient == calls.CONSOLE and block.console is not None
-            kind = requests.UNUSUAL_CODE if prints else requests.PASSING_CODE
+            kind = requests.UNUSUAL_CODE if prints else requests.UNCACHEABLE_CODE
         elif code[0] != RESERVED_BYTE:
             # Under the contract rule, the code depends on the transaction's shard key.
-            kind = requests.LASTING_CODE if block.any_key else requests.PASSING_CODE
+            kind = requests.CACHEABLE_CODE if block.any_key else requests.UNCACHEABLE_CODE
         elif not world.rules.delegates or (delegate := delegate_of(code)) is None:
             kind = requests.OTHER_MACHINE
         elif block.permissions.sender_roles or not block.permissions.may_send(recipient):
@@ -166,11 +166,11 @@ class Requests:
             self._set_return_data(output)
 
     def _roll_back(self, world: World) -> None:
-        """Undo what the journal has heard of a frame that has failed."""
+        """Undo the changes of a failed frame that were already flushed to the journal."""
         world.rollback(self._flusher.checkpoints[self._numbers[_ANSWER]])
         self._flusher.catch_up(world)
 
-    def _make_room(self, _: World) -> None:
+    def _free_capacity(self, _: World) -> None:
         if self._host.table.count > ROWS_MAX // 2:
             self._host.forget(True)
 
@@ -196,7 +196,7 @@ class Requests:
                 has_failed = world.run_call(callee, precompile, pays=pays) is not None
             frame.gas += callee.gas
         finally:
-            self._take_back(frame)
+            self._sync_from(frame)
         self._set_return_data(callee.output)
         self._box.resume = at.CALL_FAILED if has_failed else at.CALL_SUCCEEDED
 
@@ -208,7 +208,7 @@ class Requests:
         try:
             execute(frame)
         finally:
-            self._take_back(frame)
+            self._sync_from(frame)
         frame.registers.has_balance = 0
         self._set_return_data(frame.return_data)
         self._arena[_RESULT], self._box.resume = frame.stack[0].to_bytes(WORD), at.PUSH_RESULT
@@ -218,7 +218,7 @@ class Requests:
             world, self._message(self._box.frame), self._arena, self.running_frame()
         )
 
-    def _take_back(self, frame: _HostedFrame) -> None:
+    def _sync_from(self, frame: _HostedFrame) -> None:
         frame.registers.gas = frame.gas
         self._flusher.catch_up(frame.state)
 

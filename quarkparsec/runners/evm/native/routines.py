@@ -36,7 +36,7 @@ def remainder(module: Any) -> Function:
 
 
 def _long_division(f: Function, a: Value, b: Value) -> tuple[Value, Value]:
-    """The low word of the quotient, and the remainder, for a ≥ b > 0. LLVM itself would go bit by bit.
+    """Return the low word of the quotient, and the remainder, for a ≥ b > 0. LLVM itself would go bit by bit.
 
     This is Knuth's algorithm D. Both numbers are shifted until the divisor's top bit is set. Then a digit that is
     estimated from the top digits is never too small, and at most 2 too large.
@@ -92,7 +92,9 @@ def analyse(module: Any) -> Function:
         eight = at().equals(end).choose(last, code + (at() << 3))
         for n in range(8):
             mask = (masks + 256 * 8 * n + (eight + n).load(8).to(64) * 8).load()
-            data.set((data() & 1 << n).equals(0).choose(data() | mask, data(), is_erratic=True))
+            data.set(
+                (data() & 1 << n).equals(0).choose(data() | mask, data(), is_unpredictable=True)
+            )
         (marks + at()).store(data().to(8))
         data.set(data() >> 8)
         at.set(at() + 1)

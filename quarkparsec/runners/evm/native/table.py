@@ -71,7 +71,7 @@ class Table(Record):
         self._first, self.count = self._first + self.count, 0
 
     def find(self, kind: int, key: Bytes) -> int:
-        """The index of a key's row. A new one has no value, and belongs to no transaction."""
+        """Return the index of a key's row. A new one has no value, and belongs to no transaction."""
         bucket = self.bucket_of(kind, key)
         last = max(self._buckets[bucket] - self._first - 1, -1)
         index = last

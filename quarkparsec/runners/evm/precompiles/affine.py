@@ -16,7 +16,7 @@ Point = tuple[mpz, ...]
 
 
 def add(first: Point, second: Point, p: mpz) -> Point:
-    """The sum of two points over Fp."""
+    """Return the sum of two points over Fp."""
     (x1, y1), (x2, y2) = first, second
     if not y1 or not y2:
         return first if y1 else second
@@ -31,7 +31,7 @@ def add(first: Point, second: Point, p: mpz) -> Point:
 
 
 def add_over_fp2(first: Point, second: Point, p: mpz) -> Point:
-    """The sum of two points over Fp²."""
+    """Return the sum of two points over Fp²."""
     (x1, x1_i, y1, y1_i), (x2, x2_i, y2, y2_i) = first, second
     if not any(first) or not any(second):
         return first if any(first) else second

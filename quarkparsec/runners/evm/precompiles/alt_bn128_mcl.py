@@ -36,8 +36,8 @@ _DECIMAL: Final = 10
 _G1_BYTES: Final = 64
 _G2_BYTES: Final = 128
 _INFINITY: Final = bytes(_G1_BYTES)
-_PAIRS_ALONE: Final = 16
-"""More pairs take over 5 ms, so other threads may run meanwhile."""
+_PAIRS_WITH_GIL_MAX: Final = 16
+"""The most pairs that are computed while holding the GIL. More take over 5 ms."""
 
 _Scalar = c_uint64 * 4
 _G1 = c_uint64 * 12
@@ -48,7 +48,7 @@ _Product = c_uint64 * 48
 def _function(
     name: str, result: Any, *arguments: Any, kind: Any = PYFUNCTYPE
 ) -> Callable[..., Any]:
-    """A function of mcl, which keeps the interpreter lock unless `kind` is CFUNCTYPE.
+    """Return a function of mcl, which keeps the GIL unless `kind` is CFUNCTYPE.
 
     Most calls take microseconds, and a thread that releases the lock may wait 5 ms to get it back. A PyDLL on the
     same handle won't do: Python 3.13.10 to 3.13.12 and 3.14.1 to 3.14.3 ignore its `handle`.
@@ -65,7 +65,7 @@ _read_scalar: Final = _function("mclBnFr_setLittleEndianMod", c_int, c_void_p, c
 _multiply: Final = _function("mclBnG1_mul", None, c_void_p, c_void_p, c_void_p)
 _PAIR_ARGUMENTS: Final = (c_void_p, c_void_p, c_void_p, c_size_t)
 _pair: Final = _function("mclBn_millerLoopVec", None, *_PAIR_ARGUMENTS)
-_pair_aside: Final = _function("mclBn_millerLoopVec", None, *_PAIR_ARGUMENTS, kind=CFUNCTYPE)
+_pair_without_gil: Final = _function("mclBn_millerLoopVec", None, *_PAIR_ARGUMENTS, kind=CFUNCTYPE)
 _finish: Final = _function("mclBn_finalExp", None, c_void_p, c_void_p)
 _is_one: Final = _function("mclBnGT_isOne", c_int, c_void_p)
 _start: Final = _function("mclBn_init", c_int, c_int, c_int)
@@ -79,7 +79,7 @@ _read_g1(_GENERATOR, b"1 1 2", 5, _DECIMAL)
 
 
 def multiply(point: bytes, scalar: bytes) -> bytes:
-    """A point of G1 times a big-endian number of 32 bytes."""
+    """Return a point of G1 times a big-endian number of 32 bytes."""
     product, factor = _decode_g1(point), _Scalar()
     _read_scalar(factor, scalar[::-1], 32)
     _multiply(product, product, factor)
@@ -87,11 +87,11 @@ def multiply(point: bytes, scalar: bytes) -> bytes:
 
 
 def is_product_one(firsts: Sequence[bytes], seconds: Sequence[bytes]) -> bool:
-    """Whether the product of the pairings is one. Raises InvalidInput unless all `seconds` are in G2."""
+    """Return whether the product of the pairings is one. Raises InvalidInput unless all `seconds` are in G2."""
     count, product = len(firsts), _Product()
     in_g1 = (_G1 * count)(*map(_decode_g1, firsts))
     in_g2 = (_G2 * count)(*map(_decode_g2, seconds))
-    (_pair if count <= _PAIRS_ALONE else _pair_aside)(product, in_g1, in_g2, count)
+    (_pair if count <= _PAIRS_WITH_GIL_MAX else _pair_without_gil)(product, in_g1, in_g2, count)
     _finish(product, product)
     return bool(_is_one(product))
 
@@ -106,7 +106,8 @@ def _decode_g1(data: bytes) -> Any:
 
 
 def _decode_g2(data: bytes) -> Any:
-    """The imaginary parts come first, so reversing the bytes of an Fp² element also puts its parts in mcl's order."""
+    """Return the imaginary parts come first, so reversing the bytes of an Fp² element also puts its parts in mcl's
+    order."""
     point = _G2()
     if _read_g2(point, data[63::-1] + data[:63:-1], _G2_BYTES, _AFFINE):
         raise InvalidInput("malformed point")

@@ -14,13 +14,13 @@ from quarkparsec.errors import InvalidInput
 
 
 def multiply(point: bytes, scalar: bytes) -> bytes:
-    """A point of G1 times a big-endian number."""
+    """Return a point of G1 times a big-endian number."""
     factor = int.from_bytes(scalar, "big") % curve.curve_order
     return _encode_g1(curve.multiply(_decode_g1(point), factor))
 
 
 def is_product_one(firsts: Sequence[bytes], seconds: Sequence[bytes]) -> bool:
-    """Whether the product of the pairings is one. Raises InvalidInput unless all `seconds` are in G2."""
+    """Return whether the product of the pairings is one. Raises InvalidInput unless all `seconds` are in G2."""
     points = [_decode_g2(second) for second in seconds]
     product = curve.FQ12.one()
     for first, second in zip(firsts, points, strict=True):

@@ -20,13 +20,13 @@ if _library.failure:
     from eth._utils.blake2.compression import blake2b_compress
 
     def compress(data: bytes) -> bytes:
-        """The new state for a valid input."""
+        """Return the new state for a valid input."""
         rounds, words = int.from_bytes(data[:4], "big"), unpack("<26Q", data[4:212])
         return bytes(blake2b_compress(rounds, words[:8], words[8:24], words[24:], bool(data[212])))
 
 
 def gas(data: CallData) -> int:
-    """The price: one gas for each round. The first four bytes are the number of rounds."""
+    """Return the price: one gas for each round. The first four bytes are the number of rounds."""
     return int.from_bytes(data[:4], "big") if len(data) == _INPUT_BYTES else 0
 
 

@@ -105,7 +105,7 @@ def g2_add(data: CallData) -> bytes:
     if len(data) != 2 * _G2_BYTES:
         raise InvalidInput(_WRONG_LENGTH)
     total = affine.add_over_fp2(_over_fp2(data[:_G2_BYTES]), _over_fp2(data[_G2_BYTES:]), _P)
-    return b"".join([each.to_bytes(_ELEMENT_BYTES) for each in total])
+    return b"".join([coordinate.to_bytes(_ELEMENT_BYTES) for coordinate in total])
 
 
 def g1_msm(data: CallData) -> bytes:
@@ -184,9 +184,9 @@ def _over_fp2(data: bytes) -> affine.Point:
 
 
 def _native(data: CallData, count: int) -> bytes:
-    """The bytes of `count` field elements, without their padding. Raises InvalidInput."""
+    """Return the bytes of `count` field elements, without their padding. Raises InvalidInput."""
     elements = map(_element, _split(data, _ELEMENT_BYTES, exactly=count))
-    return b"".join([each.to_bytes(_NATIVE_BYTES) for each in elements])
+    return b"".join([element.to_bytes(_NATIVE_BYTES) for element in elements])
 
 
 def _g1(data: bytes) -> G1Point:

@@ -57,7 +57,7 @@ def _scalar(data: bytes) -> Scalar:
 
 
 def _point(data: bytes) -> G1Point:
-    """A compressed point of the subgroup. Raises InvalidInput."""
+    """Return a compressed point of the subgroup. Raises InvalidInput."""
     try:
         return G1Point.from_compressed_bytes(data)
     except ValueError as error:

@@ -22,24 +22,24 @@ _OSAKA_GAS_MIN: Final = 500
 
 _LONG: Final = 256 * 256
 """If exponent × modulus (in bytes) is larger than this, a call takes over 3 ms, and other threads run meanwhile. That
-isn't worth it for shorter calls, because a thread that releases the interpreter lock may wait 5 ms to get it back."""
+isn't worth it for shorter calls, because a thread that releases the GIL may wait 5 ms to get it back."""
 
 
 def gas(data: CallData) -> int:
-    """The price before Osaka (EIP-2565)."""
+    """Return the price before Osaka (EIP-2565)."""
     words, iterations = _work(data, iterations_per_byte=8)
     return max(_GAS_MIN, words * words * iterations // 3)
 
 
 def osaka_gas(data: CallData) -> int:
-    """The price since Osaka (EIP-7883)."""
+    """Return the price since Osaka (EIP-7883)."""
     words, iterations = _work(data, iterations_per_byte=16)
     complexity = 16 if words <= 4 else 2 * words * words
     return max(_OSAKA_GAS_MIN, complexity * iterations)
 
 
 def _work(data: CallData, iterations_per_byte: int) -> tuple[int, int]:
-    """How many words of 8 bytes are multiplied, and how often. Only the exponent's first 32 bytes are read."""
+    """Return how many words of 8 bytes are multiplied, and how often. Only the exponent's first 32 bytes are read."""
     base_size, exponent_size, modulus_size = _sizes(data)
     head = _number(data, _HEADER_BYTES + base_size, min(exponent_size, 32))
     iterations = max(head.bit_length() - 1, 0) + iterations_per_byte * max(exponent_size - 32, 0)
@@ -71,6 +71,6 @@ def _sizes(data: CallData) -> tuple[int, int, int]:
 
 
 def _number(data: CallData, start: int, size: int) -> int:
-    """The number in `size` bytes from `start`. Past the end of the input, there are zeros."""
+    """Return the number in `size` bytes from `start`. Past the end of the input, there are zeros."""
     part = data[start : start + size]
     return int.from_bytes(part, "big") << 8 * (size - len(part))

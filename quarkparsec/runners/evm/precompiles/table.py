@@ -69,7 +69,7 @@ ALL: Final[Mapping[Recipient, Precompile]] = {
 
 
 def precompiles_with(features: Features) -> Mapping[Recipient, Precompile]:
-    """The precompiled contracts of a fork."""
+    """Return the precompiled contracts of a fork."""
     found = {at: ALL[at] for at in sorted(features.precompiles)}
     if features.has_dearer_modexp:
         found[_at(0x05)] = Precompile(modexp.osaka_gas, modexp.run)

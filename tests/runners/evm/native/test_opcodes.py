@@ -102,7 +102,7 @@ def test_a_mistake_in_the_machine_is_found(mistake, monkeypatch):
     from quarkparsec.runners.evm.native import compiler
 
     plant, programs = IN_THE_MACHINE[mistake]
-    monkeypatch.setattr(compiler, "MEANINGS", compiler.MEANINGS | plant)
+    monkeypatch.setattr(compiler, "EMITTERS", compiler.EMITTERS | plant)
     with running_in(interpreter_with(compiler.load(compiler.compile_machine())).run):
         expect_a_difference(*programs)
 
