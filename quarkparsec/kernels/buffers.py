@@ -137,7 +137,7 @@ class Buffer(Record):
         put_number(self.take(size), number)
 
     def since(self, start: int) -> memoryview:
-        """Return what was added from `start` on."""
+        """Return the bytes that were added from position `start` on."""
         return self.data[start : self.size]
 
     # --- RLP

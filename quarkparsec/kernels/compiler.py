@@ -296,9 +296,9 @@ class _Translation(Expressions):
                 self.fail_if(memory.size < callee.SIZE, IndexError, node)
                 return memory._replace(kind=callee)
             case [first, second] if callee in (min, max):
-                one, other = self.number(first), self.number(second)
-                is_better = other.signed("<" if callee is min else ">", one)
-                return self.plain(is_better.choose(other, one))
+                left, right = self.number(first), self.number(second)
+                is_better = right.signed("<" if callee is min else ">", left)
+                return self.plain(is_better.choose(right, left))
             case [first, second] if callee is hash_into:
                 digest = self.converted(self.term(first), memoryview, node)
                 data = self.converted(self.term(second), Bytes, node)

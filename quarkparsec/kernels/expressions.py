@@ -70,10 +70,12 @@ class Local:
 
 
 class Expressions(Function):
-    """A function that is being written, as far as its expressions go."""
+    """The part of a function's translation that handles expressions."""
 
     def __init__(self, module: Any, name: str, source: Any, count: int, number: int) -> None:
-        """`source` is the Python function, `count` its machine code's parameters, and `number` its module's."""
+        """Start translating the Python function `source`. `count` is the number of parameters of its machine code,
+        and `number` is the index of its module.
+        """
         super().__init__(module, name, (64, 64, 64), *[64] * count)
         self.source: Final = source
         self.locals: Final[dict[str, Local]] = {}
@@ -161,8 +163,11 @@ class Expressions(Function):
     # --- memory
 
     def place(self, node: ast.Attribute | ast.Subscript) -> tuple[Term, int, bool]:
-        """Find a field, an item or a slice. Returns its term, with an address in place of a number; that number's
-        bits, or else 0; and whether it may be assigned to."""
+        """Locate a field, an item or a slice.
+
+        Returns three things: its term, which for a number holds the number's address; that number's width in bits,
+        or else 0; and whether it may be assigned to.
+        """
         owner = self.term(node.value)
         if isinstance(node, ast.Attribute):
             field = owner.kind.FIELDS.get(node.attr) if is_record(owner.kind) else None
@@ -187,7 +192,7 @@ class Expressions(Function):
         return Term(field.kind, record.value + field.offset, size)
 
     def load(self, place: Term, bits: int, _: bool) -> Term:
-        """Return the value at a `place`."""
+        """Load the value at a location that `place` has returned."""
         if not bits:
             return place
         number = place.value.load(bits).to(64)
@@ -265,8 +270,9 @@ class Expressions(Function):
         return result()
 
     def _boolean(self, node: ast.expr) -> Value:
-        """Return an operand of `and` or `or` whose result is a value. For any other type, Python would give the
-        operand."""
+        """Write an operand of an `and` or `or` whose result is used as a value. It must be a bool: for any other
+        type, Python would return the operand itself.
+        """
         return self.converted(self.term(node), bool, node).value.differs(0)
 
     def _choose(self, node: ast.IfExp) -> Term:

@@ -16,7 +16,9 @@ _ROUNDS: Final = 24
 
 
 def write(module: Any) -> Function:
-    """(address, size) → Keccak-256 as a word. FIPS 202 has the steps; Ethereum's padding begins with 1, not 6."""
+    """Write the function (address, size) → Keccak-256 as a word. FIPS 202 has the steps; Ethereum's padding begins
+    with 1, not 6.
+    """
     f = Function(module, "keccak", 256, 64, 64)
     start, size = f.arguments
     constants, last, rest = f.table([*_round_constants()]), f.scratch(_RATE), size % _RATE
@@ -56,7 +58,7 @@ def _round_constants() -> Iterator[int]:
 
 
 def _round(lanes: list[Value], constant: Value) -> list[Value]:
-    """Theta, rho with pi, chi, and iota."""
+    """Apply one round of Keccak-f to `lanes`: theta, rho with pi, chi, and iota."""
     columns = [reduce(xor, lanes[x::5]) for x in range(5)]
     parities = [columns[x - 1] ^ _rotated(columns[(x + 1) % 5], 1) for x in range(5)]
     lanes = [lane ^ parities[n % 5] for n, lane in enumerate(lanes)]

@@ -31,7 +31,7 @@ class Library:
         self._loader.finalize_object()
 
     def address(self, name: str) -> int:
-        """Return where a function is. Raises OSError if the library lacks it."""
+        """Return the address of the function `name`. Raises OSError if the library has no such symbol."""
         if not (address := self._loader.get_function_address(name)):
             raise OSError(f"symbol {name} not found in the machine code")
         return int(address)

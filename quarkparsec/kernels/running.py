@@ -38,7 +38,7 @@ class MachineCode(Protocol):
     """Loaded machine code."""
 
     def address(self, name: str) -> int:
-        """Return where a function is."""
+        """Return the address of the function `name`."""
 
 
 class _Linked(NamedTuple):
@@ -52,7 +52,9 @@ _idle: Final = defaultdict[type[Record], list[Any]](list)
 
 
 def use_machine_code(kernels: Sequence[type[Record]], library: MachineCode | None) -> None:
-    """Run new instances of `kernels` in `library`, which was compiled from just these; with None, as Python."""
+    """Make new instances of `kernels` run in `library`, which was compiled from exactly these kernels. With None,
+    they run as Python.
+    """
     names = [module.__name__ for module in modules_of(kernels)]
     for kernel in kernels:
         _idle.pop(kernel, None)
@@ -82,7 +84,7 @@ def new_instance(kernel: type[_Kernel], room: int = 0) -> _Kernel:
     return instance
 
 
-class _Loan(Generic[_Kernel]):
+class _Checkout(Generic[_Kernel]):
     """An instance that one thread uses."""
 
     __slots__ = ("_instance", "_returned_to")
@@ -98,18 +100,18 @@ class _Loan(Generic[_Kernel]):
         self._returned_to.append(self._instance)
 
 
-def borrowed(kernel: type[_Kernel], room: int = 0) -> _Loan[_Kernel]:
+def borrowed(kernel: type[_Kernel], room: int = 0) -> _Checkout[_Kernel]:
     """Return a context that lends an instance of `kernel` exclusively. Its last field has at least `room` bytes.
 
     The instance has what its last batch has left, so a kernel's first entry resets what it needs.
     """
     if room > POOLED_CAPACITY_BYTES:
-        return _Loan(new_instance(kernel, room), [])
+        return _Checkout(new_instance(kernel, room), [])
     idle = _idle[kernel]
     try:
-        return _Loan(idle.pop(), idle)
+        return _Checkout(idle.pop(), idle)
     except IndexError:
-        return _Loan(new_instance(kernel, POOLED_CAPACITY_BYTES), idle)
+        return _Checkout(new_instance(kernel, POOLED_CAPACITY_BYTES), idle)
 
 
 def unpacked(buffer: Buffer) -> list[Any]:
@@ -168,7 +170,7 @@ def constants_of(modules: Iterable[ModuleType]) -> str:
 
 
 def fault_number(fault: type[Exception], module_number: int, line: int) -> int:
-    """Return how machine code reports an exception, and where it has happened."""
+    """Encode an exception's type, module and line as the number that machine code returns for it."""
     return (module_number << 32 | line) << 8 | 1 + FAULTS.index(fault)
 
 

@@ -120,7 +120,7 @@ class Record:
     """Whether entries keep the GIL. Getting it back can take longer than a short entry."""
 
     def __init__(self, memory: memoryview) -> None:
-        """See the beginning of `memory` as this record. Raises IndexError if it is too short."""
+        """Interpret the start of `memory` as this record. Raises IndexError if `memory` is too short."""
         if len(memory) < self.SIZE:
             raise IndexError(f"a {type(self).__name__} needs {self.SIZE} bytes, not {len(memory)}")
         self.memory: Final = memory
@@ -178,7 +178,7 @@ class Foreign:
         self._sizes: Final = argument_sizes
 
     def link(self, address: int) -> None:
-        """Say where the function is. Its machine code must outlive the record."""
+        """Set the function's `address`. Its machine code must outlive the record."""
         self._address[0] = address
 
     def __call__(self, *arguments: int | memoryview) -> int:
@@ -194,7 +194,7 @@ class Foreign:
 
 
 def address_of(memory: memoryview) -> int:
-    """Return where writable bytes are in the process."""
+    """Return the address of the writable `memory` in this process."""
     return ctypes.addressof(ctypes.c_char.from_buffer(memory))
 
 

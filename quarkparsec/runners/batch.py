@@ -87,12 +87,12 @@ class Batches:
         self._special: Final = special_targets(block)
         self._checks_senders: Final = bool(permissions.senders or permissions.denied_senders)
         self._codes: Final[dict[Recipient, bytes]] = {}
-        """The codes of the ordinary contracts. One that outlasts a transaction never changes."""
+        """The codes of the ordinary contracts. A contract that outlasts a transaction never changes its code."""
         self._aborts: Final = BatchAborts()
         self._checked: Final[list[_Checked]] = []
         self._calls: Final[list[BatchCall]] = []
         self._senders: Final[dict[Recipient, tuple[int, int]]] = {}
-        """For the senders in the batch: the next nonce, and the money that is left in the worst case."""
+        """For each sender in the batch: its next nonce, and its balance if all its transactions use all their gas."""
         self._gas_left = 0
 
     def begin(self, gas_left: int) -> None:

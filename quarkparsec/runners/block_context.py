@@ -24,11 +24,12 @@ from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import Gas, Hash32, Recipient, Wei
 
 STUB: Final = bytes.fromhex("600080fd")
-"""What contracts see of code that they can't call (runners/evm/contract_rule.py): PUSH1 0, DUP1, REVERT."""
+"""The code that contracts see in place of code that they can't call (runners/evm/contract_rule.py): PUSH1 0, DUP1,
+REVERT."""
 STUB_HASH: Final = keccak(STUB)
 
 BLOB_BASE_FEE_MIN: Final = Wei(1)
-"""The price in EIP-4844 if no block ever had a blob. Ours never have."""
+"""The blob base fee of EIP-4844 on a chain without blobs, such as this one."""
 
 
 class BlockContext(NamedTuple):
@@ -55,7 +56,8 @@ class BlockContext(NamedTuple):
     """Contracts without state, which run under any key."""
     blob_base_fee: Wei = BLOB_BASE_FEE_MIN
     precompiles: Mapping[Recipient, Recipient] | None = None
-    """Where the precompiled contracts are, and where they usually are. None if a call hasn't moved any."""
+    """For each precompiled contract, its address in this call → its usual address. None unless overrides have moved
+    any."""
 
     cluster_gas_limit: Gas = Gas(0)
     """The gas limit of all shards together; 0 before data format 6, when contracts saw only that of one

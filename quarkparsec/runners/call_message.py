@@ -38,9 +38,9 @@ class CallMessage(NamedTuple):
     frame_key: ShardKey = ShardKey(0)
     """The shard key of all frames, once a gateway has found it: the target's, or the creator's home key."""
     client: str = ""
-    """The IP address that it came from. Calls of different clients take turns."""
+    """The client's IP address. Calls of different clients are scheduled in turn."""
     overrides: Overrides = NO_OVERRIDES
-    """What it assumes about accounts and its block."""
+    """The call's overrides of accounts and of its block."""
 
     def with_fee_cap(self, base_fee: Wei) -> CallMessage:
         """If the call only names a priority fee, give it the cap that geth chooses for such a transaction."""

@@ -1,4 +1,4 @@
-"""What a machine that runs contracts may ask of the world, for one running call.
+"""The host interface: what a machine that runs contracts may do during one call.
 
 A machine is chosen by the first bytes of a contract's code. It sees nothing but its host: so fees, refunds, receipts,
 borrowed entries and calls between contracts of different machines are the same for all machines.
@@ -24,10 +24,10 @@ class CallReturn(NamedTuple):
 
 
 class Host(Protocol):
-    """The world of one running call."""
+    """The environment of one running call."""
 
     gas: int
-    """What is left."""
+    """The remaining gas."""
     output: bytes
     """What the call returns or reverts with. The machine sets it."""
 
@@ -48,7 +48,7 @@ class Host(Protocol):
 
     @property
     def value(self) -> int:
-        """What came with the call, in wei."""
+        """The wei that were sent with the call."""
 
     @property
     def origin(self) -> Recipient:
@@ -62,7 +62,8 @@ class Host(Protocol):
 
     @property
     def translations(self) -> dict[bytes, Any]:
-        """Where machines keep what they have made of codes, until the transaction ends. A failure undoes nothing."""
+        """A cache for what machines derive from codes. It lasts until the transaction ends, and survives failed
+        frames."""
 
     def consume_gas(self, amount: int) -> None:
         """Pay `amount`."""

@@ -38,9 +38,9 @@ class Done(Struct, frozen=True, gc=False):
     error: str | None
     """Why the outermost frame failed, as geth words it, or None."""
     abandoned_gas: Gas = Gas(0)
-    """Only in the replay of an old block: what its entry says (`trial`)."""
+    """The abandoned gas that the block's entry records; only set in the replay of an old block (`trial`)."""
     row_credits: tuple[RowCredit, ...] = ()
-    """What it adds to rows when the block ends."""
+    """The credits that the transaction adds to rows when the block ends."""
     callees: tuple[Recipient, ...] = ()
     """The accounts that contracts have called, created or left their money to, in ascending order."""
 
@@ -57,7 +57,7 @@ class Failed(NamedTuple):
     """The outcome of a transaction that this block can't include."""
 
     reason: str
-    """As geth words it."""
+    """The error message, in geth's words."""
     is_final: bool
     """Whether no other block can include it either, unless the state changes."""
 
@@ -72,7 +72,7 @@ ReadWord = Callable[[Recipient, Slot], int | None]
 
 
 class BatchResult(Struct, frozen=True, gc=False, array_like=True):
-    """What the interpreter says about a call in a batch."""
+    """The interpreter's result for one call in a batch."""
 
     error: str | None
     gas_left: int

@@ -58,7 +58,7 @@ def may_delegate(journal: Journal, block: BlockContext, account: Recipient) -> b
 def may_create(
     journal: Journal, block: BlockContext, origin: Recipient, factory: Recipient
 ) -> bool:
-    """Return whether a contract may create another one in a transaction of `origin`. Raises KeysNeeded."""
+    """Return whether `factory` may create a contract in a transaction of `origin`. Raises KeysNeeded."""
     return block.permissions.may_create(origin, factory, partial(_has_role, journal))
 
 
@@ -99,7 +99,8 @@ def make_admin(journal: Journal, contract: Recipient, account: Recipient) -> Non
 
 
 def refill_reserve(journal: Journal, block: BlockContext, to: Recipient, data: bytes) -> None:
-    """Before a mint by one of `role_admins`, fill the reserve up if the rules allow that. Raises KeysNeeded.
+    """Refill the minter's reserve before a mint by one of `role_admins`, if the rules allow that. Raises
+    KeysNeeded.
 
     Other calls don't refill it, so that the admin can first take a thief's roles away.
     """

@@ -25,10 +25,10 @@ OutOfTime = Callable[[], bool]
 
 
 class Trial(NamedTuple):
-    """One run of a transaction."""
+    """The parameters of one run of a transaction."""
 
     abandoned_gas: Gas = Gas(0)
-    """What the entry of an old block says."""
+    """The abandoned gas that the entry of an old block records."""
     out_of_time: OutOfTime | None = None
     """The time limit of a trace. In a block, only gas limits the run."""
     hashed: dict[int, bytes] | None = None

@@ -106,7 +106,7 @@ class Account(NamedTuple):
 
 
 def _scalar(size: int) -> bytes:
-    """Return a pattern for the RLP of a number of at most so many bytes."""
+    """Return a regular expression for the RLP of a number of at most `size` bytes."""
     longer = (rb"\x%02x[^\0].{%d}" % (0x80 + length, length - 1) for length in range(size, 1, -1))
     return rb"(?:[\x01-\x80]|%b|\x81[\x80-\xff])" % b"|".join(longer)
 

@@ -54,7 +54,7 @@ def has_changed(copy: EntryCopy, entry: Entry, slot: Slot) -> bool:
     """
     if slot:
         return entry.storage.get(slot) != entry.loaded.get(slot)
-    return (entry.to_account() if entry.exists else None) != _seen(copy.account)
+    return (entry.to_account() if entry.exists else None) != _visible_account(copy.account)
 
 
 def returned_copy(copy: EntryCopy, entry: Entry, code_of: CodeOf) -> EntryCopy | None:
@@ -69,26 +69,26 @@ def returned_copy(copy: EntryCopy, entry: Entry, code_of: CodeOf) -> EntryCopy |
         return EntryCopy(recipient, reference.encode(), code=code_of(entry))
     changed = [(slot, word) for slot, word in entry.storage.items() if word != entry.loaded[slot]]
     now = entry.to_account() if entry.exists else None
-    if now == _seen(copy.account):
+    if now == _visible_account(copy.account):
         account = copy.account
         if not changed:
             return None
     else:
-        if now and (came := account_of(copy)):  # blocks have this root, which nobody reads
-            now = now._replace(storage_root=came.storage_root)
+        if now and (lent := account_of(copy)):  # blocks have this root, which nobody reads
+            now = now._replace(storage_root=lent.storage_root)
         account = now.encode() if now else b""
-    is_recoded = entry.before is None or entry.before.code_hash != entry.code_hash
+    has_new_code = entry.before is None or entry.before.code_hash != entry.code_hash
     slots = tuple([(slot, scalar_bytes(word)) for slot, word in sorted(changed)])
-    return EntryCopy(recipient, account, False, slots, code_of(entry) if is_recoded else b"")
+    return EntryCopy(recipient, account, False, slots, code_of(entry) if has_new_code else b"")
 
 
 def facts_of(copy: EntryCopy) -> Facts:
     """Return what a run can learn from a copy. Raises InvalidInput."""
-    return Facts(copy.recipient, _seen(copy.account), copy.is_reference, copy.slots)
+    return Facts(copy.recipient, _visible_account(copy.account), copy.is_reference, copy.slots)
 
 
 @lru_cache(1_024)
-def _seen(encoded: bytes) -> Account | None:
+def _visible_account(encoded: bytes) -> Account | None:
     """Decode an account, with its storage root reduced as `Facts.account` describes."""
     if not encoded:
         return None

@@ -258,7 +258,8 @@ class Journal:
         self.dirty.add(recipient)
 
     def overwrite(self, entry: Entry, account: Account | None, words: Mapping[Slot, int]) -> None:
-        """Give an entry the fields of an account, and these words in loaded slots. None deletes it.
+        """Give `entry` the fields of `account`, and `words` in its loaded slots. If `account` is None, delete the
+        entry.
 
         That belongs to no transaction, so no rollback undoes it.
         """
@@ -506,7 +507,9 @@ class Journal:
             self.accessed.add(key)
 
     def record_accesses(self) -> dict[bytes, None]:
-        """From now to the next transaction, collect each key whose warmth is asked for, warm or cold, in order."""
+        """Return a dict that collects, in order, each key whose warmth is queried until the next transaction
+        begins.
+        """
         self._warmth_queries = {}
         return self._warmth_queries
 

@@ -69,7 +69,9 @@ def earlier_nodes(
     then: StateHead,
     recipient: Recipient | None,
 ) -> WriteBatch:
-    """Return the nodes that bring the tries of a later state back: the account trie, and at most one storage trie."""
+    """Return the nodes that turn the tries of `start` into those of the earlier state `then`: for the account
+    trie, and for `recipient`'s storage unless that is None.
+    """
     _, values = _forget_changes(reader, then.epoch, start.epoch)
     found = _rewind_accounts(reader, nodes, start.root, then, values)
     if recipient is None:
@@ -150,7 +152,7 @@ def _rewind_storage(
 
 
 def _node_reader(reader: Reader, prefix: bytes) -> Read:
-    """Reads the nodes of one trie by path."""
+    """Return a function that reads, by path, the nodes of the trie under `prefix`."""
     return lambda path: reader.get(prefix + path)
 
 

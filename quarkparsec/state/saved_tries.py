@@ -157,7 +157,7 @@ class SavedNodes(NodeCache):
 
 
 def saved_roots(reader: Reader, first: Epoch) -> Iterator[StateHead]:
-    """Yield the saved tries of an epoch and all later ones, in order."""
+    """Yield the epoch and root of each saved trie from epoch `first` on, in order."""
     for key, root in reader.scan(SAVED_ROOT + encode_epoch(first), prefix_stop(SAVED_ROOT)):
         yield StateHead(decode_epoch(key[len(SAVED_ROOT) :]), Hash32(root))
 

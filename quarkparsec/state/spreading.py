@@ -5,7 +5,7 @@ are accounts without code:
 
     prefix   the first 19 bytes of keccak256("spread" ‖ contract)
     number   the last byte of keccak256(contract ‖ slot)
-    part     prefix ‖ number
+    address  prefix ‖ number
 
 The last byte of an address decides its home shard, so partition n lives in shard n mod shard count, and locks, loans,
 proofs and splits treat it like any other account. The prefix is a hash: nobody can have a partition's private key, or

@@ -83,7 +83,7 @@ def read_first_kept(reader: Reader) -> Epoch:
 
 
 def read_finalized(reader: Reader) -> Epoch | None:
-    """Return a block that the members have certified; None if no master has named one."""
+    """Return the number of a block that the members have certified; None if no master has reported any."""
     encoded = reader.get(FINALIZED_KEY)
     return None if encoded is None else decode_epoch(encoded)
 

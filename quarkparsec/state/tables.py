@@ -48,7 +48,8 @@ OLDEST_KEY: Final = b"m:oldest"
 KEPT_KEY: Final = b"m:kept"
 """The first block that is kept, 8 bytes; missing if all are. Earlier blocks and their diffs are being deleted."""
 FINALIZED_KEY: Final = b"m:finalized"
-"""On a chain with members: what they had certified at the shard's last block, 8 bytes. That state stays."""
+"""On a chain with members: the latest certified block as of the shard's last block, 8 bytes. Its state isn't
+pruned."""
 
 PLACE_KEY: Final = b"m:shard"
 """Which shard the database belongs to."""
@@ -99,13 +100,13 @@ def storage_node_prefix(recipient: Recipient) -> bytes:
 
 
 def diff_keys(flat_keys: Iterable[bytes], epoch: Epoch) -> list[bytes]:
-    """Return the keys of an epoch's diffs for these flat keys."""
+    """Return the keys of `epoch`'s diffs for `flat_keys`."""
     suffix = encode_epoch(epoch)
     return [DIFF + flat_key + suffix for flat_key in flat_keys]
 
 
 def diff_range(flat_key: bytes, epoch: Epoch) -> tuple[bytes, bytes]:
-    """Start and stop of one key's diffs, from `epoch` on."""
+    """Return the start and stop of the range of `flat_key`'s diffs, from `epoch` on."""
     prefix = DIFF + flat_key
     return prefix + encode_epoch(epoch), prefix + b"\xff" * (EPOCH_BYTES + 1)
 

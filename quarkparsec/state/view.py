@@ -44,7 +44,7 @@ class ShardView(StateSource, Protocol):
         """Which shard it is."""
 
     def code(self, code_hash: Hash32) -> bytes:
-        """Return the code of one of its accounts."""
+        """Return the code with `code_hash`, which an account of this shard must have."""
 
 
 class AmendedReader(ABC):
@@ -118,8 +118,9 @@ class StateView:
         return decode_word(self._value(storage_key(recipient, slot)))
 
     def own_words(self, holders: bytes) -> dict[Slot, bytes]:
-        """Return the storage of the own accounts whose recipients begin with these bytes. Raises Rejected if it is
-        large."""
+        """Return the storage of this shard's own accounts whose recipients have the prefix `holders`. Raises
+        Rejected if it is too large.
+        """
         if holders in self._joined:
             raise _not_joined(holders)
         prefix = STORAGE + holders

@@ -3,8 +3,8 @@
 An account lives in one place: a contract under the shard key that it got at its creation, a user at home. A shard may
 also have entries of others, which are *foreign*:
 
-- A *forwarding pointer* says where a contract lives, and what its code is. The home of a contract's address has one,
-so
+- A *forwarding pointer* (`reference` in names) says where a contract lives, and what its code is. The home of a
+contract's address has one, so
   whoever looks for the contract finds it, and nobody can create another one there. Code never changes, so any shard
   with a forwarding pointer can run it. A shard that borrows a contract's code keeps one, too
   (`WorkingState.end_leg`).

@@ -58,7 +58,7 @@ class WordTable:
     def __init__(
         self, shard: ShardReader, stale: StaleCopies, recent: Mapping[bytes, int]
     ) -> None:
-        """`recent`: the best guesses for words of other shards."""
+        """Create an empty table over `shard`. `recent` has the best guesses for words of other shards."""
         self.shard: Final = shard
         self.stale: Final = stale
         self._recent: Final = recent
@@ -72,13 +72,13 @@ class WordTable:
         self.contracts: Final[dict[bytes, Entry | None]] = {}
         """Code hash, key and spread of the accounts with code; None for the others."""
         self.at_hand: Final[set[bytes]] = set()
-        """The contracts whose code this shard can run without a loan."""
+        """The contracts whose code this shard has locally, and so can run without a loan."""
         self.codes: Final[dict[Hash32, bytes]] = {EMPTY_HASH: b""}
         self.wanted_codes: Final[set[Recipient]] = set()
         self.read: Final[set[bytes]] = set()
         """The keys that the running call has read, apart from those that the interpreter had cached."""
         self.predicted: Final[dict[object, dict[int, bytes]]] = {}
-        """What predictions have computed for several calls alike."""
+        """The memoized values that predictions share between similar calls."""
         self.entries: Final[dict[Recipient, Entry]] = {}
         self.named: Final[dict[Recipient, ShardKey]] = {}
         self.spread_slots: Final[dict[bytes, Recipient]] = {}
@@ -210,7 +210,9 @@ class WordJournal(Journal):
         return self.entries.get(recipient) or self.table.find(recipient)
 
     def add_balance(self, recipient: Recipient, amount: int) -> None:
-        """A refund doesn't count as reading the sender's balance. A wrong promise may make a balance overflow."""
+        """Add to a balance without recording a read, so that a refund doesn't count as reading the sender's
+        balance. The sum wraps, because a wrong promise may make it overflow.
+        """
         self.set_balance(recipient, (self._written(recipient).balance + amount) & WORD_MAX)
 
     def storage(self, recipient: Recipient, slot: Slot) -> int:

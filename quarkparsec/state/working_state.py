@@ -76,7 +76,7 @@ class WorkingState:
             self._spread_in_leg.update(self.spread.spread_slots.values())
 
     def end_leg(self, borrowed: Sequence[EntryCopy], *, refers_to_all: bool = False) -> None:
-        """End a leg that has borrowed these copies. Their codes stay in this shard.
+        """End an execution leg that has used the `borrowed` copies. Their codes stay in this shard.
 
         If a code can run anywhere, its contract gets a forwarding pointer, too. So the next leg needn't borrow it. A
         spread contract gets one if its storage was used, because then every replay has its code. With

@@ -38,16 +38,16 @@ def pair_hash(key: bytes, value: bytes) -> int:
 def sum_of_leaves(root: Hash32, nodes: Iterable[tuple[bytes, bytes]]) -> int | None:
     """Return the sum of `pair_hash` over a trie with keys of 32 bytes; None unless these are exactly its nodes, by
     path."""
-    due = {} if root == EMPTY_TRIE_ROOT else {b"": hash_reference(root)}
+    expected = {} if root == EMPTY_TRIE_ROOT else {b"": hash_reference(root)}
     total = 0
     try:
         for path, encoded in nodes:
-            if due.pop(path, None) != b"\xa0" + keccak(encoded):
+            if expected.pop(path, None) != b"\xa0" + keccak(encoded):
                 return None
-            total += _long_leaf(path, encoded) or _visit(path, encoded, due)
+            total += _long_leaf(path, encoded) or _visit(path, encoded, expected)
     except InvalidInput:
         return None
-    return None if due else total
+    return None if expected else total
 
 
 def _long_leaf(path: bytes, encoded: bytes) -> int:
@@ -67,7 +67,7 @@ def _long_leaf(path: bytes, encoded: bytes) -> int:
     )
 
 
-def _visit(path: bytes, encoded: bytes, due: dict[bytes, Reference]) -> int:
+def _visit(path: bytes, encoded: bytes, expected: dict[bytes, Reference]) -> int:
     """Note the children of a node as due. Returns the hashes of the leaves in the node itself."""
     node = decode(encoded)
     if isinstance(node, Leaf):
@@ -77,9 +77,9 @@ def _visit(path: bytes, encoded: bytes, due: dict[bytes, Reference]) -> int:
         zip(_NIBBLES, node, strict=False) if isinstance(node, list) else [(node.path, node.child)]
     ):
         if is_hash_reference(child):
-            due[path + step] = child
+            expected[path + step] = child
         elif child != EMPTY:
-            total += _visit(path + step, child, due)
+            total += _visit(path + step, child, expected)
     return total
 
 

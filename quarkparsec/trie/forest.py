@@ -41,7 +41,7 @@ DELTA: Final = 0
 """The first byte of a delta (`writing.old_branch`). A whole node is a list, which never begins so."""
 
 WHOLE_ONE_IN: Final = 4
-"""One in so many old branches is whole although a delta would do, which keeps chains of deltas short."""
+"""One in this many old branches is saved whole although a delta would do, which keeps chains of deltas short."""
 
 _NODES_MAX: Final = 2**18
 _KEY_BYTES: Final = 32
@@ -89,7 +89,7 @@ class Change(Record):
     value: int
     value_size: int
     reached: int
-    """The node up to which it has come."""
+    """The index of the deepest node that the change has reached."""
 
 
 class Forest(Record):
@@ -149,7 +149,8 @@ class Forest(Record):
 
     @entry
     def bring(self, encodings: Bytes, origins: Bytes) -> int:
-        """Take the wanted nodes. Returns the number of those that are wanted next, or `~index` of a wrong one.
+        """Supply the wanted nodes. Returns how many nodes are wanted next, or `~index` of a node whose hash is
+        wrong.
 
         `origins` has a byte for each node: 1 if it was read from the store, so that its hash must be checked.
         """
@@ -374,7 +375,9 @@ class Forest(Record):
         forms.append(old)
 
     def _add_delta(self, node: Node, old: Bytes, new: Bytes, new_name: Bytes) -> bool:
-        """Put on the stack what leads from a new branch to the old one. Returns whether that saves half."""
+        """Push the delta that turns the branch `new` back into `old`. Returns whether it is at most half the size
+        of `old`.
+        """
         stack, start = self._stack, self._stack.size
         if not (_is_branch(old, 0) and _is_branch(new, 0)):
             return False

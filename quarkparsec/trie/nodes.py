@@ -249,8 +249,9 @@ class NodeSource:
         self._cache: Final = cache
 
     def load(self, reference: Reference, path: bytes) -> Node:
-        """Return the node that a parent refers to, at its path. Raises Corrupt if the store has another one or
-        none."""
+        """Load the node that `reference` names, which is at `path`. Raises Corrupt if the stored node is missing
+        or has another hash.
+        """
         if not is_hash_reference(reference):
             return decode_stored(reference, path)
         encoded = self._cache.get(reference)

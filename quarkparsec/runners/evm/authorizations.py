@@ -47,7 +47,7 @@ def _apply(world: World, authorization: Authorization) -> None:
         return
     journal.make_warm(authority)
     entry = journal.entry(authority)
-    if not _is_meant(journal, entry, named_key):
+    if not _is_authorized_account(journal, entry, named_key):
         return
     if entry.has_code and delegate_of(journal.code(authority)) is None:
         return
@@ -60,8 +60,10 @@ def _apply(world: World, authorization: Authorization) -> None:
     journal.set_nonce(authority, entry.nonce + 1)
 
 
-def _is_meant(journal: Journal, entry: Entry, named_key: ShardKey | None) -> bool:
-    """Return whether the account that the transaction sees is the one that the authorization is for."""
+def _is_authorized_account(journal: Journal, entry: Entry, named_key: ShardKey | None) -> bool:
+    """Return whether `entry`, the account that the transaction sees, is the account that an authorization with
+    `named_key` is for.
+    """
     if named_key is not None:
         return entry.exists and entry.shard_key == named_key
     key = entry.shard_key if entry.exists else journal.key_of_new(entry.recipient)

@@ -72,7 +72,7 @@ def call(
 
 
 class Trial(NamedTuple):
-    """A call that has been undone, and what it would have left behind."""
+    """The result and the effects of a call that was run and then undone."""
 
     result: CallResult
     effects: Effects
@@ -154,7 +154,7 @@ def call_each(
 def prepare(
     journal: Journal, call: CallMessage, block: BlockContext, bought: int | None = None
 ) -> tuple[BlockContext, GasTerms]:
-    """Return the block that the call sees, and what it pays. Raises Rejected if it can't start.
+    """Return the block that `call` sees, and its gas terms. Raises Rejected if the call can't start.
 
     The sender must afford `bought` gas, by default the call's limit.
     """
@@ -192,7 +192,7 @@ def call_and_keep(
 
 
 def available(journal: Journal, call: CallMessage) -> int:
-    """Return what the sender can spend, in wei."""
+    """Return the wei that `call`'s sender can spend."""
     sender = journal.entry(call.sender)
     return sender.balance if is_named_account(sender, call.key) else 0
 
@@ -209,7 +209,7 @@ def check_fees(call: CallMessage, block: BlockContext) -> None:
 
 
 def _terms(call: CallMessage, block: BlockContext) -> GasTerms:
-    """Return what the call pays. Raises Rejected if no transaction could be like it."""
+    """Return the gas terms of `call`. Raises Rejected if it couldn't be a valid transaction."""
     if call.authorizations:
         check_type(call.unsigned(), block.fork)
         if call.to is None:

@@ -44,7 +44,8 @@ from quarkparsec.state.journal import Journal
 from quarkparsec.types import RECIPIENT_BYTES, SLOT_BYTES, Gas, Wei
 
 SAMPLES_MAX: Final = 12
-"""Further runs with plenty, which show what depends on the exact limit. They miss a fair coin once in 4,096 times."""
+"""Further runs with plenty of gas, which show what depends on the exact limit. They miss an effect that has even odds
+once in 4,096 times."""
 STEP_GAS: Final = 2_501
 """A word that changes with every such step records the gas. With coarser steps, it may count work that is due."""
 PURCHASES_MAX: Final = 3
@@ -175,7 +176,7 @@ class _Estimator:
         return Gas(self._bought)
 
     def _samples(self, plenty: Trial, *, may_run: bool) -> Iterator[Trial]:
-        """Yield successful runs with other plentiful limits; unless `may_run`, only those that are known.
+        """Yield successful runs with other plentiful limits. Without `may_run`, yield only cached runs.
 
         No limit lies below the highest, which may be only just enough. They buy the least gas that any
         transaction does, which shows the effects that depend on the sender's exact balance.
@@ -210,7 +211,7 @@ class _Estimator:
         return trial
 
     def _try(self, gas_limit: int, bought: int) -> Trial | None:
-        """Run the call, unless that run is known. Returns None if the limit is below the intrinsic gas."""
+        """Run the call, or return the cached run. Returns None if `gas_limit` is below the intrinsic gas."""
         if (key := self._key(gas_limit, bought)) not in self._trials:
             limited = self._wanted._replace(gas_limit=Gas(gas_limit))
             with suppress(GasTooLow):
@@ -254,6 +255,7 @@ def estimate_gas(
 
 
 def _guess(spent: int) -> int:
+    """Return a likely upper bound: the gas `spent`, plus a call's stipend and the 64th that a call can't forward."""
     return (spent + CALL_STIPEND_GAS) * 64 // 63
 
 
@@ -300,6 +302,7 @@ def _highest(journal: Journal, wanted: CallMessage, block: BlockContext, gas_cap
 
 
 def _is_plain(journal: Journal, wanted: CallMessage) -> bool:
+    """Return whether `wanted` is a payment without data to an account without code."""
     return wanted.to is not None and not wanted.data and not journal.has_code(wanted.to)
 
 
@@ -347,6 +350,9 @@ def _work(trial: Trial) -> int:
 
 
 def _works_as_much(trial: Trial, samples: Sequence[Trial]) -> bool:
+    """Return whether `trial`'s number of effects, gas and failed frames are no worse than the variation among
+    `samples` allows.
+    """
     counts = [len(sample.effects) for sample in samples]
     return (
         min(counts) <= len(trial.effects) <= max(counts)

@@ -32,7 +32,9 @@ RULES: Final[dict[Fork, Rules]] = {
 def use_interpreter(
     run_frame: Callable[[Frame], None], run_batch: Callable[..., Any] | None = None
 ) -> None:
-    """Run all code of this process with this interpreter from now on. At first, it is the plain one."""
+    """Make this process execute all frames with `run_frame`, and batches with `run_batch`. The default is the
+    plain interpreter.
+    """
     for fork, rules in RULES.items():
         RULES[fork] = rules._replace(run=run_frame, run_batch=run_batch)
 

@@ -113,8 +113,9 @@ def run_batch(
 
 
 def _must_end_run(error: Exception) -> bool:
-    """Return whether an error has come out of one of the journal's operations, which may be half done, or from a
-    debugger that is told to quit."""
+    """Return whether `error` forbids a retry: it was raised inside an operation of the journal, which may be half
+    done, or by a debugger that is quitting.
+    """
     package = Journal.__module__.rpartition(".")[0]  # it has the readers, too
     modules = (frame.f_globals.get("__name__", "") for frame, _ in walk_tb(error.__traceback__))
     return any(module.startswith(f"{package}.") or module == "bdb" for module in modules)
@@ -157,7 +158,7 @@ def _run_once(
     except (QuarkparsecError, InvariantBroken):
         if not journal.accounts.missing:
             raise
-        return _missing(journal, transaction)  # the run went astray because something was missing
+        return _missing(journal, transaction)  # placeholders have led the run into this error
     fault, credited = outermost.fault, journal.row_credits
     return Done(
         FAILURE if fault else SUCCESS,

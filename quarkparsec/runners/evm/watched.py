@@ -65,7 +65,7 @@ class Watcher(Protocol):
     """Sees an execution. It must not change anything, but may raise an error, which ends the execution."""
 
     sees_steps: bool
-    """Whether it wants to know about each instruction."""
+    """Whether `before` and `after` are called for each instruction."""
 
     def begin(self, call: CallBegun, world: World) -> None:
         """Handle the start of `call`, which is nested in the innermost running call."""
@@ -81,7 +81,7 @@ class Watcher(Protocol):
 
 
 def watched(rules: Rules, watcher: Watcher) -> Rules:
-    """Return the rules for one execution that `watcher` sees."""
+    """Return `rules` with hooks that report one execution to `watcher`."""
     reports = _Reporter(rules, watcher)
     instructions = list(rules.instructions)
     for opcode in (*CALLS, *CREATIONS):
@@ -105,8 +105,9 @@ def _replaced(instruction: Instruction, execute: Callable[[Frame], None]) -> Ins
 
 
 def _step(watcher: Watcher, opcode: int, instruction: Instruction) -> Instruction:
-    """Return an instruction that the watcher sees, even if its price can't be paid. So it checks everything
-    itself."""
+    """Wrap `instruction` so that `watcher` sees it even if it fails for lack of gas or stack. So the wrapper makes
+    those checks itself.
+    """
     execute, gas, stack_min, stack_max = instruction
 
     def step(frame: Frame) -> None:

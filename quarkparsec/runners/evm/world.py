@@ -80,14 +80,14 @@ class World:
         self.destinations: dict[bytes, Destinations] = {}
         """The jump destinations of each code in which the plain interpreter has jumped."""
         self.translations: dict[bytes, Any] = {}
-        """What other machines keep of their codes (`runners.host`)."""
+        """The translated codes of other machines than the EVM (`runners.host`)."""
         self.logs: list[Log] = []
         self.callees: set[Recipient] = set()
         """The accounts that contracts have called, created or left their money to, also in frames that failed."""
         self.destroyed: list[Recipient] = []
         """Contracts to delete when the transaction ends (EIP-6780)."""
         self.stubs: list[Recipient] = []
-        """Contracts with other shard keys for which it found a stub (contract_rule)."""
+        """Contracts with other shard keys, whose code the transaction saw as a stub (`contract_rule`)."""
         self.hashed: dict[int, bytes] | None = None
         """The short inputs that were hashed, by their hashes, if they are recorded (`runners.prediction`)."""
         self.has_access_list = False
@@ -123,7 +123,8 @@ class World:
         del self.destroyed[destroyed:]
 
     def restart(self, checkpoint: Checkpoint, accessed: Set[bytes]) -> None:
-        """Roll back to before the outermost frame, and forget what even a failed one leaves behind.
+        """Roll back to `checkpoint`, before the outermost frame, and clear the records that survive even a failed
+        frame.
 
         `accessed`: the keys that were accessed then.
         """
@@ -134,8 +135,9 @@ class World:
         self.translations.clear()
 
     def hash(self, data: bytes) -> int:
-        """KECCAK256 outside of machine code. Short inputs can be remembered: their hashes are often slots or
-        addresses."""
+        """Compute KECCAK256 of `data` outside of machine code. Short preimages are recorded if `hashed` is set,
+        because their hashes are often slots or addresses.
+        """
         hashed, preimages = int.from_bytes(keccak(data), "big"), self.hashed
         if preimages is not None and len(data) <= PREIMAGE_BYTES_MAX:
             preimages[hashed] = bytes(data)

@@ -70,7 +70,7 @@ def type_named(name: str) -> AbiType:
 
 
 def decode(types: Sequence[AbiType], data: bytes) -> list[AbiValue]:
-    """Return the values in `data`. Raises InvalidInput."""
+    """Decode values of `types` from `data`. Raises InvalidInput."""
     room = len(data) - len(types) * WORD_BYTES
     if room < 0:
         raise InvalidInput("the data is too short")
@@ -91,7 +91,7 @@ def decode(types: Sequence[AbiType], data: bytes) -> list[AbiValue]:
 
 
 def encode(types: Sequence[AbiType], values: Sequence[AbiValue]) -> bytes:
-    """Return the encoded values. Raises InvalidInput if one isn't of its type."""
+    """Encode `values` as `types`. Raises InvalidInput if a value isn't of its type."""
     if len(values) != len(types):
         raise InvalidInput(f"{len(types)} values expected, not {len(values)}")
     heads: list[bytes] = []
@@ -108,7 +108,7 @@ def encode(types: Sequence[AbiType], values: Sequence[AbiValue]) -> bytes:
 
 
 def encode_word(kind: AbiType, value: AbiValue) -> bytes:
-    """One value that fits in a word. Raises InvalidInput if it isn't of its type."""
+    """Encode a `value` that fits in one word. Raises InvalidInput if it isn't of type `kind`."""
     if isinstance(value, int) and kind.least <= value <= kind.most and type(value) is kind.python:
         return ((value << kind.shift) & _WORD_MAX).to_bytes(WORD_BYTES, "big")
     raise InvalidInput(f"a value isn't of type {kind.name.removesuffix('[]')}")

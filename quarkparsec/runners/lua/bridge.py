@@ -24,13 +24,13 @@ LuaCallable = Callable[..., Any]
 
 
 class Bridge:
-    """Between one runtime and the program that runs in it."""
+    """The connection between one Lua runtime and the program that runs in it."""
 
     running: Running | None
     arguments: tuple[LuaValue, ...]
     """The arguments for the part of Lua that begins a program."""
     results: tuple[LuaValue, ...]
-    """What it has returned."""
+    """The values that the program has returned."""
     error: BaseException | None
     """Why the program has to end. The first reason counts, because later ones may follow from it."""
 

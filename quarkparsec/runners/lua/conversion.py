@@ -1,6 +1,6 @@
 """Between the values of a program and those of the ABI.
 
-Whatever a program gives is checked here. A wrong value is the program's mistake, so it ends with a reason.
+Whatever a program gives is checked here. A wrong value raises ProgramError, so the program reverts with a reason.
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ def decode(running: Running, types: tuple[AbiType, ...], data: bytes) -> tuple[L
 
 
 def to_program(running: Running, value: AbiValue) -> LuaValue:
-    """Return a value of the ABI, for a program."""
+    """Convert an ABI `value` to a Lua value."""
     kind = type(value)
     if kind is int:
         return to_lua(value)  # type: ignore[arg-type]
@@ -78,12 +78,12 @@ def address_of(recipient: Recipient) -> LuaValue:
 
 
 def unsigned(value: LuaValue) -> int:
-    """Return a number that fits in a word of the EVM."""
+    """Convert `value` to an integer that fits in an EVM word. Raises ProgramError if it is negative or no number."""
     return int.from_bytes(word_of(value), "big")
 
 
 def line_of(running: Running, text: LuaValue) -> str:
-    """Return a line in the form of an interface, or a name from there."""
+    """Convert `text`, an interface line or a name, to a `str`, and charge for its length."""
     line = text_of(text)
     if len(line) > LINE_BYTES_MAX:
         raise ProgramError("this is too long")
@@ -105,7 +105,9 @@ def _from_program(running: Running, value: LuaValue) -> AbiValue:
 
 
 def _item(value: LuaValue) -> Any:
-    """Return an item of a list. No list has strings: each would be a copy, and they could be one long string."""
+    """Convert an item of a list. Strings are refused, because a list could repeat one long string, and each item
+    would be a copy.
+    """
     return number_of(value) if type(value) is bytes else value
 
 

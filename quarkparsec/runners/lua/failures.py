@@ -29,12 +29,12 @@ class ProgramError(QuarkparsecError):
 
 
 def panic(code: int) -> ProgramReverted:
-    """Return a failure with a code of Solidity's."""
+    """Return the failure whose revert data is Solidity's `Panic(code)`."""
     return ProgramReverted(PANIC_SELECTOR + code.to_bytes(32, "big"))
 
 
 def error_data(reason: bytes) -> bytes:
-    """Error(reason), encoded."""
+    """Encode `reason` as the revert data of Solidity's `Error(string)`."""
     padding = bytes(-len(reason) % 32)
     words = (32).to_bytes(32, "big") + len(reason).to_bytes(32, "big")
     return ERROR_SELECTOR + words + reason + padding

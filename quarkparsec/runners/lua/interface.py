@@ -1,4 +1,4 @@
-"""What a contract says about itself: its functions, events and errors, in ethers' human-readable form.
+"""Parses a contract's interface: its functions, events and errors, in ethers' human-readable ABI.
 
     function transfer(address to, uint256 value) returns (bool)
     event Transfer(address indexed from, address indexed to, uint256 value)
@@ -22,7 +22,7 @@ from quarkparsec.runners.lua.abi import AbiType, type_named
 from quarkparsec.types import Hash32
 
 LINE_BYTES_MAX: Final = 1_000
-"""Nobody writes longer ones, and they are cached."""
+"""The longest line of an interface. Real lines are shorter, and parsed lines are cached."""
 
 INDEXED_MAX: Final = 3
 """An event has four topics, and the first one is its name."""
@@ -43,7 +43,7 @@ _MODIFIERS: Final = {
     "override",
 }
 NAMELESS: Final = frozenset({"constructor", "receive", "fallback"})
-"""What runs without being selected."""
+"""The entry points that have no selector."""
 _LOCATIONS: Final = {"memory", "calldata", "storage"}
 
 
@@ -63,7 +63,7 @@ class Signature(NamedTuple):
     kind: str
     """function, event, error, constructor, receive or fallback."""
     name: str
-    """As the program calls it."""
+    """The name by which the program refers to it."""
     topic: Hash32
     """The hash of `name(types)`. Its first four bytes select a function or an error."""
     inputs: tuple[AbiType, ...]
@@ -82,7 +82,7 @@ class Signature(NamedTuple):
 
 
 class Interface(NamedTuple):
-    """Everything that a contract says about itself."""
+    """The functions, events and errors that a contract declares."""
 
     functions: Mapping[bytes, Signature]
     """By selector."""

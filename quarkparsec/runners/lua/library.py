@@ -97,7 +97,7 @@ def hash_of(running: Running, text: LuaValue) -> Hash32:
 
 
 def _slot(running: Running, keys: tuple[LuaValue, ...]) -> Hash32:
-    """Return the place of a number. Each key is hashed with the place of the keys before it, as in Solidity's
+    """Return the storage slot for `keys`. Each key is hashed with the slot of the keys before it, as in Solidity's
     mappings.
 
     A string counts by its hash. Its place is the next one, because a number could be that hash, too. So no two lists
@@ -247,7 +247,9 @@ def ecrecover(
     r: LuaValue = None,
     s: LuaValue = None,
 ) -> LuaValue:
-    """Return who has signed a hash, or 0. Of the two signatures that fit, only the canonical one counts."""
+    """Return the address that has signed `digest`, or 0. Of the two equivalent signatures, only the canonical one
+    is accepted.
+    """
     message_hash = Hash32(word_of(digest))
     try:
         signer = recover(message_hash, number_of(v) - _PARITY_BASE, number_of(r), number_of(s))
@@ -276,12 +278,12 @@ def _types(running: Running, text: LuaValue) -> tuple[AbiType, ...]:
 
 
 def uint256(_: Running, value: LuaValue = None) -> LuaValue:
-    """Return the number from 0 with the same 256 bits."""
+    """Reinterpret the 256 bits of `value` as an unsigned number."""
     return to_lua(number_of(value) & NUMBER_MAX)
 
 
 def int256(_: Running, value: LuaValue = None) -> LuaValue:
-    """Return the number from -2^255 with the same 256 bits."""
+    """Reinterpret the 256 bits of `value` as a signed number."""
     number = number_of(value)
     return to_lua(number - 2**256 if number >= 2**255 else number)
 

@@ -77,5 +77,5 @@ class Lua:
 
 
 def _refuse(_thing: object, name: object, _is_setting: bool) -> NoReturn:
-    """Lua can call Python's functions, and see nothing else of them."""
+    """Deny all access to attributes: Lua may call Python's functions, but not inspect them."""
     raise AttributeError(name)

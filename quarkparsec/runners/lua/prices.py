@@ -109,7 +109,7 @@ PRICES: Final = Prices(
         "int256": 120,
     },
 )
-"""The current ones."""
+"""The prices of the latest revision."""
 
 
 def prices_in(revision: int) -> Prices:

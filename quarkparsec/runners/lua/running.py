@@ -48,12 +48,12 @@ class Running:
             raise ProgramError("a view function can't change anything")
 
     def settle(self, left: int) -> None:
-        """Pay for what the program has used, if `left` is left of its allowance. Raises OutOfGas."""
+        """Charge the gas that the program has used, given that `left` remains of its allowance. Raises OutOfGas."""
         used, self.allowance = self.allowance - left, left
         self.host.consume_gas(used)
 
     def allow(self) -> int:
-        """Return how much gas the program may use before the next visit."""
+        """Set and return the gas that the program may use before its next call to the host."""
         gas = self.host.gas
         self.allowance = gas if gas < UNWATCHED_GAS_MAX else UNWATCHED_GAS_MAX
         return self.allowance

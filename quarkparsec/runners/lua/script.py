@@ -33,13 +33,13 @@ from quarkparsec.runners.lua.spares import RuntimePool
 
 
 class Script(NamedTuple):
-    """A program and what it says about itself."""
+    """A translated program with its interface."""
 
     interface: Interface
     program: bytes
     """The translated source, in the Lua that the runtimes run."""
     tokens: int
-    """The measure of its translation."""
+    """The number of tokens in the source, which determines the price of translating it."""
     prices: Prices
     """The prices that are written into the program."""
 
@@ -104,15 +104,15 @@ def script_from(translation: Translation | Refusal, prices: Prices = PRICES) -> 
 
 def _check_names(interface: Interface, translation: Translation) -> None:
     """Raise InvalidInput unless each line of the interface has a function, and every function can be called."""
-    announced = {
+    declared = {
         signature.name
         for signature in (*interface.functions.values(), *interface.special.values())
     }
-    for name in sorted(announced - translation.functions):
+    for name in sorted(declared - translation.functions):
         raise InvalidInput(f"function {name} is missing")
-    for name in sorted(translation.functions & NAMELESS - announced):
+    for name in sorted(translation.functions & NAMELESS - declared):
         raise InvalidInput(f"the interface has no line for the {name}")
-    for name in sorted(translation.hidden - announced):
+    for name in sorted(translation.hidden - declared):
         raise InvalidInput(f"the library has a function {name}, too; choose another name")
 
 
@@ -120,11 +120,11 @@ class Translation(NamedTuple):
     """A source that has become a program."""
 
     tokens: int
-    """How many the source has: the measure of its translation."""
+    """The number of tokens in the source, which determines the price of translating it."""
     program: bytes
     """The translated source, in the Lua that the runtimes run."""
     lines: tuple[str, ...]
-    """What the contract says about itself."""
+    """The lines of the contract's interface."""
     functions: frozenset[str]
     """The names of the contract's functions."""
     hidden: frozenset[str]
@@ -135,7 +135,7 @@ class Refusal(NamedTuple):
     """A source that isn't a program."""
 
     tokens: int
-    """How many were read."""
+    """The number of tokens that were read before the error."""
     reason: str
 
 

@@ -13,7 +13,7 @@ from typing import Final, Generic, Protocol, TypeVar
 from quarkparsec.limits import SPARE_RUNTIME_BYTES_MAX, SPARE_RUNTIMES_MAX
 
 SURPLUS_USES: Final = 256
-"""While there are too many, one in so many is dropped."""
+"""While the pool is over its limit, a runtime is dropped once in this many returns."""
 
 
 class Reusable(Protocol):
@@ -27,7 +27,7 @@ T = TypeVar("T", bound=Reusable)
 
 
 class RuntimePool(Generic[T]):
-    """Spare objects of one kind. Several threads may use them."""
+    """A pool of idle objects of one kind. Several threads may use it."""
 
     def __init__(self, make: Callable[[], T]) -> None:
         self._make: Final = make

@@ -29,7 +29,7 @@ LuaValue = Any
 
 
 def to_lua(number: int) -> int | bytes:
-    """Return a number for Lua. Panics if it is out of range."""
+    """Convert `number` to its form in Lua. Raises an overflow panic if it is out of range."""
     if -(2**63) <= number < 2**63:
         return number
     if 0 < number <= NUMBER_MAX:
@@ -45,7 +45,7 @@ def is_big(value: bytes) -> bool:
 
 
 def number_of(value: LuaValue) -> int:
-    """Return a number from Lua. It's the program's mistake if the value isn't one."""
+    """Convert a Lua `value` to an integer. Raises ProgramError if it isn't a number."""
     if type(value) is int:
         return value
     if type(value) is bytes and len(value) == _NUMBER_BYTES:
@@ -57,7 +57,7 @@ def number_of(value: LuaValue) -> int:
 
 
 def word_of(value: LuaValue) -> bytes:
-    """Return a number from Lua as 32 bytes. It's the program's mistake if it is negative."""
+    """Convert a Lua number to 32 bytes. Raises ProgramError if `value` is negative or no number."""
     if type(value) is bytes and value.startswith(POSITIVE) and len(value) == _NUMBER_BYTES:
         return value[8:]
     number = number_of(value)
@@ -67,7 +67,7 @@ def word_of(value: LuaValue) -> bytes:
 
 
 def text_of(value: LuaValue) -> bytes:
-    """Return a string from Lua. It's the program's mistake if the value isn't one."""
+    """Convert a Lua string to its bytes. Raises ProgramError if `value` isn't a string."""
     if type(value) is bytes and len(value) < _NUMBER_BYTES:
         return value
     if type(value) is not bytes or is_big(value):
@@ -76,7 +76,7 @@ def text_of(value: LuaValue) -> bytes:
 
 
 def text_to_lua(text: bytes) -> bytes:
-    """Return a string for Lua. One that could be taken for a number has one more byte there."""
+    """Convert `text` to a Lua string. If it could be mistaken for a big number, a zero byte is appended."""
     return text + b"\x00" if _is_ambiguous(text) else text
 
 

@@ -13,7 +13,7 @@ from quarkparsec.state.word_table import MASKS, WordTable
 from quarkparsec.types import RECIPIENT_BYTES, SLOT_BYTES, Recipient, Slot
 
 SAMPLES_MAX: Final = 16
-"""The runs against which a pattern is checked. They show what was chance in the studied call."""
+"""The runs against which a pattern is checked. They show what was a coincidence in the studied call."""
 
 Sample = tuple[Transaction, WordRun]
 
@@ -54,7 +54,7 @@ class Pattern:
         self.callees: Final = callees
         """The contracts whose code the calls need."""
         self.gas = 0
-        """What such a call has lately used, on average."""
+        """The average gas that such calls have recently used."""
         offsets = {formulas.offset_of(callee) for callee in callees}
         self.named: Final = sorted([offset for offset in offsets if offset is not None])
         """Where the data names contracts. Two tokens may keep their balances in different slots."""
@@ -91,7 +91,9 @@ class Pattern:
         return [b"".join([values[number] for number in name]) for name in self.conflict_names]
 
     def holder_of(self, call: Transaction, key: bytes) -> bytes:
-        """Return the address whose entry of a mapping a call's contract ‖ slot is; b"" if no formula knows one."""
+        """Return the address that is the mapping key behind `key`, a contract ‖ slot that `call` uses; b"" if no
+        formula has one.
+        """
         values, holders = self.formulas.values(call), self.formulas.holders
         found = [values[holder] for slot, holder in holders.items() if key.endswith(values[slot])]
         return found[0] if found else b""
@@ -111,7 +113,9 @@ class Pattern:
         return count
 
     def check(self, samples: Sequence[Sample]) -> None:
-        """Keep the keys that a third of these runs confirm, and the amounts that most of them do."""
+        """Refine the pattern: keep the keys that a third of `samples` confirm, and the amounts that most of them
+        confirm.
+        """
         if len(samples) <= self._samples:
             return
         self._samples, self.reads_storage, kept = len(samples), False, []

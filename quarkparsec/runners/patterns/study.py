@@ -27,7 +27,8 @@ PROBES_MAX: Final = 12
 """The words of a call that are tried as conflict keys: those of a swap over three pools."""
 
 _CALLS_BEFORE: Final = 4_099
-"""A word is altered as by so many such calls, which is about a busy epoch. A prime changes every remainder."""
+"""A probe alters a word as much as this many calls would, which is about a busy epoch. A prime changes every
+remainder."""
 
 
 class Study:
@@ -81,6 +82,7 @@ class Study:
         return Pattern(formulas, uses, [*map(finder.account, callees)])
 
     def _is_conflict_key(self, key: bytes, run: WordRun, amount: int) -> bool:
+        """Rerun the call with the word of `key` altered, and return whether that changes what it adds."""
         other = self._run({key: _CALLS_BEFORE * amount})
         fee: dict[bytes, int] = {self._call.sender: 0}
         before, after = run.added | fee, other.added | fee
@@ -105,12 +107,14 @@ class Study:
 
 
 def _by_slot(key: bytes) -> tuple[bytes, bytes]:
-    """Variables come first, so that they name the conflict keys."""
+    """Return a sort key that puts variables first, so that they name the conflict keys."""
     return key[RECIPIENT_BYTES:], key
 
 
 def _amount(call: Transaction, key: bytes, added: int) -> Amount:
-    """Return the formula for what a call has added. A small number that is also an argument is taken for chance."""
+    """Return the formula for the amount that `call` has `added` to `key`. An amount of 1 that equals an argument
+    is taken for a coincidence.
+    """
     size, sign = min((added, 1), (-added & MASKS[len(key)], -1))
     start = (call.data + call.value.to_bytes(SLOT_BYTES)).rfind(
         (size & WORD_MAX).to_bytes(SLOT_BYTES)

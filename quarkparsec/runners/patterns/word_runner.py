@@ -80,7 +80,9 @@ class WordRunner:
         return WordRun(done if isinstance(done, Done) else None, seen, added, is_barred)
 
     def _run_as_batch(self, call: Transaction, terms: GasTerms) -> WordRun | None:
-        """Run a checked call as a `batch` of one, which spares the journal. None if it isn't ordinary."""
+        """Run the checked `call` as a `batch` of one, which bypasses the journal. Returns None if it isn't
+        ordinary.
+        """
         table, journal, block, to = self.table, self.journal, self._block, call.to
         is_usual = not (call.value or call.access_list or call.authorizations)
         if not (is_usual and to in table.at_hand and to and call.gas_limit <= BATCH_GAS_MAX):

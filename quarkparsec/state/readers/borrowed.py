@@ -73,17 +73,18 @@ class BorrowedReader:
         self._placeholders: Final = placeholders
         self._lender: Lender | None = None
         self._covered: Final[set[Recipient]] = set()
-        """All borrowed accounts."""
+        """All borrowed accounts. Each has an entry in `entries`, which hides this shard's own entry or stands for
+        it."""
         self._copies: Final[dict[Recipient, EntryCopy]] = {}
         """The borrowed accounts of other shards, as they came. They go back in that form."""
         self._placeholder_accounts: Final[set[Recipient]] = set()
         """The borrowed accounts that are placeholders."""
         self._references: Final[dict[Recipient, Entry]] = {}
-        """What other shards know about accounts that don't live there either."""
+        """The answers of other shards about accounts that don't live there: forwarding pointers, or empty entries."""
         self._lent_codes: Final[dict[Hash32, bytes]] = {}
         self._read_codes: Final[dict[Hash32, bytes]] = {}
-        """What the running transaction has got from the source. It can use more codes than the source caches, each
-        again for 100 gas."""
+        """The codes that the running transaction has read from the source. It can use more codes than the source
+        caches, each again for 100 gas."""
         self._has_released = False
 
     # --- loans
@@ -102,7 +103,7 @@ class BorrowedReader:
         return is_changed
 
     def begin_loan(self, copies: Iterable[EntryCopy], lender: Lender | None = None) -> None:
-        """Let the running transaction see these copies. Until `end_loan`, the lender gives more when they are wanted.
+        """Make `copies` visible to the running transaction. Until `end_loan`, `lender` supplies more on demand.
 
         A replay has all copies from the start.
         """
@@ -160,7 +161,7 @@ class BorrowedReader:
         return tuple([copy for copy in copies if copy is not None])
 
     def has_changed(self, key: bytes) -> bool:
-        """Return whether a borrowed account, or a recipient ‖ slot of one, is different from what was lent."""
+        """Return whether `key`, a borrowed account or a recipient ‖ slot, differs from what was lent."""
         recipient, slot = Recipient(key[:RECIPIENT_BYTES]), Slot(key[RECIPIENT_BYTES:])
         copy = self._copies.get(recipient)
         return copy is not None and has_changed(copy, self.entries[recipient], slot)
@@ -187,7 +188,7 @@ class BorrowedReader:
             return row
         known = self._references.get(recipient, row)
         reference = known.to_account() if self._is_reference(known) else None
-        if self._take(recipient, reference.shard_key if reference else None, slot):
+        if self._borrow_from_lender(recipient, reference.shard_key if reference else None, slot):
             return self.entries.get(recipient) or self.find(recipient, slot)
         is_user = reference is None and known is not row
         placeholder = self._placeholders.account(recipient, reference, slot, is_user=is_user)
@@ -230,7 +231,7 @@ class BorrowedReader:
         found = self.entries.get(recipient) or self.reference(recipient)
         if found is not None:
             return found
-        is_taken = recipient not in self.entries and self._take(recipient, None)
+        is_taken = recipient not in self.entries and self._borrow_from_lender(recipient, None)
         return self.contract(recipient) if is_taken else self.find(recipient)
 
     def code(self, contract: Entry) -> bytes:
@@ -238,8 +239,8 @@ class BorrowedReader:
         code_hash = contract.code_hash
         if code_hash == EMPTY_HASH:
             # A new contract may have the frames' key by now, which isn't where its address must be locked.
-            is_guess = contract.recipient in self._placeholder_accounts and not contract.created
-            return self._placeholders.no_code(contract) if is_guess else b""
+            is_guessed = contract.recipient in self._placeholder_accounts and not contract.created
+            return self._placeholders.no_code(contract) if is_guessed else b""
         code = (
             self._read_codes.get(code_hash)
             or self.codes.get(code_hash)
@@ -269,12 +270,12 @@ class BorrowedReader:
     def _foreign_code(self, contract: Entry) -> bytes:
         """Return a code that this shard has never had. Raises KeysNeeded."""
         recipient = contract.recipient
-        is_guess = recipient in self._placeholder_accounts
-        if recipient in self.entries and not (is_guess or recipient in self._copies):
+        is_guessed = recipient in self._placeholder_accounts
+        if recipient in self.entries and not (is_guessed or recipient in self._copies):
             raise Corrupt(f"the code {contract.code_hash.hex()} is missing")
-        if self._lender is not None and not is_guess:
-            self._take(recipient, contract.shard_key)
-            self._bring_code(self._lender.code(recipient))
+        if self._lender is not None and not is_guessed:
+            self._borrow_from_lender(recipient, contract.shard_key)
+            self._add_lent_code(self._lender.code(recipient))
             if (code := self._lent_codes.get(contract.code_hash)) is not None:
                 return code
         return self._placeholders.code(contract)
@@ -293,18 +294,19 @@ class BorrowedReader:
             self._cover(row)
         self.named[recipient] = shard_key
 
-    def _take(
+    def _borrow_from_lender(
         self, recipient: Recipient, shard_key: ShardKey | None, slot: Slot | None = None
     ) -> bool:
-        """Borrow an account, or a forwarding pointer to it, if the lender has one that the transaction hasn't seen
-        yet."""
+        """Borrow an account, or its forwarding pointer, from the lender. Returns whether the lender had a new
+        copy.
+        """
         copy = None if self._lender is None else self._lender.account(recipient, shard_key, slot)
         if copy is not None:
             self._borrow(copy)
         return copy is not None
 
     def _borrow(self, copy: EntryCopy) -> None:
-        self._bring_code(copy.code)
+        self._add_lent_code(copy.code)
         recipient, row = copy.recipient, self._shard.row(copy.recipient)
         if recipient in self.entries and recipient not in self.named:
             return  # it lives here, whatever the agent was told
@@ -322,7 +324,7 @@ class BorrowedReader:
         self._covered.add(entry.recipient)
         self.entries[entry.recipient] = entry
 
-    def _bring_code(self, code: bytes) -> None:
+    def _add_lent_code(self, code: bytes) -> None:
         if code:
             self._lent_codes[keccak(code)] = code
 

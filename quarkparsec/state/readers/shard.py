@@ -114,7 +114,7 @@ class ShardReader:
         return self.codes.get(row.code_hash) or self.source.code(row.code_hash) or b""
 
     def changes(self, recipients: Iterable[Recipient]) -> dict[Recipient, EntryChange]:
-        """Return what the epoch has changed about the own entries of these recipients, in their order."""
+        """Return the epoch's changes to this shard's own entries of `recipients`, in the given order."""
         rows = filter(None, map(self._rows.get, recipients))
         found = {row.recipient: EntryChange.of(row) for row in rows}
         return {
@@ -133,8 +133,7 @@ class ShardReader:
         return address.shard_key if not row.exists or self.is_vacant(row) else row.shard_key
 
     def contract(self, recipient: Recipient) -> Entry | None:
-        """Return a contract that lives here, or a forwarding pointer to it. None if this shard doesn't know of
-        one."""
+        """Return the contract at `recipient` if it lives here, else its forwarding pointer, else None."""
         row = self.row(recipient)
         is_here = row.has_code and self.is_resident(row)
         return row if is_here or self.is_reference(row) else None

@@ -1,5 +1,6 @@
-"""Finds the slots of a spread contract in other accounts, its partitions (`spreading`). A forwarding pointer to it
-suffices."""
+"""Redirects a spread contract's slots to its storage partitions (`spreading`). That needs only a forwarding
+pointer to the contract.
+"""
 
 from __future__ import annotations
 

@@ -22,12 +22,12 @@ def codecopy(frame: Frame) -> None:
 
 
 def extcodecopy(frame: Frame) -> None:
-    """The contract rule decides what it sees."""
+    """Execute EXTCODECOPY. The contract rule decides which code is visible."""
     _copy(frame, code_of(frame, recipient_of(frame.stack.pop())))
 
 
 def returndatacopy(frame: Frame) -> None:
-    """Unlike the other copies, it fails if the range exceeds the source (EIP-211)."""
+    """Execute RETURNDATACOPY. Unlike the other copies, it fails if the range exceeds the source (EIP-211)."""
     start, size = frame.stack[-2], frame.stack[-3]
     if start + size > len(frame.return_data):
         raise OutOfBoundsRead
@@ -35,7 +35,7 @@ def returndatacopy(frame: Frame) -> None:
 
 
 def mcopy(frame: Frame) -> None:
-    """Source and destination may overlap (EIP-5656)."""
+    """Execute MCOPY. Source and destination may overlap (EIP-5656)."""
     stack = frame.stack
     destination, source, size = stack.pop(), stack.pop(), stack.pop()
     if size:

@@ -197,7 +197,7 @@ def jump_if(frame: Frame) -> None:
 
 
 def _land(frame: Frame, position: int) -> None:
-    """No loop runs without a jump, so the time is checked here."""
+    """Jump to `position` if that is a valid destination. No loop runs without a jump, so the time is checked here."""
     known = frame.state.destinations
     destinations = known.get(frame.code)
     if destinations is None:

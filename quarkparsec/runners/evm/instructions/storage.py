@@ -59,10 +59,10 @@ def store(frame: Frame, account: Recipient, slot: Slot, value: int) -> None:
 
 
 def credit(frame: Frame, account: Recipient, slot: Slot, amount: int) -> None:
-    """Pay for an addition to a word in an account's storage, and make it.
+    """Charge for adding `amount` to the word in `slot` of `account`, and add it.
 
-    The price is always that of a new word, because nobody looks whether there is one. With a lower one, all shards
-    together could bury a single one in new words.
+    The price is always that of a new word, because the slot isn't read. With a lower price, all shards
+    together could flood a single shard with new words.
 
     It is made at once if the account has its home in the same shard as the sender, or if the transaction uses the
     word in another way, too. Otherwise it waits for the end of the block, wherever the transaction runs. Before

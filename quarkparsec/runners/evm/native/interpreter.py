@@ -110,7 +110,8 @@ class NativeInterpreter:
     def run_batch(
         self, world: World, calls: Sequence[BatchCall], read_word: ReadWord, reports_accesses: bool
     ) -> tuple[list[BatchResult], object]:
-        """Run calls in a row, up to one that the host gives up (`batches`). The journal doesn't change.
+        """Run `calls` in order, and stop before the first call that the host aborts (`batches`). The journal
+        doesn't change.
 
         Returns their results, and the version that the journal may take once it has their words.
         """
@@ -272,7 +273,9 @@ class _HostRunner:
             numbers[_FRAME] = below
 
     def _run_plainly(self, frame: Frame, *, is_first: bool) -> None:
-        """Run a frame for which the machine has no room. Below a first frame there is none to build on."""
+        """Run `frame` in the plain interpreter, because it exceeds the machine's limits. If it `is_first`, its
+        callees run there too, since the arena has no frame to stack them on.
+        """
         if is_first:
             frame.state.run = plain.run
         plain.run(frame)

@@ -58,7 +58,7 @@ class Mailbox(Record):
     """The account of the outermost frame. It is warm from the start, like the origin and the coinbase."""
     has_hash: memoryview = sized(BLOCK_HASH_WINDOW)
     hashes: memoryview = sized(BLOCK_HASH_WINDOW * WORD)
-    """The block hashes that Python has told, by the block's number modulo 256, and a flag for each."""
+    """The cached block hashes, by the block's number modulo 256, and a flag for each that is present."""
 
     has_clz: int
     """Whether the fork has the one instruction in which forks differ."""
@@ -132,7 +132,7 @@ ARENA_BYTES: Final = 384 * 2**20
 each, and 232 MB for their memories."""
 
 GUARD_BYTES: Final = 2**20
-"""What nothing may touch before and behind an arena: more than a frame without its memory, so that no fixed offset
+"""The size of the guard pages before and behind an arena. It exceeds a frame without its memory, so no fixed offset
 reaches across."""
 
 STACK: Final = -(-Registers.SIZE // WORD) * WORD

@@ -12,7 +12,7 @@ _DIGIT: Final = 32
 
 
 def quotient(module: Any) -> Function:
-    """(a, b) → a // b, or 0 if b is 0."""
+    """Write the function (a, b) → a // b, or 0 if b is 0."""
     f = Function(module, "quotient", 256, 256, 256)
     a, b = f.arguments
     with f.when(b.equals(0) | (a < b)):
@@ -24,7 +24,7 @@ def quotient(module: Any) -> Function:
 
 
 def remainder(module: Any) -> Function:
-    """(a of 512 bits, b) → a % b, or 0 if b is 0."""
+    """Write the function (a of 512 bits, b) → a % b, or 0 if b is 0."""
     f = Function(module, "remainder", 256, 512, 256)
     a, b = f.arguments
     with f.when(b.equals(0)):
@@ -61,7 +61,7 @@ def _long_division(f: Function, a: Value, b: Value) -> tuple[Value, Value]:
 
 
 def power(module: Any) -> Function:
-    """(a, b) → a ** b."""
+    """Write the function (a, b) → a ** b modulo 2^256."""
     f = Function(module, "power", 256, 256, 256)
     base, exponent, result = map(Variable, (*f.arguments, f.constant(1, 256)))
     with f.loop(lambda: exponent().differs(0)):
@@ -74,8 +74,8 @@ def power(module: Any) -> Function:
 
 
 def analyse(module: Any) -> Function:
-    """(address of a code, size, address of size // 8 + 1 bytes): writes a bit there for each byte of the code, which
-    says whether it is the data of a PUSH.
+    """Write the JUMPDEST analysis. It takes a code's address, its size, and the address of size // 8 + 1 bytes.
+    There it sets a bit for each byte of the code that is the data of a PUSH.
 
     It looks at every byte, also at data, and has no branch that depends on them. Skipping would make each load wait
     for the one before it, and a code could be made to mislead the processor at every branch.

@@ -35,7 +35,7 @@ class Row(Record):
     """The previous row of the same bucket, or -1."""
     transaction: int
     visit: int
-    """When the host has last used the row (`Host`)."""
+    """The host's counters of transactions and visits when it last used the row (`Host`)."""
     knows_warmth: bool
     is_warm: bool
     has_value: bool
@@ -58,7 +58,8 @@ class Table(Record):
     rows: Array[Row] = array(ROWS_MAX)
     count: int
     _first: int
-    """The rows of all times are numbered from 1, and this many of them are gone. So emptying clears no bucket."""
+    """The number of rows that `empty` has dropped so far. A bucket holds `_first` + its last row's index + 1, and
+    counts as empty if that is ≤ `_first`. So emptying clears no bucket."""
     _buckets: Array[int] = array(2**_BUCKET_BITS)
     _factors: Array[int] = array(SEED_BYTES // 4)
 
@@ -71,7 +72,9 @@ class Table(Record):
         self._first, self.count = self._first + self.count, 0
 
     def find(self, kind: int, key: Bytes) -> int:
-        """Return the index of a key's row. A new one has no value, and belongs to no transaction."""
+        """Return the index of `key`'s row, which is created if missing. A new row has no value, and belongs to no
+        transaction.
+        """
         bucket = self.bucket_of(kind, key)
         last = max(self._buckets[bucket] - self._first - 1, -1)
         index = last

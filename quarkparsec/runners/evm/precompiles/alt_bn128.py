@@ -44,7 +44,7 @@ _PAIR_GAS: Final = 34_000
 
 
 def add(data: CallData) -> bytes:
-    """Two points → their sum. A short input is padded with zeros."""
+    """Add two points. A short input is padded with zeros."""
     points = data[: 2 * _G1_BYTES].ljust(2 * _G1_BYTES, b"\x00")
     x, y = affine.add(_point(points[:_G1_BYTES]), _point(points[_G1_BYTES:]), _P)
     total: bytes = x.to_bytes(32) + y.to_bytes(32)
@@ -52,7 +52,7 @@ def add(data: CallData) -> bytes:
 
 
 def multiply(data: CallData) -> bytes:
-    """A point and a 32-byte scalar → their product. A short input is padded with zeros."""
+    """Multiply a point by a 32-byte scalar. A short input is padded with zeros."""
     factors = data[:96].ljust(96, b"\x00")
     return arithmetic.multiply(_in_g1(factors[:_G1_BYTES]), factors[_G1_BYTES:])
 
@@ -62,7 +62,7 @@ def pairing_gas(data: CallData) -> int:
 
 
 def pairing(data: CallData) -> bytes:
-    """Pairs of a G1 and a G2 point → 1 if the product of their pairings is one, else 0."""
+    """Check pairs of a G1 and a G2 point. Returns the word 1 if the product of their pairings is one, else 0."""
     if len(data) % _PAIR_BYTES:
         raise InvalidInput("bad elliptic curve pairing size")
     pairs = [data[at : at + _PAIR_BYTES] for at in range(0, len(data), _PAIR_BYTES)]

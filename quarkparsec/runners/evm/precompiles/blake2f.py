@@ -31,7 +31,7 @@ def gas(data: CallData) -> int:
 
 
 def run(data: CallData) -> bytes:
-    """rounds (4) ‖ state (64) ‖ block (128) ‖ offsets (16) ‖ final flag (1) → new state (64)."""
+    """Compress: rounds (4) ‖ state (64) ‖ block (128) ‖ offsets (16) ‖ final flag (1) → new state (64)."""
     if len(data) != _INPUT_BYTES:
         raise InvalidInput("invalid input length")
     whole = data[:]

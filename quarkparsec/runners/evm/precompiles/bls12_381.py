@@ -92,7 +92,7 @@ def _msm_gas(pairs: int, price: int, discounts: tuple[int, ...]) -> int:
 
 
 def g1_add(data: CallData) -> bytes:
-    """Two points of the curve over Fp → their sum."""
+    """Add two points of the curve over Fp."""
     if len(data) != 2 * _G1_BYTES:
         raise InvalidInput(_WRONG_LENGTH)
     x, y = affine.add(_over_fp(data[:_G1_BYTES]), _over_fp(data[_G1_BYTES:]), _P)
@@ -101,7 +101,7 @@ def g1_add(data: CallData) -> bytes:
 
 
 def g2_add(data: CallData) -> bytes:
-    """Two points of the curve over Fp2 → their sum."""
+    """Add two points of the curve over Fp2."""
     if len(data) != 2 * _G2_BYTES:
         raise InvalidInput(_WRONG_LENGTH)
     total = affine.add_over_fp2(_over_fp2(data[:_G2_BYTES]), _over_fp2(data[_G2_BYTES:]), _P)
@@ -109,7 +109,7 @@ def g2_add(data: CallData) -> bytes:
 
 
 def g1_msm(data: CallData) -> bytes:
-    """Pairs of a G1 point and a 32-byte scalar → the sum of the products."""
+    """Return the sum of the products, for pairs of a G1 point and a 32-byte scalar."""
     pairs = _split(data, _G1_BYTES + _SCALAR_BYTES)
     points = [_g1(pair[:_G1_BYTES]) for pair in pairs]
     scalars = [Scalar.from_be_bytes_mod_order(pair[_G1_BYTES:]) for pair in pairs]
@@ -117,7 +117,7 @@ def g1_msm(data: CallData) -> bytes:
 
 
 def g2_msm(data: CallData) -> bytes:
-    """Pairs of a G2 point and a 32-byte scalar → the sum of the products."""
+    """Return the sum of the products, for pairs of a G2 point and a 32-byte scalar."""
     pairs = _split(data, _G2_BYTES + _SCALAR_BYTES)
     points = [_g2(pair[:_G2_BYTES]) for pair in pairs]
     scalars = [Scalar.from_be_bytes_mod_order(pair[_G2_BYTES:]) for pair in pairs]
@@ -125,7 +125,7 @@ def g2_msm(data: CallData) -> bytes:
 
 
 def pairing(data: CallData) -> bytes:
-    """Pairs of a G1 and a G2 point → 1 if the product of their pairings is one, else 0."""
+    """Check pairs of a G1 and a G2 point. Returns the word 1 if the product of their pairings is one, else 0."""
     pairs = _split(data, _PAIR_BYTES)
     firsts = [_g1(pair[:_G1_BYTES]) for pair in pairs]
     seconds = [_g2(pair[_G1_BYTES:]) for pair in pairs]
@@ -133,12 +133,12 @@ def pairing(data: CallData) -> bytes:
 
 
 def map_fp_to_g1(data: CallData) -> bytes:
-    """A field element → a G1 point."""
+    """Map a field element to a G1 point."""
     return _encode(G1Point.map_from_fp_be(_native(data, 1)))
 
 
 def map_fp2_to_g2(data: CallData) -> bytes:
-    """An element of Fp2 → a G2 point."""
+    """Map an element of Fp2 to a G2 point."""
     return _encode(G2Point.map_from_fp2_be(_native(data, 2)))
 
 

@@ -12,7 +12,9 @@ from quarkparsec.runners.evm.call_data import CallData
 
 
 def run(data: CallData) -> bytes:
-    """hash ‖ v ‖ r ‖ s, 32 bytes each → the signer as a word, or nothing."""
+    """Recover the signer from hash ‖ v ‖ r ‖ s, 32 bytes each. Returns it as a word, or b"" for an invalid
+    signature.
+    """
     data = data[:128].ljust(128, b"\x00")
     v = int.from_bytes(data[32:64], "big")
     r = int.from_bytes(data[64:96], "big")

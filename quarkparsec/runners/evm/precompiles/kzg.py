@@ -33,7 +33,9 @@ _SUCCESS: Final = _FIELD_ELEMENTS_PER_BLOB.to_bytes(32, "big") + BLS_MODULUS.to_
 
 
 def run(data: CallData) -> bytes:
-    """versioned hash ‖ z ‖ y (32 each) ‖ commitment ‖ proof (48 each) → two constants."""
+    """Verify versioned hash ‖ z ‖ y (32 bytes each) ‖ commitment ‖ proof (48 each). Returns the two constants of
+    EIP-4844.
+    """
     if len(data) != _INPUT_BYTES:
         raise InvalidInput("invalid input length")
     versioned_hash, z, y = data[:32], data[32:64], data[64:96]

@@ -47,7 +47,9 @@ def _work(data: CallData, iterations_per_byte: int) -> tuple[int, int]:
 
 
 def run(data: CallData) -> bytes:
-    """Three sizes of 32 bytes each, then the three numbers → the result, with as many bytes as the modulus."""
+    """Compute the modular power. The input is three sizes of 32 bytes each, then the three numbers. The result has
+    as many bytes as the modulus.
+    """
     base_size, exponent_size, modulus_size = sizes = _sizes(data)
     if max(sizes) > MODEXP_NUMBER_BYTES_MAX:
         raise InvalidInput("one or more of base/exponent/modulus length exceeded 1024 bytes")

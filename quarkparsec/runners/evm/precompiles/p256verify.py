@@ -23,7 +23,7 @@ _OF_A_HASH: Final = ECDSA(Prehashed(SHA256()))
 
 
 def run(data: CallData) -> bytes:
-    """hash ‖ r ‖ s ‖ x ‖ y → the word 1 if the key (x, y) has signed the hash, and else nothing."""
+    """Verify hash ‖ r ‖ s ‖ x ‖ y. Returns the word 1 if the key (x, y) has signed the hash, and else no bytes."""
     if len(data) != _INPUT_BYTES:
         return b""
     r, s = int.from_bytes(data[32:64], "big"), int.from_bytes(data[64:96], "big")
