@@ -24,11 +24,12 @@ from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import Gas, Hash32, Recipient, Wei
 
 STUB: Final = bytes.fromhex("600080fd")
-"""What contracts see of code that they can't call (runners/evm/contract_rule.py): PUSH1 0, DUP1, REVERT."""
+"""The code that contracts see in place of code that they can't call (runners/evm/contract_rule.py): PUSH1 0, DUP1,
+REVERT."""
 STUB_HASH: Final = keccak(STUB)
 
 BLOB_BASE_FEE_MIN: Final = Wei(1)
-"""The price in EIP-4844 if no block ever had a blob. Ours never have."""
+"""The blob base fee of EIP-4844 on a chain without blobs, such as this one."""
 
 
 class BlockContext(NamedTuple):
@@ -55,10 +56,11 @@ class BlockContext(NamedTuple):
     """Contracts without state, which run under any key."""
     blob_base_fee: Wei = BLOB_BASE_FEE_MIN
     precompiles: Mapping[Recipient, Recipient] | None = None
-    """Where the precompiled contracts are, and where they usually are. None if a call hasn't moved any."""
+    """For each precompiled contract, its address in this call → its usual address. None unless overrides have moved
+    any."""
 
     cluster_gas_limit: Gas = Gas(0)
-    """The gas limit of all shards together; 0 before the first true block, when contracts saw only that of one
+    """The gas limit of all shards together; 0 before data format 6, when contracts saw only that of one
     shard."""
 
     history_since: int = 0
@@ -89,7 +91,8 @@ class BlockContext(NamedTuple):
     """Whether a factory's children get their home keys (chain/contract_keys.py)."""
 
     def creates_at_home(self, transaction: Transaction) -> bool:
-        """Whether the contracts that a transaction creates get their home keys, and not the key of its frames."""
+        """Return whether the contracts that a transaction creates get their home keys, and not the key of its
+        frames."""
         return (
             self.children_at_home
             and self.any_key
@@ -118,12 +121,12 @@ class BlockContext(NamedTuple):
 
     @property
     def header_gas_limit(self) -> Gas:
-        """What GASLIMIT gives."""
+        """The gas limit that the GASLIMIT instruction returns."""
         return self.cluster_gas_limit or self.gas_limit
 
     @property
     def pays_coinbase_at_home(self) -> bool:
-        """Whether tips can't follow the coinbase to another shard, as before the first true block."""
+        """Whether tips can't follow the coinbase to another shard, as before data format 6."""
         return not self.cluster_gas_limit
 
     @property
@@ -135,5 +138,5 @@ class BlockContext(NamedTuple):
     def working_state(
         self, source: StateSource, place: Place, stale: StaleCopies | None = None
     ) -> WorkingState:
-        """What this block runs on."""
+        """Return a new working state over `source`, with this block's history contract."""
         return WorkingState(source, place, self.history_contract, stale)

@@ -38,9 +38,9 @@ class CallMessage(NamedTuple):
     frame_key: ShardKey = ShardKey(0)
     """The shard key of all frames, once a gateway has found it: the target's, or the creator's home key."""
     client: str = ""
-    """The IP address that it came from. Calls of different clients take turns."""
+    """The client's IP address. Calls of different clients are scheduled in turn."""
     overrides: Overrides = NO_OVERRIDES
-    """What it assumes about accounts and its block."""
+    """The call's overrides of accounts and of its block."""
 
     def with_fee_cap(self, base_fee: Wei) -> CallMessage:
         """If the call only names a priority fee, give it the cap that geth chooses for such a transaction."""
@@ -50,7 +50,7 @@ class CallMessage(NamedTuple):
         return self._replace(max_fee_per_gas=Wei(min(tip + 2 * base_fee, WORD_MAX)))
 
     def unsigned(self) -> Transaction:
-        """The call as a transaction, without nonce and signature."""
+        """Return the call as a transaction, without nonce and signature."""
         return Transaction(
             type=SET_CODE if self.authorizations else DYNAMIC_FEE,
             chain_id=0,
@@ -75,7 +75,7 @@ class CallMessage(NamedTuple):
 
 
 def encode_call(call: CallMessage, frame_key: ShardKey) -> UnsignedCall:
-    """A call with the key of its frames. Client and overrides travel beside it."""
+    """Encode `call` for the bus, with `frame_key`. Its client and overrides are sent separately."""
     return UnsignedCall(
         sender=call.sender,
         to=call.to or b"",

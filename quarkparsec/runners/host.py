@@ -1,4 +1,4 @@
-"""What a machine that runs contracts may ask of the world, for one running call.
+"""The host interface: what a machine that runs contracts may do during one call.
 
 A machine is chosen by the first bytes of a contract's code. It sees nothing but its host: so fees, refunds, receipts,
 borrowed entries and calls between contracts of different machines are the same for all machines.
@@ -24,10 +24,10 @@ class CallReturn(NamedTuple):
 
 
 class Host(Protocol):
-    """The world of one running call."""
+    """The environment of one running call."""
 
     gas: int
-    """What is left."""
+    """The remaining gas."""
     output: bytes
     """What the call returns or reverts with. The machine sets it."""
 
@@ -48,7 +48,7 @@ class Host(Protocol):
 
     @property
     def value(self) -> int:
-        """What came with the call, in wei."""
+        """The wei that were sent with the call."""
 
     @property
     def origin(self) -> Recipient:
@@ -62,26 +62,27 @@ class Host(Protocol):
 
     @property
     def translations(self) -> dict[bytes, Any]:
-        """Where machines keep what they have made of codes, until the transaction ends. A failure undoes nothing."""
+        """A cache for what machines derive from codes. It lasts until the transaction ends, and survives failed
+        frames."""
 
     def consume_gas(self, amount: int) -> None:
         """Pay `amount`."""
 
     def hash_pair(self, first: bytes, second: bytes) -> Hash32:
-        """The keccak256 of two words, at the EVM's price.
+        """Return the keccak256 of two words, at the EVM's price.
 
         For the slots of values with keys: as in Solidity, `hash_pair(key, slot of the mapping)`. The host remembers
         the pairs, so it can foresee what other calls of a function will need.
         """
 
     def load(self, slot: Hash32) -> int:
-        """A word of the contract's own storage."""
+        """Return a word of the contract's own storage."""
 
     def store(self, slot: Hash32, word: int) -> None:
         """Set a word of the contract's own storage."""
 
     def load_row(self, holder: Recipient, slot: Hash32) -> int:
-        """A word that the contract keeps where `holder` lives."""
+        """Return a word that the contract keeps where `holder` lives."""
 
     def store_row(self, holder: Recipient, slot: Hash32, word: int) -> None:
         """Set a word that the contract keeps where `holder` lives."""
@@ -94,10 +95,10 @@ class Host(Protocol):
         """
 
     def balance(self, recipient: Recipient) -> int:
-        """An account's balance, in wei."""
+        """Return an account's balance, in wei."""
 
     def has_code(self, recipient: Recipient) -> bool:
-        """Whether an account is a contract."""
+        """Return whether an account is a contract."""
 
     def call(
         self,

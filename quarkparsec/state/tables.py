@@ -48,7 +48,8 @@ OLDEST_KEY: Final = b"m:oldest"
 KEPT_KEY: Final = b"m:kept"
 """The first block that is kept, 8 bytes; missing if all are. Earlier blocks and their diffs are being deleted."""
 FINALIZED_KEY: Final = b"m:finalized"
-"""On a chain with members: what they had certified at the shard's last block, 8 bytes. That state stays."""
+"""On a chain with members: the latest certified block as of the shard's last block, 8 bytes. Its state isn't
+pruned."""
 
 PLACE_KEY: Final = b"m:shard"
 """Which shard the database belongs to."""
@@ -85,7 +86,7 @@ def storage_key(recipient: Recipient, slot: Slot) -> bytes:
 
 
 def storage_prefix(recipient: Recipient) -> bytes:
-    """The common prefix of an account's storage words."""
+    """Return the common prefix of an account's storage words."""
     return STORAGE + recipient
 
 
@@ -94,18 +95,18 @@ def code_key(code_hash: Hash32) -> bytes:
 
 
 def storage_node_prefix(recipient: Recipient) -> bytes:
-    """The common prefix of the nodes of an account's storage trie."""
+    """Return the common prefix of the nodes of an account's storage trie."""
     return STORAGE_NODE + recipient
 
 
 def diff_keys(flat_keys: Iterable[bytes], epoch: Epoch) -> list[bytes]:
-    """The keys of an epoch's diffs for these flat keys."""
+    """Return the keys of `epoch`'s diffs for `flat_keys`."""
     suffix = encode_epoch(epoch)
     return [DIFF + flat_key + suffix for flat_key in flat_keys]
 
 
 def diff_range(flat_key: bytes, epoch: Epoch) -> tuple[bytes, bytes]:
-    """Start and stop of one key's diffs, from `epoch` on."""
+    """Return the start and stop of the range of `flat_key`'s diffs, from `epoch` on."""
     prefix = DIFF + flat_key
     return prefix + encode_epoch(epoch), prefix + b"\xff" * (EPOCH_BYTES + 1)
 

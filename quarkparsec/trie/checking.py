@@ -31,26 +31,27 @@ _LONG_LEAF: Final = re.compile(rb"\xf8(.)([\x82-\xa1])([\x20\x30-\x3f])", re.DOT
 
 
 def pair_hash(key: bytes, value: bytes) -> int:
-    """What a pair adds to the sum."""
+    """Return what a pair adds to the sum."""
     return hash(nibbles(key) + value)
 
 
 def sum_of_leaves(root: Hash32, nodes: Iterable[tuple[bytes, bytes]]) -> int | None:
-    """The sum of `pair_hash` over a trie with keys of 32 bytes; None unless these are exactly its nodes, by path."""
-    due = {} if root == EMPTY_TRIE_ROOT else {b"": hash_reference(root)}
+    """Return the sum of `pair_hash` over a trie with keys of 32 bytes; None unless these are exactly its nodes, by
+    path."""
+    expected = {} if root == EMPTY_TRIE_ROOT else {b"": hash_reference(root)}
     total = 0
     try:
         for path, encoded in nodes:
-            if due.pop(path, None) != b"\xa0" + keccak(encoded):
+            if expected.pop(path, None) != b"\xa0" + keccak(encoded):
                 return None
-            total += _long_leaf(path, encoded) or _visit(path, encoded, due)
+            total += _long_leaf(path, encoded) or _visit(path, encoded, expected)
     except InvalidInput:
         return None
-    return None if due else total
+    return None if expected else total
 
 
 def _long_leaf(path: bytes, encoded: bytes) -> int:
-    """The hash of the most common node, without decoding it; 0 for any other."""
+    """Return the hash of the most common node, without decoding it; 0 for any other."""
     if _LONG_LEAF.match(encoded) is None:
         return 0
     end = encoded[2] - 0x7D
@@ -66,7 +67,7 @@ def _long_leaf(path: bytes, encoded: bytes) -> int:
     )
 
 
-def _visit(path: bytes, encoded: bytes, due: dict[bytes, Reference]) -> int:
+def _visit(path: bytes, encoded: bytes, expected: dict[bytes, Reference]) -> int:
     """Note the children of a node as due. Returns the hashes of the leaves in the node itself."""
     node = decode(encoded)
     if isinstance(node, Leaf):
@@ -76,9 +77,9 @@ def _visit(path: bytes, encoded: bytes, due: dict[bytes, Reference]) -> int:
         zip(_NIBBLES, node, strict=False) if isinstance(node, list) else [(node.path, node.child)]
     ):
         if is_hash_reference(child):
-            due[path + step] = child
+            expected[path + step] = child
         elif child != EMPTY:
-            total += _visit(path + step, child, due)
+            total += _visit(path + step, child, expected)
     return total
 
 

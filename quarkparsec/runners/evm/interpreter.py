@@ -41,7 +41,9 @@ _allow_deep_calls()
 
 
 def watch_hashes(world: World, hashed: dict[int, bytes] | None) -> None:
-    """Collect the short inputs that are hashed, if there is a place for them. Machine code wouldn't tell."""
+    """Record short hash preimages in `hashed`, unless it is None. This selects the plain interpreter, because
+    machine code doesn't report them.
+    """
     if hashed is not None:
         world.hashed, world.run = hashed, run
 
@@ -78,7 +80,9 @@ def run_call(frame: Frame, precompile: Precompile | None, *, pays: bool) -> VMEr
     if message.depth > _SHALLOW_CALLS_MAX:
         _allow_deep_calls()  # another package may have lowered the limit since, as jedi does
     try:
-        if pays and (message.value or not frame.code):  # nothing only matters to an empty account
+        if pays and (
+            message.value or not frame.code
+        ):  # a value of 0 only matters to an empty account
             pay(world, message.sender, message.storage_address, message.value)
         if precompile is not None:
             run_precompile(frame, precompile)

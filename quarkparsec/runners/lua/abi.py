@@ -62,7 +62,7 @@ for _name in ("string", "bytes"):
 
 
 def type_named(name: str) -> AbiType:
-    """The type with a name. Raises InvalidInput."""
+    """Return the type with a name. Raises InvalidInput."""
     found = _TYPES.get(name)
     if found is None:
         raise InvalidInput(f"the type {name} isn't supported")
@@ -70,7 +70,7 @@ def type_named(name: str) -> AbiType:
 
 
 def decode(types: Sequence[AbiType], data: bytes) -> list[AbiValue]:
-    """The values in `data`. Raises InvalidInput."""
+    """Decode values of `types` from `data`. Raises InvalidInput."""
     room = len(data) - len(types) * WORD_BYTES
     if room < 0:
         raise InvalidInput("the data is too short")
@@ -91,7 +91,7 @@ def decode(types: Sequence[AbiType], data: bytes) -> list[AbiValue]:
 
 
 def encode(types: Sequence[AbiType], values: Sequence[AbiValue]) -> bytes:
-    """The encoded values. Raises InvalidInput if one isn't of its type."""
+    """Encode `values` as `types`. Raises InvalidInput if a value isn't of its type."""
     if len(values) != len(types):
         raise InvalidInput(f"{len(types)} values expected, not {len(values)}")
     heads: list[bytes] = []
@@ -108,7 +108,7 @@ def encode(types: Sequence[AbiType], values: Sequence[AbiValue]) -> bytes:
 
 
 def encode_word(kind: AbiType, value: AbiValue) -> bytes:
-    """One value that fits in a word. Raises InvalidInput if it isn't of its type."""
+    """Encode a `value` that fits in one word. Raises InvalidInput if it isn't of type `kind`."""
     if isinstance(value, int) and kind.least <= value <= kind.most and type(value) is kind.python:
         return ((value << kind.shift) & _WORD_MAX).to_bytes(WORD_BYTES, "big")
     raise InvalidInput(f"a value isn't of type {kind.name.removesuffix('[]')}")

@@ -24,17 +24,17 @@ class ProgramReverted(QuarkparsecError):
         self.output: Final = output
 
 
-class Mistake(QuarkparsecError):
-    """The program did something that it can't, as adding a string. Its caller learns the line."""
+class ProgramError(QuarkparsecError):
+    """A runtime error of the program, such as adding a string. The revert data names the line."""
 
 
 def panic(code: int) -> ProgramReverted:
-    """A failure with a code of Solidity's."""
+    """Return the failure whose revert data is Solidity's `Panic(code)`."""
     return ProgramReverted(PANIC_SELECTOR + code.to_bytes(32, "big"))
 
 
 def error_data(reason: bytes) -> bytes:
-    """Error(reason), encoded."""
+    """Encode `reason` as the revert data of Solidity's `Error(string)`."""
     padding = bytes(-len(reason) % 32)
     words = (32).to_bytes(32, "big") + len(reason).to_bytes(32, "big")
     return ERROR_SELECTOR + words + reason + padding

@@ -1,4 +1,4 @@
-"""What a contract says about itself: its functions, events and errors, in ethers' human-readable form.
+"""Parses a contract's interface: its functions, events and errors, in ethers' human-readable ABI.
 
     function transfer(address to, uint256 value) returns (bool)
     event Transfer(address indexed from, address indexed to, uint256 value)
@@ -22,7 +22,7 @@ from quarkparsec.runners.lua.abi import AbiType, type_named
 from quarkparsec.types import Hash32
 
 LINE_BYTES_MAX: Final = 1_000
-"""Nobody writes longer ones, and they are cached."""
+"""The longest line of an interface. Real lines are shorter, and parsed lines are cached."""
 
 INDEXED_MAX: Final = 3
 """An event has four topics, and the first one is its name."""
@@ -43,7 +43,7 @@ _MODIFIERS: Final = {
     "override",
 }
 NAMELESS: Final = frozenset({"constructor", "receive", "fallback"})
-"""What runs without being selected."""
+"""The entry points that have no selector."""
 _LOCATIONS: Final = {"memory", "calldata", "storage"}
 
 
@@ -63,7 +63,7 @@ class Signature(NamedTuple):
     kind: str
     """function, event, error, constructor, receive or fallback."""
     name: str
-    """As the program calls it."""
+    """The name by which the program refers to it."""
     topic: Hash32
     """The hash of `name(types)`. Its first four bytes select a function or an error."""
     inputs: tuple[AbiType, ...]
@@ -82,7 +82,7 @@ class Signature(NamedTuple):
 
 
 class Interface(NamedTuple):
-    """Everything that a contract says about itself."""
+    """The functions, events and errors that a contract declares."""
 
     functions: Mapping[bytes, Signature]
     """By selector."""
@@ -134,7 +134,7 @@ def interface_of(lines: Iterable[str]) -> Interface:
 
 def types_of(text: str) -> tuple[AbiType, ...]:
     """Read types between commas. Raises InvalidInput."""
-    return tuple([each.kind for each in _parameters(text)])
+    return tuple([parameter.kind for parameter in _parameters(text)])
 
 
 def _parse(line: str) -> Signature:
@@ -148,19 +148,19 @@ def _parse(line: str) -> Signature:
         raise InvalidInput("this isn't a line of an interface")
     name = name or kind
     parameters, results = _parameters(inputs), _parameters(outputs or "")
-    types = tuple([each.kind for each in parameters])
-    indexed = tuple([each.is_indexed for each in parameters])
+    types = tuple([parameter.kind for parameter in parameters])
+    indexed = tuple([parameter.is_indexed for parameter in parameters])
     if sum(indexed) > (INDEXED_MAX if kind == "event" else 0):
         raise InvalidInput("too many indexed values")
-    topic = keccak(f"{name}({','.join([each.name for each in types])})".encode())
+    topic = keccak(f"{name}({','.join([abi_type.name for abi_type in types])})".encode())
     return Signature(
         kind,
         name,
         topic,
         types,
         indexed,
-        outputs=tuple([each.kind for each in results]),
-        names=tuple([each.name for each in (*parameters, *results)]),
+        outputs=tuple([result.kind for result in results]),
+        names=tuple([parameter.name for parameter in (*parameters, *results)]),
         is_payable="payable" in words or kind == "receive",
         is_view=bool(words & {"view", "pure"}),
     )

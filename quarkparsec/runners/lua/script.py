@@ -29,17 +29,17 @@ from quarkparsec.runners.lua.prices import (
     Prices,
     prices_in,
 )
-from quarkparsec.runners.lua.spares import Spares
+from quarkparsec.runners.lua.spares import RuntimePool
 
 
 class Script(NamedTuple):
-    """A program and what it says about itself."""
+    """A translated program with its interface."""
 
     interface: Interface
     program: bytes
     """The translated source, in the Lua that the runtimes run."""
     tokens: int
-    """The measure of its translation."""
+    """The number of tokens in the source, which determines the price of translating it."""
     prices: Prices
     """The prices that are written into the program."""
 
@@ -94,7 +94,7 @@ def translate(
 
 
 def script_from(translation: Translation | Refusal, prices: Prices = PRICES) -> Script:
-    """The script of a translated source. Raises InvalidInput if it isn't a program."""
+    """Return the script of a translated source. Raises InvalidInput if it isn't a program."""
     if isinstance(translation, Refusal):
         raise InvalidInput(translation.reason)
     interface = interface_of(translation.lines)
@@ -103,15 +103,16 @@ def script_from(translation: Translation | Refusal, prices: Prices = PRICES) -> 
 
 
 def _check_names(interface: Interface, translation: Translation) -> None:
-    """Whether there is a function for each line of the interface, and every function can be called."""
-    announced = {
-        each.name for each in (*interface.functions.values(), *interface.special.values())
+    """Raise InvalidInput unless each line of the interface has a function, and every function can be called."""
+    declared = {
+        signature.name
+        for signature in (*interface.functions.values(), *interface.special.values())
     }
-    for name in sorted(announced - translation.functions):
+    for name in sorted(declared - translation.functions):
         raise InvalidInput(f"function {name} is missing")
-    for name in sorted(translation.functions & NAMELESS - announced):
+    for name in sorted(translation.functions & NAMELESS - declared):
         raise InvalidInput(f"the interface has no line for the {name}")
-    for name in sorted(translation.hidden - announced):
+    for name in sorted(translation.hidden - declared):
         raise InvalidInput(f"the library has a function {name}, too; choose another name")
 
 
@@ -119,11 +120,11 @@ class Translation(NamedTuple):
     """A source that has become a program."""
 
     tokens: int
-    """How many the source has: the measure of its translation."""
+    """The number of tokens in the source, which determines the price of translating it."""
     program: bytes
     """The translated source, in the Lua that the runtimes run."""
     lines: tuple[str, ...]
-    """What the contract says about itself."""
+    """The lines of the contract's interface."""
     functions: frozenset[str]
     """The names of the contract's functions."""
     hidden: frozenset[str]
@@ -134,7 +135,7 @@ class Refusal(NamedTuple):
     """A source that isn't a program."""
 
     tokens: int
-    """How many were read."""
+    """The number of tokens that were read before the error."""
     reason: str
 
 
@@ -171,5 +172,5 @@ class Translator:
 
 
 TRANSLATORS: Final = {
-    prices: Spares(partial(Translator, prices)) for prices in (FIRST_PRICES, PRICES)
+    prices: RuntimePool(partial(Translator, prices)) for prices in (FIRST_PRICES, PRICES)
 }

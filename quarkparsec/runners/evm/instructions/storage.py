@@ -59,10 +59,10 @@ def store(frame: Frame, account: Recipient, slot: Slot, value: int) -> None:
 
 
 def credit(frame: Frame, account: Recipient, slot: Slot, amount: int) -> None:
-    """Pay for an addition to a word in an account's storage, and make it.
+    """Charge for adding `amount` to the word in `slot` of `account`, and add it.
 
-    The price is always that of a new word, because nobody looks whether there is one. With a lower one, all shards
-    together could bury a single one in new words.
+    The price is always that of a new word, because the slot isn't read. With a lower price, all shards
+    together could flood a single shard with new words.
 
     It is made at once if the account has its home in the same shard as the sender, or if the transaction uses the
     word in another way, too. Otherwise it waits for the end of the block, wherever the transaction runs. Before
@@ -75,7 +75,7 @@ def credit(frame: Frame, account: Recipient, slot: Slot, amount: int) -> None:
     frame.consume_gas(SET_GAS + COLD_SLOT_GAS * is_cold)
     if world.block.credits_by_sender:
         is_used = not (is_cold or account + slot in journal.row_credits)
-        is_now = is_used or journal.accounts.share_home(account, world.origin)
+        is_now = is_used or journal.accounts.have_same_home_shard(account, world.origin)
     else:
         is_now = journal.accounts.has_word(account, slot)
     if is_now:
@@ -99,14 +99,14 @@ def tstore(frame: Frame) -> None:
 
 
 def _store_gas(original: int, current: int, value: int) -> int:
-    """The price of a store to a warm slot. It is only high for the slot's first change in a transaction."""
+    """Return the price of a store to a warm slot. It is only high for the slot's first change in a transaction."""
     if value == current or original != current:
         return WARM_SLOT_GAS
     return RESET_GAS if original else SET_GAS
 
 
 def _store_refund(original: int, current: int, value: int) -> int:
-    """The refund for a change from `current` to `value`. A negative one takes back an earlier refund."""
+    """Return the refund for a change from `current` to `value`. A negative one takes back an earlier refund."""
     refund = 0
     if original:
         refund -= 0 if current else CLEAR_REFUND

@@ -31,7 +31,7 @@ class Mailbox(Record):
     frame: int
     """The running frame."""
     resume: int
-    """How the running frame goes on."""
+    """How the running frame continues."""
     returned_bytes: int
     callee: int
     wanted_gas: int
@@ -58,7 +58,7 @@ class Mailbox(Record):
     """The account of the outermost frame. It is warm from the start, like the origin and the coinbase."""
     has_hash: memoryview = sized(BLOCK_HASH_WINDOW)
     hashes: memoryview = sized(BLOCK_HASH_WINDOW * WORD)
-    """The block hashes that Python has told, by the block's number modulo 256, and a flag for each."""
+    """The cached block hashes, by the block's number modulo 256, and a flag for each that is present."""
 
     has_clz: int
     """Whether the fork has the one instruction in which forks differ."""
@@ -132,7 +132,7 @@ ARENA_BYTES: Final = 384 * 2**20
 each, and 232 MB for their memories."""
 
 GUARD_BYTES: Final = 2**20
-"""What nothing may touch before and behind an arena: more than a frame without its memory, so that no fixed offset
+"""The size of the guard pages before and behind an arena. It exceeds a frame without its memory, so no fixed offset
 reaches across."""
 
 STACK: Final = -(-Registers.SIZE // WORD) * WORD
@@ -144,9 +144,9 @@ BASE_MAX: Final = ARENA_BYTES - MEMORY_BYTES_MAX - 3 * FRAME_BYTES
 """A later frame might not have room for its memory, so it is left to the plain interpreter. No block can pay for
 one."""
 
-# --- how the running frame goes on
+# --- how the running frame continues
 
-GO_ON, PUSH_RESULT, COPY_CODE, BEGIN, CALL_FAILED, CALL_SUCCEEDED = range(6)
+CONTINUE, PUSH_RESULT, COPY_CODE, BEGIN, CALL_FAILED, CALL_SUCCEEDED = range(6)
 
 # --- why the machine has returned. A number below 256 is an opcode for the host
 
