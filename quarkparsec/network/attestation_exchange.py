@@ -1,8 +1,8 @@
-"""When a cluster exchanges attestations with its sources, and which.
+"""Attestation gossip: when a cluster exchanges attestations with its sources, and which ones.
 
 Attestations travel towards the producer, and certificates away from it, in one request and its answer. A cluster asks
-soon if it has something to show, a few times a second while its new blocks wait for a certificate, and otherwise now
-and then. Nothing needs an acknowledgement: what a source's answer lacks is shown again.
+soon if it has something to send, a few times a second while its new blocks wait for a certificate, and otherwise now
+and then. Nothing needs an acknowledgement: what a source's answer lacks is sent again.
 """
 
 from __future__ import annotations
@@ -42,10 +42,11 @@ class AttestationExchange:
         """The source's last answer."""
         self._wanted_after = certifier.wanted_after
         self._has_failed = False
+        """Whether the last request is unanswered. It is set when a request is sent, and cleared by the answer."""
         self._head, self._head_ms = -1, 0
 
     def due_ms(self, now_ms: int) -> int:
-        """When to ask next, as things are now."""
+        """Return when to ask next, as things are now."""
         certifier = self._certifier
         if self._head != certifier.head:
             self._head, self._head_ms = certifier.head, now_ms
@@ -58,20 +59,22 @@ class AttestationExchange:
         return self._asked_ms + (WAITING_MS if is_waiting else PROBE_MS)
 
     def request(self, now_ms: int) -> Attestations:
-        """What to show the source."""
+        """Return the next request, with the attestations that the source may lack."""
         offer = self._offer()
-        if self._has_failed:  # the source may have started from an old copy, and must hear what its member has signed
+        if (
+            self._has_failed
+        ):  # a source that started from an old copy must learn what its member has signed
             offer = list(dict.fromkeys([*self._certifier.latest(), *offer]))[:SHOWN_MAX]
         self._asked_ms, self._shown, self._has_failed = now_ms, set(offer), True
         self._wanted_after = self._certifier.wanted_after
-        return Attestations(self._wanted_after, [each.encode() for each in offer])
+        return Attestations(self._wanted_after, [attestation.encode() for attestation in offer])
 
     def answered(self, answer: Attestations) -> None:
-        """The source has answered. The caller lets the certifier count its attestations."""
+        """Record that the source has answered. The caller lets the certifier count its attestations."""
         self._theirs, self._has_failed = answer, False
 
     def _offer(self) -> list[Attestation]:
-        """What the source may lack, the most useful first."""
+        """Return what the source may lack, the most useful first."""
         certifier, theirs = self._certifier, self._theirs
         found = None
         if theirs.after < certifier.certificates.certified:
@@ -85,26 +88,31 @@ class AttestationExchange:
                 or attestation.statement == certifier.last_of(member)
             )
         ]
-        own.sort(key=lambda each: -each.statement.number)
+        own.sort(key=lambda attestation: -attestation.statement.number)
         known = set(theirs.attestations)
         offer = dict.fromkeys([*(found.attestations if found else ()), *own])
-        return [each for each in offer if each.encode() not in known][:SHOWN_MAX]
+        return [attestation for attestation in offer if attestation.encode() not in known][
+            :SHOWN_MAX
+        ]
 
 
 def with_signers(
     genesis_hash: Hash32, encoded: Iterable[bytes]
 ) -> list[tuple[Attestation, Recipient]]:
-    """Attestations as they have travelled, each with its signer. Raises InvalidInput."""
-    return [(each, each.signer(genesis_hash)) for each in map(Attestation.decode, encoded)]
+    """Decode attestations, and return each with its signer. Raises InvalidInput."""
+    return [
+        (attestation, attestation.signer(genesis_hash))
+        for attestation in map(Attestation.decode, encoded)
+    ]
 
 
 def answer_to(certifier: Certifier, after: int) -> Attestations:
-    """What a source answers a cluster that wants a certificate after this block."""
+    """Return a source's answer to a cluster that wants a certificate after block `after`."""
     shown = certifier.shown_after(after)
-    return Attestations(certifier.wanted_after, [each.encode() for each in shown])
+    return Attestations(certifier.wanted_after, [attestation.encode() for attestation in shown])
 
 
 def answer_from_status(status: Certification, after: int) -> Attestations | None:
-    """Like `answer_to`, from what a gateway has been told; None if only the master knows."""
+    """Like `answer_to`, but from a gateway's copy of the status. Return None if only the master can answer."""
     is_current = after >= status.last_kept
     return Attestations(status.certified, list(status.attestations)) if is_current else None

@@ -1,6 +1,7 @@
-"""What proves a root block to whoever trusts only the genesis file, or one block. It can be checked offline.
+"""Light-client proofs of a root block, for a verifier that trusts only the genesis file or one block. They can be
+checked offline.
 
-Under a producer alone, that is the chain of its successions and its signature. Once a chain has members, it is the
+Under a producer alone, that is the chain of signer changes and its signature. Once a chain has members, it is the
 chain of their changes, a certificate, and the headers that lead from the block to the certified one.
 
 A source can hide the latest successions, and retired keys can then prove a false block. Two things help: a recent
@@ -35,7 +36,7 @@ HEADER_BYTES_MAX: Final = 2**26
 
 
 class Proven(NamedTuple):
-    """A root block, and on whose word."""
+    """A verified root block, and who has signed it."""
 
     block: RootBlock
     authority: Authority
@@ -44,7 +45,8 @@ class Proven(NamedTuple):
     certificate: Certificate | None = None
 
     def check_members_from(self, block_hash: Hash32) -> None:
-        """Raise InvalidInput unless the members that this block has named, or their successors, have certified it.
+        """Raise InvalidInput unless this block is certified by the members that the block `block_hash` introduced,
+        or by their successors.
 
         If the genesis file names no members, the first producer's key could sign a history with others, or with none.
         """
@@ -52,21 +54,23 @@ class Proven(NamedTuple):
             raise InvalidInput(
                 f"no members have certified block {self.block.number}; for one from before them, use --anchor"
             )
-        named_by = next(it.last_hash for it in self.authority.tenures if it.quorum.members)
+        named_by = next(
+            tenure.last_hash for tenure in self.authority.tenures if tenure.quorum.members
+        )
         if named_by != block_hash:
             raise InvalidInput(f"its members come from another block, {data(named_by)}")
 
     def contradiction(self, other: Proven) -> str:
-        """Why two proven blocks can't be of one history; "" if they can."""
+        """Return why this block and `other` can't belong to one history, or "" if they can."""
         ours, theirs = self.block, other.block
         if ours.number == theirs.number and ours.hash != theirs.hash:
             return (
                 f"they prove two blocks {ours.number}, {data(ours.hash)} and {data(theirs.hash)}"
             )
-        for one, another in ((self, other), (other, self)):
-            last = (one.certificate or one.block).number
-            for change in another.authority.changes:
-                if change.quorum.since <= last and change not in one.authority.changes:
+        for proven, counterpart in ((self, other), (other, self)):
+            last = (proven.certificate or proven.block).number
+            for change in counterpart.authority.changes:
+                if change.quorum.since <= last and change not in proven.authority.changes:
                     return f"they disagree on the change of the members in block {change.number}"
         return ""
 
@@ -90,7 +94,8 @@ class BlockProof(msgspec.Struct, frozen=True, omit_defaults=True):
     def check(
         self, genesis: Genesis, trusted: Recipient | None, anchor: Hash32 | None = None
     ) -> Proven:
-        """The block. `trusted` is the first producer, if the genesis file names none.
+        """Verify the proof, and return the proven block. `trusted` is the first producer, if the genesis file
+        names none.
 
         Raises InvalidInput, and Unavailable if the proof begins with something else than the caller trusts.
         """
@@ -106,9 +111,14 @@ class BlockProof(msgspec.Struct, frozen=True, omit_defaults=True):
             return Proven(block, authority, f"the trusted block {first.number} vouches for")
         for packed in self.successions:
             authority = after_succession(authority, read_succession(genesis, packed))
-        return self._certified(authority) if self.certificate else self._signed(authority)
+        return (
+            self._verify_certified(authority)
+            if self.certificate
+            else self._verify_signed(authority)
+        )
 
-    def _signed(self, authority: Authority) -> Proven:
+    def _verify_signed(self, authority: Authority) -> Proven:
+        """Verify the block by its producer's signature."""
         block_range = BlockRange.unpack(self.signed)
         headers, _, signer = vouch(authority.genesis, block_range)
         authority.check_producer(headers[0].number, signer)
@@ -116,7 +126,8 @@ class BlockProof(msgspec.Struct, frozen=True, omit_defaults=True):
         _check_has_no_members(authority, block)
         return Proven(block, authority, f"{data(signer)} has signed")
 
-    def _certified(self, authority: Authority) -> Proven:
+    def _verify_certified(self, authority: Authority) -> Proven:
+        """Verify the changes of the members, and then the block by their certificate."""
         for encoded, proof in self.member_changes:
             authority = after_member_change(authority, whole_root(encoded), proof)
         certificate, block = Certificate.decode(self.certificate), whole_root(self.root)
@@ -127,7 +138,9 @@ class BlockProof(msgspec.Struct, frozen=True, omit_defaults=True):
             raise InvalidInput(
                 f"block {block.number} comes with the certificate of an earlier one"
             )
-        signers = {each.signer(authority.genesis.hash) for each in certificate.attestations}
+        signers = {
+            attestation.signer(authority.genesis.hash) for attestation in certificate.attestations
+        }
         labels = ", ".join(label for address, label in members if address in signers)
         verb = "has" if len(signers) == 1 else "have"
         voucher = (
@@ -139,12 +152,13 @@ class BlockProof(msgspec.Struct, frozen=True, omit_defaults=True):
 def first_authority(
     genesis: Genesis, trusted: Recipient | None, anchor: RootBlock | None
 ) -> Authority:
-    """The authority with which a proof begins."""
+    """Return the authority with which a proof begins."""
     return Authority.at(genesis, anchor, trusted) if anchor else Authority.first(genesis, trusted)
 
 
 def after_succession(authority: Authority, succession: SignedBlock) -> Authority:
-    """Follow the next succession of a chain without members. Raises InvalidInput."""
+    """Verify the next signer change of a chain without members, and return the authority after it. Raises
+    InvalidInput."""
     block = succession.root
     _check_has_no_members(authority, block)
     if block.number <= authority.tenure.last:
@@ -153,7 +167,8 @@ def after_succession(authority: Authority, succession: SignedBlock) -> Authority
 
 
 def after_member_change(authority: Authority, block: RootBlock, certificate: bytes) -> Authority:
-    """Follow the next change of the members. An appointment has no certificate. Raises InvalidInput."""
+    """Verify the next change of the members, and return the authority after it. An appointment has no certificate.
+    Raises InvalidInput."""
     after = authority.after(block, Certificate.decode(certificate) if certificate else None)
     if after.quorums[:-1] != authority.quorums:
         raise InvalidInput(f"block {block.number} isn't the next change of the members")
@@ -161,20 +176,21 @@ def after_member_change(authority: Authority, block: RootBlock, certificate: byt
 
 
 def check_leads(block: RootBlock, packed_headers: bytes, last_hash: bytes) -> None:
-    """Raise InvalidInput unless some headers lead from a block to the one with this hash."""
+    """Raise InvalidInput unless `packed_headers` link `block` to the block with the hash `last_hash`."""
     later = rlp.decode_list(inflate(packed_headers, HEADER_BYTES_MAX))
     headers = [block.header, *map(Header.from_item, later)]
-    is_chain = all(each.parent_hash == parent.hash for parent, each in pairwise(headers))
+    is_chain = all(child.parent_hash == parent.hash for parent, child in pairwise(headers))
     if not is_chain or headers[-1].hash != last_hash:
         raise InvalidInput(f"block {block.number} doesn't lead to the block {data(last_hash)}")
 
 
 def pack_headers(headers: Sequence[bytes]) -> bytes:
-    """Encoded headers as a proof has them: their list in RLP, deflated."""
+    """Return encoded headers as a proof has them: their list in RLP, deflated."""
     return zlib.compress(rlp.encode_sequence(headers))
 
 
 def _check_has_no_members(authority: Authority, block: RootBlock) -> None:
-    """A proof can leave out the block that has introduced the members, but later blocks still name them."""
+    """Raise InvalidInput if `block` needs a certificate. A proof can omit the block that introduced the members,
+    but later blocks still name them."""
     if authority.quorum_of(block.number).members or (block.rules and block.rules.members):
         raise InvalidInput(f"block {block.number} needs a certificate of the members")

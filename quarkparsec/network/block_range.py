@@ -1,8 +1,9 @@
-"""A block range: root blocks in a row, the bodies of their shards' blocks, and the signature of the last one.
+"""Block range codec and authentication: consecutive root blocks, their shards' bodies, and the signature of the
+last one.
 
-It travels as deflated msgpack. Headers and rules of shard blocks are left out, because the root blocks have them.
+It is sent as deflated msgpack. Headers and rules of shard blocks are left out, because the root blocks have them.
 
-A follower decodes nothing before a hash or a size ties it to the signature. So a stranger's bytes cost little memory,
+A follower decodes nothing before a hash or a size ties it to the signature. So untrusted bytes cost little memory,
 and can't make a valid block look invalid.
 """
 
@@ -38,9 +39,10 @@ from quarkparsec.root.signers.authority import Authority
 from quarkparsec.types import Demand, Recipient
 
 ROOT_BYTES_MAX: Final = 2**21
-"""A root block without its outlines: 256 summaries, and the lists of its rules and of 17 changes."""
+"""A root block without its order metadata: 256 summaries, and the lists of its rules and of 17 changes."""
 
 _GAS_PER_OUTLINE_BYTE: Final = 512
+"""A root block may have one byte of order metadata for each so much gas, up to _OUTLINE_BYTES."""
 _OUTLINE_BYTES: Final = 2**21
 _FASTEST: Final = 1
 
@@ -48,7 +50,7 @@ _Bodies = Annotated[list[bytes], Meta(max_length=SHARDS_MAX)]
 
 
 class BlockRange(msgspec.Struct, frozen=True, array_like=True):
-    """Root blocks, their bodies and a signature, as they travel. Nothing in it has been checked."""
+    """Root blocks, their bodies and a signature, as they are sent. Nothing in it has been checked."""
 
     roots: Annotated[list[bytes], Meta(min_length=1, max_length=RANGE_UNSIGNED_MAX)]
     bodies: Annotated[list[_Bodies], Meta(max_length=RANGE_UNSIGNED_MAX)]
@@ -56,30 +58,30 @@ class BlockRange(msgspec.Struct, frozen=True, array_like=True):
     signature: bytes
 
     def pack(self, *, is_compressed: bool = True) -> bytes:
-        """The range as the bytes that travel. `unpack` reads them whether they are compressed or not."""
+        """Serialize the range. `unpack` reads the result whether it is compressed or not."""
         level = _FASTEST if is_compressed else zlib.Z_NO_COMPRESSION
         return zlib.compress(msgspec.msgpack.encode(self), level)
 
     @classmethod
     def unpack(cls, packed: bytes, bytes_max: int = FRAME_BYTES_MAX) -> BlockRange:
-        """The range in bytes that have travelled. Raises InvalidInput."""
+        """Deserialize a range of at most `bytes_max` decompressed bytes. Raises InvalidInput."""
         with malformed_as(InvalidInput, "a malformed batch"):
             return msgspec.msgpack.decode(inflate(packed, bytes_max), type=cls)
 
     @classmethod
     def of(cls, blocks: Sequence[SignedBlock], with_bodies: int) -> BlockRange:
-        """The block range of some blocks, with the bodies of the first few."""
-        bodies = [list(each.bodies) for each in blocks[:with_bodies]]
+        """Return the range of `blocks`, with the bodies of the first `with_bodies` of them."""
+        bodies = [list(block.bodies) for block in blocks[:with_bodies]]
         signature = blocks[-1].signature
         return cls(
-            [each.root.encode() for each in blocks],
+            [block.root.encode() for block in blocks],
             bodies,
             signature.encode() if signature else b"",
         )
 
 
-class Vouched(NamedTuple):
-    """Headers in a row, and who has signed the last one."""
+class SignedHeaders(NamedTuple):
+    """Consecutive headers, with the verified signature of the last one."""
 
     headers: list[Header]
     signature: BlockSignature
@@ -87,7 +89,7 @@ class Vouched(NamedTuple):
 
 
 def range_bytes_max(shard_count: int) -> int:
-    """The size of an inflated block range: one epoch in which every shard's block is as large as can be."""
+    """Return the size of an inflated block range: one epoch in which every shard's block is as large as can be."""
     return FRAME_BYTES_MAX * max(2, shard_count)
 
 
@@ -103,22 +105,23 @@ def inflate(packed: bytes, bytes_max: int) -> bytes:
     return inflated
 
 
-def vouch(genesis: Genesis, block_range: BlockRange) -> Vouched:
-    """Check that the headers lead to the signature. Raises InvalidInput."""
+def vouch(genesis: Genesis, block_range: BlockRange) -> SignedHeaders:
+    """Check that the headers of `block_range` form a chain up to the signed block, and recover the signer. Whether
+    that key may sign isn't checked. Raises InvalidInput."""
     signature = BlockSignature.decode(block_range.signature)
     if any(root[:1] < b"\xc0" for root in block_range.roots):
-        raise InvalidInput("a root block is a list")
+        raise InvalidInput("a root block must be an RLP list")
     headers = [Header.decode(header_in(root)) for root in block_range.roots]
     for parent, header in pairwise(headers):
         if header.parent_hash != parent.hash:
             raise InvalidInput(f"block {header.number} doesn't follow the one before it")
     if (headers[-1].number, headers[-1].hash) != (signature.number, signature.block_hash):
         raise InvalidInput("the signature is for another block than the last one")
-    return Vouched(headers, signature, signature.signer(genesis))
+    return SignedHeaders(headers, signature, signature.signer(genesis))
 
 
 def read_root(encoded: bytes, header: Header) -> RootBlock:
-    """The root block with this header. Raises InvalidInput unless the header commits to it."""
+    """Decode the root block that belongs to `header`. Raises InvalidInput unless the header commits to it."""
     if len(encoded) > ROOT_BYTES_MAX + min(
         header.gas_used // _GAS_PER_OUTLINE_BYTE, _OUTLINE_BYTES
     ):
@@ -131,9 +134,9 @@ def read_root(encoded: bytes, header: Header) -> RootBlock:
 
 
 def whole_root(encoded: bytes) -> RootBlock:
-    """A root block whose header commits to all of it. Raises InvalidInput."""
+    """Decode a root block, and check it against the state root of its own header. Raises InvalidInput."""
     if encoded[:1] < b"\xc0":
-        raise InvalidInput("a root block is a list")
+        raise InvalidInput("a root block must be an RLP list")
     return read_root(encoded, Header.decode(header_in(encoded)))
 
 
@@ -144,7 +147,8 @@ def authenticate(
     block_range: BlockRange,
     with_bodies: int = 0,
 ) -> list[SignedBlock]:
-    """The blocks of a block range, if they are all the producer's and follow `parent`. Raises InvalidInput.
+    """Return the blocks of `block_range`, after checking that the producer has signed them and that they follow
+    `parent`. Raises InvalidInput.
 
     `trusted` signs the blocks whose rules name no producer. `with_bodies`: how many must have bodies; by default all.
     """
@@ -165,7 +169,7 @@ def authenticate(
         block = last if header is headers[-1] else read_root(encoded, header)
         if blocks and is_succession(parent):
             raise InvalidInput(
-                f"the batch goes on after block {parent.number}, which needs a signature of its own"
+                f"the batch continues after block {parent.number}, which needs a signature of its own"
             )
         check_uncovered(block, parent)
         bodies = tuple(block_range.bodies[index]) if index < len(block_range.bodies) else ()
@@ -179,8 +183,9 @@ def authenticate(
 
 
 def _check_signer(authority: Authority, first: int, last: RootBlock, signer: Recipient) -> None:
-    """Only the appointed key signs a block with a valid appointment. The members have signed that block's parent, so
-    with them it also vouches for earlier blocks, whose producer may never have signed them."""
+    """Raise InvalidInput unless `signer` may sign the blocks from `first` to `last`. Only the appointed key signs
+    a block with a valid appointment. If the members have signed that appointment, and so its parent, the signature
+    also covers earlier blocks, whose producer may never have signed them."""
     if last.rules is None or not is_appointed(last):
         authority.check_producer(first, signer)
     elif not authority.appointment_fault(last.rules, last.header.parent_hash):
@@ -194,10 +199,11 @@ def _check_signer(authority: Authority, first: int, last: RootBlock, signer: Rec
 
 
 def check_uncovered(block: RootBlock, parent: RootBlock) -> None:
-    """Two fields aren't in the hash of a root block, but follow from those that are. Raises InvalidInput."""
+    """Check the participants and the demand, which a root block's hash doesn't cover, against the fields that it
+    does. Raises InvalidInput."""
     is_new = [
-        each.header != before.header
-        for each, before in zip(block.summaries, parent.summaries, strict=False)
+        summary.header != before.header
+        for summary, before in zip(block.summaries, parent.summaries, strict=False)
     ]
     if block.participants != tuple([shard for shard, has_block in enumerate(is_new) if has_block]):
         raise InvalidInput(f"block {block.number} has other participants than its summaries show")
@@ -205,7 +211,9 @@ def check_uncovered(block: RootBlock, parent: RootBlock) -> None:
         raise InvalidInput(f"block {block.number} has another demand than its header shows")
     try:
         base_fee, rules = block.header.base_fee, parent.next_rules or block.rules
-        fits = (base_fee_after(replace(parent, demand=each), rules) == base_fee for each in Demand)
+        fits = (
+            base_fee_after(replace(parent, demand=demand), rules) == base_fee for demand in Demand
+        )
         if base_fee_after(parent, rules) != base_fee and not has_open_demand(parent) and any(fits):
             raise InvalidInput(
                 f"block {parent.number} has another demand than its successor shows"
@@ -215,9 +223,9 @@ def check_uncovered(block: RootBlock, parent: RootBlock) -> None:
 
 
 def check_bodies(block: RootBlock, bodies: Sequence[bytes]) -> None:
-    """Raise InvalidInput unless these are the bodies of a block's participants."""
+    """Raise InvalidInput unless `bodies` are those of the participants of `block`."""
     if len(bodies) != len(block.participants) or any(
-        len(each) > FRAME_BYTES_MAX for each in bodies
+        len(body) > FRAME_BYTES_MAX for body in bodies
     ):
         raise InvalidInput(
             f"the bodies of block {block.number} are too few, too many or too large"

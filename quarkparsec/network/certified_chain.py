@@ -1,6 +1,6 @@
-"""Is a stored root chain what its members have signed? Snap sync, restores and audits ask that in the same way.
+"""Verification of a stored root chain against what its members have signed, for snap sync, restores and audits.
 
-Three things are checked without believing any producer:
+Three things are checked without trusting any producer:
 
 - the members, by the proof of each change, and the stored certificates (of very many checkpoints, a sample);
 - the rules, by the approvals that the landmarks record. That needs no certificate;
@@ -30,8 +30,8 @@ from quarkparsec.root.store import RootStore
 
 
 def check_certified(genesis: Genesis, reader: Reader) -> bool:
-    """Check all that the members of a chain have signed, if it has any. Returns False if that leaves out
-    landmarks."""
+    """Check all that the chain's members have signed, if it has any. Return False if the landmarks of pruned
+    blocks can't be verified."""
     authority, chain = check_members(genesis, reader), RootStore(reader)
     if authority.has_members and has_provable_landmarks(genesis, chain):
         check_landmarks(authority, chain)
@@ -40,7 +40,7 @@ def check_certified(genesis: Genesis, reader: Reader) -> bool:
 
 
 def check_members(genesis: Genesis, reader: Reader) -> Authority:
-    """Check the successions, the rules and the certificates of a chain. Returns who signs it."""
+    """Check the signer changes, the rules and the certificates of a chain. Return its authority."""
     chain, stored = RootStore(reader), Certificates(genesis, reader)
     authority, rules = Authority.first(genesis), rules_after(genesis, chain.head())
     if not rules.members and stored.authority.quorums == [Quorum()]:
@@ -60,7 +60,11 @@ def check_members(genesis: Genesis, reader: Reader) -> Authority:
             authority = authority.after(block, stored.of_boundary(block.number))
         else:  # the members after a later boundary certify nothing until that has a certificate
             authority = authority.after_valid(block)
-    if not rules.members or authority.tenure[:3] != (rules.producer, rules.owner, rules.quorum):
+    if not rules.members or (
+        authority.tenure.producer,
+        authority.tenure.owner,
+        authority.tenure.quorum,
+    ) != (rules.producer, rules.owner, rules.quorum):
         raise InvalidInput("no successions lead to the last block's producer and members")
     checkpoints = map(Certificate.decode, checkpoint_rows(reader).values())
     for certificate in filter(None, (*checkpoints, stored.last)):
@@ -80,24 +84,25 @@ def check_approvals(genesis: Genesis, chain: RootStore) -> None:
     rows = chain.rows(1, oldest + 1)
     for block in (chain.require(at) for at, row in rows if at == oldest or is_landmark(row)):
         if rules_after(genesis, before).members or (block.rules and block.rules.members):
-            faults: list[str] = []
+            violations: list[str] = []
             if before.number + 1 < block.number and any(
-                it.block <= block.number for it in before.upcoming
+                change.block <= block.number for change in before.upcoming
             ):
-                faults.append("a landmark before it is missing")
-            check_rules(block, before, genesis, faults.append)
-            if faults:
-                raise InvalidInput(f"block {block.number}: {faults[0]}")
+                violations.append("a landmark before it is missing")
+            check_rules(block, before, genesis, violations.append)
+            if violations:
+                raise InvalidInput(f"block {block.number}: {violations[0]}")
         before = block
 
 
 def has_provable_landmarks(genesis: Genesis, chain: RootStore) -> bool:
-    """Whether `check_landmarks` can tell. Release 0.9.0 has pruned without a certificate of landmarks."""
+    """Return whether `check_landmarks` can tell. Release 0.9.0 has pruned without a certificate of landmarks."""
     return bool(chain.landmark_certificate()) or can_link_all(genesis, chain)
 
 
 def check_landmarks(authority: Authority, chain: RootStore) -> None:
-    """Check that all that a chain has of pruned blocks belongs to its oldest kept one, and lacks no landmark."""
+    """Check that what `chain` keeps of pruned blocks leads to its oldest kept block, and that no landmark is
+    missing."""
     first, scan = 0, LandmarkScan()
     if (certificate := stored_certificate(chain)) is not None:
         authority.check_certificate(certificate)

@@ -1,4 +1,5 @@
-"""Evidence of a producer's lie, as a file that can be checked on any other node (`maintenance.audit.accusations`).
+"""Fraud proofs: evidence against a producer or a member, as a file that any other node can check
+(`maintenance.audit.accusations`). `Evidence` against a producer has two kinds:
 
     invalid block   the signed block range from that block on, with the bodies of its shards
     two histories   a signature on a block, and a signed range that begins with another block of that number
@@ -51,18 +52,18 @@ class Evidence(msgspec.Struct, frozen=True):
         )
 
     def encode(self) -> bytes:
-        """The text of the file."""
+        """Return the text of the file."""
         return msgspec.json.format(msgspec.json.encode(self)) + b"\n"
 
     @classmethod
     def decode(cls, text: bytes) -> Evidence:
-        """The evidence in the text of a file. Raises InvalidInput."""
+        """Return the evidence in the text of a file. Raises InvalidInput."""
         with malformed_as(InvalidInput, "this is no file of evidence"):
             return read_typed_json(plain_json(text), cls)
 
 
 def invalid_block(genesis: Genesis, blocks: Sequence[SignedBlock], reason: str) -> Evidence:
-    """The evidence against the first of these blocks. The last one has the signature."""
+    """Return the evidence that the first of `blocks` is invalid. The last block carries the signature."""
     block_range = BlockRange.of(blocks, with_bodies=1)
     signer = vouch(genesis, block_range).signer
     return Evidence(
@@ -76,7 +77,8 @@ def invalid_block(genesis: Genesis, blocks: Sequence[SignedBlock], reason: str) 
 
 
 def two_histories(genesis: Genesis, ours: BlockSignature, theirs: BlockRange) -> Evidence:
-    """The evidence that one key has signed both. Raises InvalidInput if it hasn't, or if they agree."""
+    """Return the evidence that one key has signed both `ours` and `theirs`. Raises InvalidInput if it hasn't, or
+    if they don't conflict."""
     signer, other = common_signer(genesis, ours, theirs)
     reason = f"{data(ours.block_hash)} and {data(other)}"
     packed = BlockRange(theirs.roots, [], theirs.signature).pack()
@@ -94,7 +96,8 @@ def two_histories(genesis: Genesis, ours: BlockSignature, theirs: BlockRange) ->
 def common_signer(
     genesis: Genesis, ours: BlockSignature, theirs: BlockRange
 ) -> tuple[Recipient, bytes]:
-    """Who has signed two blocks of one number, and the hash of the second. Raises InvalidInput if nobody has."""
+    """Return who has signed two blocks of one number, and the hash of the second. Raises InvalidInput if nobody
+    has."""
     headers, _, signer = vouch(genesis, theirs)
     if headers[0].number != ours.number or headers[0].hash == ours.block_hash:
         raise InvalidInput(f"there is no second block {ours.number}")
@@ -106,14 +109,12 @@ def common_signer(
     return signer, headers[0].hash
 
 
-# Evidence that a member has signed two histories, as a file that can be checked with the genesis file alone.
-#
-# It has two attestations of one key. If they are for blocks of different numbers, it also has the headers that lead
-# from the first one's number to the second one's block. Only those three fields count. The others are for people.
-
-
 class MemberEvidence(msgspec.Struct, frozen=True):
-    """A file of evidence against a member. Bytes are in Base64."""
+    """A file of evidence that a member has signed two histories. The genesis file is enough to check it.
+
+    `first` and `second` are two attestations of one key. If their blocks have different numbers, `headers` lead
+    from the first one's number to the second one's block. The other fields are for people. Bytes are in Base64.
+    """
 
     kind: Literal["member with two histories"]
     chain: str
@@ -124,19 +125,19 @@ class MemberEvidence(msgspec.Struct, frozen=True):
     headers: list[bytes]
 
     def encode(self) -> bytes:
-        """The text of the file."""
+        """Return the text of the file."""
         return msgspec.json.format(msgspec.json.encode(self)) + b"\n"
 
     def check(self, genesis: Genesis) -> str:
-        """What the evidence proves. Raises InvalidInput if that is nothing."""
+        """Verify the evidence, and return what it proves, as a sentence. Raises InvalidInput if it proves nothing."""
         first, second = Attestation.decode(self.first), Attestation.decode(self.second)
         if (signer := first.signer(genesis.hash)) != second.signer(genesis.hash):
             raise InvalidInput("the two attestations are of two keys, or of another chain")
-        number, other = second.statement[1:]
+        number, other = second.statement.number, second.statement.block_hash
         headers = list(map(Header.decode, self.headers))
         if headers:
             if headers[-1].hash != other or any(
-                b.parent_hash != a.hash for a, b in pairwise(headers)
+                child.parent_hash != parent.hash for parent, child in pairwise(headers)
             ):
                 raise InvalidInput("the headers don't lead to the second attestation's block")
             number, other = headers[0].number, headers[0].hash
@@ -148,9 +149,12 @@ class MemberEvidence(msgspec.Struct, frozen=True):
         )
 
 
-def against_member(genesis: Genesis, chain: RootStore, lie: Equivocated) -> MemberEvidence | None:
-    """The evidence for what a certifier has found; None if it would be too long, or its blocks are pruned."""
-    member, stray, later = lie
+def against_member(
+    genesis: Genesis, chain: RootStore, equivocation: Equivocated
+) -> MemberEvidence | None:
+    """Return the evidence for what a certifier has found, or None if it would be too long, or its blocks are
+    pruned."""
+    member, stray, later = equivocation
     first, last = stray.statement.number, later.statement.number
     if last > first and (last - first >= HEADERS_MAX or first < chain.oldest()):
         return None
@@ -162,5 +166,5 @@ def against_member(genesis: Genesis, chain: RootStore, lie: Equivocated) -> Memb
         member.label,
         stray.encode(),
         later.encode(),
-        [chain.header(each).encode() for each in numbers],
+        [chain.header(number).encode() for number in numbers],
     )

@@ -1,4 +1,5 @@
-"""A leading master's side of the network: it connects the sources with the root machine, and says how things stand.
+"""The follower's sync driver in the leading master: it feeds the root machine from the sources, and reports the
+sync status.
 
 The caller does the I/O. For each source, it waits until `due_ms`, sends `request`, passes the answer through
 `sources.read_answer`, and reports with `take` or `fail`. Before that, it exchanges tenures with the source if
@@ -44,10 +45,10 @@ from quarkparsec.root.store import RootStore
 from quarkparsec.types import Epoch, Hash32
 from quarkparsec.wire.network import NetworkStatus, TenureStatus
 
-DOUBT_MS: Final = 3 * PAUSE_MS_MAX
-"""How long an appointment waits for a proof at most. Each source is asked in that time."""
+PROOF_WAIT_MS: Final = 3 * PAUSE_MS_MAX
+"""The longest that an appointment waits for a proof. Each source is queried in that time."""
 
-PAUSED: Final = "its operator has paused it; `quarkparsec pause --resume` lets it go on"
+PAUSED: Final = "paused by its operator; resume with `quarkparsec pause --resume`"
 BEFORE_ANCHOR: Final = "this cluster shows no blocks until it has the one of its --anchor"
 OTHER_HISTORY: Final = (
     "this cluster has another history than its --anchor; "
@@ -58,7 +59,7 @@ OTHER_HISTORY: Final = (
 class Follower:
     """The sources of one leading master.
 
-    While it produces, it only asks them for their tenures. So a deposed producer hears of its successor.
+    While it produces, it only asks them for their tenures. So a deposed producer learns of its successor.
     """
 
     def __init__(
@@ -70,9 +71,11 @@ class Follower:
         importer: Importer,
         reader: Reader,
     ) -> None:
-        """`role` and `importer` are those of `machine`. They are only read here: every change is a step of it."""
+        """Connect to `machine`, whose `role` and `importer` are only read here: every change is a step of the
+        machine."""
         self.accusation = ""
-        """The lie that has stopped this follower. The caller keeps the evidence, and sets this."""
+        """The producer's misbehaviour that has stopped this follower, or "". The caller stores the evidence, and
+        sets this."""
         self.urls: tuple[str, ...] = ()
         self._follows, self._tenure = role.follows, role.tenures.own
         self._genesis: Final = genesis
@@ -83,14 +86,15 @@ class Follower:
         self._sources = Sources(now_ms, (), 0)
         self._exchanges, self._proofs = Pauses(), Pauses()
         self._certified: Final = Pauses()
-        self._doubted_ms: Final[dict[Epoch, int]] = {}
+        self._awaited_since_ms: Final[dict[Epoch, int]] = {}
+        """For each appointment's block number, when the wait for its proof started."""
         self._proven: RootBlock | None = None
         """The latest block that a source has proved."""
         self._missing: Final = MissingSignatures(genesis, reader)
         role.attester.await_sources(role.sources)
 
     def update(self, now_ms: int) -> bool:
-        """Follow a change of the role. Returns whether it or `urls` has changed, so that all requests are void."""
+        """Adopt a change of the role. Return whether the role or `urls` has changed, which cancels all requests."""
         role = self._role
         urls = () if self.accusation and not role.tenures.authority.has_members else role.sources
         # A new producer asks as soon as its proof is durable, so that the deposed one gives no more receipts.
@@ -116,13 +120,13 @@ class Follower:
         return self._machine.revision_max
 
     def due_ms(self, url: str) -> int:
-        """When to ask a source."""
-        return self._sources.due_ms(url, has_room=self._has_room)
+        """Return when to ask a source."""
+        return self._sources.due_ms(url, has_room=self._can_queue_more)
 
     def request(self, url: str) -> Request:
-        """What to ask a source."""
+        """Return what to ask a source."""
         known = RootStore(self._reader).last_signature() if self._follows else None
-        return self._sources.request(url, self.tip.number, known, has_room=self._has_room)
+        return self._sources.request(url, self.tip.number, known, has_room=self._can_queue_more)
 
     @property
     def tenure(self) -> Hash32:
@@ -130,7 +134,7 @@ class Follower:
         return self._role.tenures.highest.last_hash
 
     def begin_exchange(self, now_ms: int, url: str, answer: Answer) -> Hash32 | None:
-        """The tenure of a source, if it is time to exchange proofs with it.
+        """Return the tenure in `answer` if it is time to exchange proofs with the source `url`, or else None.
 
         There is no need while the source's own blocks are bringing its tenure. But an appointment doesn't wait for
         its import, which may stall: the deposed producer gives receipts until it is told.
@@ -140,20 +144,21 @@ class Follower:
             return None
         if answer.packed and not answer.is_other and not self._role.tenures.ahead:
             return None
-        waiting = [each.root for each in self._importer.waiting]
-        if any(each.hash == theirs for each in waiting) and not any(map(is_appointed, waiting)):
+        waiting = [block.root for block in self._importer.waiting]
+        if any(root.hash == theirs for root in waiting) and not any(map(is_appointed, waiting)):
             return None
         return theirs if self._exchanges.take(now_ms, url) else None
 
     def asks_for_proof(self, now_ms: int, url: str) -> bool:
-        """Whether to ask a source for its tenure's proof, after it has refused blocks or sent some that don't fit.
+        """Return whether to ask a source for its tenure's proof, after it has refused blocks or sent some that
+        don't fit.
 
         This cluster's own blocks may be the cause: if they are lost, no source will ever send the next one.
         """
         return self._proofs.take(now_ms, url)
 
     def to_prove(self, now_ms: int, url: str, answer: Answer) -> list[Epoch | None]:
-        """The blocks whose proofs a source is asked for now; None stands for its last certified one.
+        """Return the blocks whose proofs a source is asked for now; None stands for its last certified one.
 
         The members may have replaced an accused key. Or they have certified a history without the last appointment,
         or without this cluster's head. Or the next block is held until they have certified it.
@@ -161,7 +166,7 @@ class Follower:
         role, head = self._role, self._machine.head.number
         number, is_other = role.unproven, answer.tenure != self.tenure
         wanted: list[Epoch | None] = [None] if self.accusation and is_other else []
-        if number and number <= answer.head and (is_other or self._is_in_doubt(now_ms)):
+        if number and number <= answer.head and (is_other or self._awaits_proof(now_ms)):
             wanted.append(number)
         if (held := self._importer.held) and held.number <= answer.head:
             wanted.append(held.number)
@@ -172,22 +177,23 @@ class Follower:
             and not role.disproved
         ):
             has_failed = any(
-                it.url == url and it.trouble not in ("", UNHEARD)
-                for it in self._sources.statuses()
+                status.url == url and status.trouble not in ("", UNHEARD)
+                for status in self._sources.statuses()
             )
             wanted += [head] if has_failed else []
         return wanted if wanted and self._certified.take(now_ms, url) else []
 
-    def _is_in_doubt(self, now_ms: int) -> bool:
-        """Whether the last appointment waits for a proof, because a later block is certified, perhaps without it."""
+    def _awaits_proof(self, now_ms: int) -> bool:
+        """Return whether the last appointment waits for a proof, because a later block is certified that may not
+        descend from it."""
         number, missed = self._role.unproven, self._role.certifier.certificates.missed
         if number is None or missed is None or missed.number <= number or len(self.urls) < 2:
             return False
-        return now_ms < self._doubted_ms.setdefault(number, now_ms) + DOUBT_MS
+        return now_ms < self._awaited_since_ms.setdefault(number, now_ms) + PROOF_WAIT_MS
 
     def take_proven(self, now_ms: int, block: RootBlock) -> list[Effect]:
-        """The members have certified this block, or a later one of its history. This is a step of the machine."""
-        self._proven = max(block, self._proven or block, key=lambda each: each.number)
+        """Record that the members have certified `block` or a descendant. This is a step of the machine."""
+        self._proven = max(block, self._proven or block, key=lambda proven: proven.number)
         return self._machine.request(now_ms, self._role.take_proven, block)
 
     @property
@@ -197,7 +203,8 @@ class Follower:
         return chain.require(max(self._role.certifier.certificates.certified, chain.oldest()))
 
     def is_stopped_by(self, evidence: Evidence) -> bool:
-        """Whether evidence stops this follower. A key that the members have replaced must not have that power."""
+        """Return whether evidence stops this follower. A key that the members have replaced must not have that
+        power."""
         highest, proven = self._role.tenures.highest, self._proven
         producer = highest.producer
         if proven is not None and proven.number > highest.last:
@@ -205,11 +212,11 @@ class Follower:
         return not highest.quorum.members or evidence.signer == data(producer or b"")
 
     def missing_signatures(self, now_ms: int, url: str) -> list[Epoch]:
-        """The blocks of this cluster for whose signed root blocks a source is asked now."""
+        """Return the blocks of this cluster for whose signed root blocks a source is asked now."""
         return self._missing.to_ask(now_ms, url, self._role.tenures.own.appointment)
 
     def read_signature(self, number: Epoch, packed: bytes) -> BlockSignature:
-        """The missing signature in a source's signed root block. Raises InvalidInput, Corrupt."""
+        """Return the missing signature in a source's signed root block. Raises InvalidInput, Corrupt."""
         return self._missing.read(number, packed)
 
     def take_signature(self, now_ms: int, signature: BlockSignature) -> list[Effect]:
@@ -218,14 +225,14 @@ class Follower:
 
     @property
     def hears_strangers(self) -> bool:
-        """Whether others than its sources may show it successions.
+        """Whether to accept signer changes from clusters other than the sources.
 
         Not while it catches up: it would still take former producers and owners for the present ones.
         """
-        is_level = (
+        is_caught_up = (
             self._machine.head.number >= self._sources.highest and not self._role.lacks_anchor
         )
-        return is_level or not self._follows or bool(self._lost_from)
+        return is_caught_up or not self._follows or bool(self._lost_from)
 
     def take(
         self,
@@ -235,8 +242,8 @@ class Follower:
         answer: Answer,
         blocks: Sequence[SignedBlock],
     ) -> list[Effect]:
-        """A source has answered with these authentic blocks. This is a step of the machine."""
-        revision = max((revision_of(each.root.next_rules) for each in blocks), default=0)
+        """Handle `answer` from the source `url`, with its authenticated `blocks`. This is a step of the machine."""
+        revision = max((revision_of(block.root.next_rules) for block in blocks), default=0)
         if revision > self.revision:
             self.fail(now_ms, url, upgrade_advice(revision, self.revision))
             return []
@@ -250,16 +257,18 @@ class Follower:
             lacked = "the block of --anchor" if self._role.lacks_anchor else "a certified block"
             self.fail(now_ms, url, earlier if is_allowed else f"its history lacks {lacked}")
             return effects
-        if is_next and blocks[-1].root.number == self._role.unproven and self._is_in_doubt(now_ms):
-            self.fail(
-                now_ms, url, "the other sources are first asked whether its appointment holds"
-            )
+        if (
+            is_next
+            and blocks[-1].root.number == self._role.unproven
+            and self._awaits_proof(now_ms)
+        ):
+            self.fail(now_ms, url, "waiting for the other sources to confirm its appointment")
             return effects
         # Such a source leads to a former producer. If that is this cluster, requests would go round in a loop.
         lacks_handover = answer.head < tenures.own.since - 1
         if lacks_handover or (tenures.ahead and answer.tenure != self.tenure):
             answer = answer._replace(hops=None)
-        if self.accusation:  # its blocks may be the liar's
+        if self.accusation:  # its blocks may be the accused producer's
             answer = answer._replace(head=min(answer.head, machine.head.number), hops=None)
         self._sources.answered(now_ms, url, request, answer)
         if not blocks or self.accusation or self._role.is_paused or not self._role.follows:
@@ -267,11 +276,12 @@ class Follower:
         return effects + machine.queue_blocks(now_ms, blocks, answer.head)
 
     def fail(self, now_ms: int, url: str, reason: str) -> None:
-        """A source hasn't answered, or has sent rubbish."""
+        """Record that the source `url` hasn't answered, or has sent invalid data."""
         self._sources.failed(now_ms, url, reason)
 
     def refuted(self, now_ms: int, effect: Refuted) -> Evidence | None:
-        """A block was invalid. Returns the evidence, unless the source may be to blame, or the key is retired."""
+        """Handle an invalid block. Return the evidence, or None if the source may be to blame or the key is
+        retired."""
         if effect.is_provable:
             evidence = invalid_block(self._genesis, effect.blocks, effect.reason)
             if self.is_stopped_by(evidence):
@@ -294,7 +304,7 @@ class Follower:
         self._role.certifier.source_head = self._sources.highest if self._role.follows else 0
 
     def status(self, now_ms: int) -> NetworkStatus:
-        """What gateways show."""
+        """Return what gateways show."""
         role, head, sources = self._role, self._machine.head, self._sources
         highest = role.tenures.highest
         tenure = TenureStatus(
@@ -340,7 +350,8 @@ class Follower:
         return role.disproved or role.tenures.lost_from(self._machine.last_block)
 
     def _tenure_trouble(self, *, is_syncing: bool) -> str:
-        """What it means for this cluster that it has seen a higher tenure than its chain has, or another history."""
+        """Return the status text for a higher tenure than the chain's, or for a conflicting certified history;
+        else ""."""
         tenures = self._role.tenures
         if lost := self._role.disproved:
             return (
@@ -368,6 +379,7 @@ class Follower:
         )
 
     def _trouble(self) -> str:
+        """Return why this follower imports no blocks or may miss some, or ""."""
         machine, statuses = self._machine, self._sources.statuses()
         if self._importer.failure:
             return self._importer.failure
@@ -379,38 +391,37 @@ class Follower:
             return self._role.attester.inherited.objection(self._importer.held)
         is_producer = rules_after(self._genesis, machine.head).producer in self._role.keys
         is_at_the_end = not self._importer.range_count and all(
-            each.head <= machine.head.number for each in statuses
+            status.head <= machine.head.number for status in statuses
         )
         # A source that doesn't answer may be a later producer.
-        is_heard = not statuses or not all(each.trouble for each in statuses)
+        is_reachable = not statuses or not all(status.trouble for status in statuses)
         is_behind = self._role.tenures.ahead or self._role.certifier.certificates.missed
-        may_resume = is_producer and is_heard and not is_behind
-        if may_resume and is_at_the_end and all(each.hops != 0 for each in statuses):
+        may_resume = is_producer and is_reachable and not is_behind
+        if may_resume and is_at_the_end and all(status.hops != 0 for status in statuses):
             return f"this cluster follows, but is the producer; if no later block exists anywhere, run {RESUME}"
         if not statuses:
             return "this cluster follows, but has no source; start it with --follow URL"
-        if all(each.trouble for each in statuses):
-            return f"no source is usable: {'; '.join(dict.fromkeys(each.trouble for each in statuses))}"
+        if all(status.trouble for status in statuses):
+            return f"no source is usable: {'; '.join(dict.fromkeys(status.trouble for status in statuses))}"
         if not nearest(statuses):
-            return "no source has a way to the producer, so there may be newer blocks"
+            return "no source has a route to the producer, so there may be newer blocks"
         return ""
 
     @property
-    def _has_room(self) -> bool:
+    def _can_queue_more(self) -> bool:
         imports = self._follows and not (self._role.is_paused or self.accusation)
         return imports and self._importer.range_count < QUEUED_RANGES_MAX
 
 
-# A follower fetches the signatures that it lacks, so that others can follow it.
-#
-# The last block before an owner's appointment needs its own producer's signature, and no other vouches for it. But a
-# follower gets a signature only with the last block of a range. After a rewind or an interrupted import, its blocks
-# may end inside a range whose rest is lost. It can go on with the appointment, since it has checked those blocks
-# already.
-
-
 class MissingSignatures:
-    """The blocks of one root chain that come before an appointment and have no signature."""
+    """Fetches the missing signatures of the blocks just before appointments, so that others can follow this
+    cluster.
+
+    The last block before an owner's appointment needs its own producer's signature. But a follower gets a
+    signature only with the last block of a range. After a rewind or an interrupted import, its blocks may end
+    inside a range whose rest is orphaned. It can continue with the appointment, since it has checked those blocks
+    already.
+    """
 
     def __init__(self, genesis: Genesis, reader: Reader) -> None:
         self._genesis: Final = genesis
@@ -422,16 +433,16 @@ class MissingSignatures:
         self._pauses: Final = Pauses()
 
     def to_ask(self, now_ms: int, url: str, last: Appointment) -> list[Epoch]:
-        """The blocks whose signatures a source is asked for now. `last` is the chain's last appointment."""
+        """Return the blocks whose signatures a source is asked for now. `last` is the chain's last appointment."""
         if last != self._searched and last.block <= self._chain.head_number():
             successions = {*self._directory.successions(Epoch(0)), last.block}
             self._searched = last
-            self._numbers = [Epoch(each - 1) for each in sorted(successions)]
+            self._numbers = [Epoch(number - 1) for number in sorted(successions)]
         self._numbers = list(filter(self._is_missing, self._numbers))
         return self._numbers if self._numbers and self._pauses.take(now_ms, url) else []
 
     def read(self, number: Epoch, packed: bytes) -> BlockSignature:
-        """The signature in a source's signed root block. Raises InvalidInput, Corrupt."""
+        """Return the signature in a source's signed root block. Raises InvalidInput, Corrupt."""
         _, signature, signer = vouch(self._genesis, BlockRange.unpack(packed))
         block = self._chain.require(number)
         producer = rules_in_force(block.rules, self._genesis.rules).producer

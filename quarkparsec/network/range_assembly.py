@@ -1,5 +1,4 @@
-"""How a gateway puts a block range together for a follower: the master signs the root blocks, and shards read the
-bodies."""
+"""Block range assembly in a gateway: the master signs the root blocks, and the shards read the bodies."""
 
 from __future__ import annotations
 
@@ -31,19 +30,19 @@ class RangeReader(Protocol):
 
 
 async def read_roots(cluster: RangeReader, first: int, count: int) -> SignedRoots:
-    """The root blocks from `first` up to a signature. Raises PrunedHistory, Unavailable."""
+    """Return the root blocks from `first` up to a signature. Raises PrunedHistory, Unavailable."""
     return answer_of(
         "the master", await cluster.ask_master(ReadSignedRoots(first, count)), SignedRoots
     )
 
 
 def without_bodies(roots: SignedRoots) -> bytes:
-    """The packed block range of some root blocks; b"" if there are none."""
+    """Return the packed block range of some root blocks, or b"" if there are none."""
     return BlockRange(roots.blocks, [], roots.signature).pack() if roots.blocks else b""
 
 
 async def read_range(cluster: RangeReader, first: int, count: int) -> BlockRange | None:
-    """About `count` blocks from `first` on; None if no signature vouches for that one yet."""
+    """Return about `count` blocks from `first` on, or None if no signature covers block `first` yet."""
     while (roots := await read_roots(cluster, first, count)).blocks:
         is_shortest = count == 1 or len(roots.blocks) == 1
         count = max(1, min(count, len(roots.blocks)) // 2)
@@ -55,7 +54,8 @@ async def read_range(cluster: RangeReader, first: int, count: int) -> BlockRange
             continue
         if (
             is_shortest
-            or sum(len(body) for some in bodies for body in some) <= RANGE_BODY_BYTES_MAX
+            or sum(len(body) for block_bodies in bodies for body in block_bodies)
+            <= RANGE_BODY_BYTES_MAX
         ):
             return BlockRange(roots.blocks, bodies, roots.signature)
     return None
@@ -64,10 +64,13 @@ async def read_range(cluster: RangeReader, first: int, count: int) -> BlockRange
 async def _bodies(
     cluster: RangeReader, first: int, participants: Sequence[Sequence[ShardId]]
 ) -> list[list[bytes]]:
+    """Read the shards' bodies of the blocks from `first` on, ordered by block and participant."""
     epochs: dict[ShardId, list[Epoch]] = defaultdict(list)
     for number, shards in enumerate(participants, first):
         for shard_id in shards:
             epochs[shard_id].append(Epoch(number))
-    found = await cluster.request_all([ReadBodies(*each) for each in epochs.items()])
+    found = await cluster.request_all(
+        [ReadBodies(*shard_epochs) for shard_epochs in epochs.items()]
+    )
     by_shard = dict(zip(epochs, map(iter, found), strict=True))
     return [[next(by_shard[shard_id]) for shard_id in shards] for shards in participants]

@@ -1,13 +1,13 @@
-"""The root blocks of snap sync: the pivot with its base, the landmarks, and the hashes that contracts can ask for.
+"""Snap sync of the root chain: the pivot with its base, the landmarks, and the hashes that contracts can ask for.
 
-On a chain with members, the pivot is certified, and any cluster sends *certified pages*. They are believed once the
+On a chain with members, the pivot is certified, and any cluster sends *certified pages*. They are trusted once the
 whole store passes `certified_chain`.
 
 Otherwise, nothing connects pruned blocks to the pivot, so the producer signs each page, and followers pass the
 request on. That is also the last resort on a chain with members that release 0.9.0 has pruned. Even then, the members
 themselves are proved.
 
-A store keeps its place, so an interrupted download goes on. One that is refused is emptied.
+The store records the position, so an interrupted download resumes. After an invalid page, the store is emptied.
 """
 
 from __future__ import annotations
@@ -70,7 +70,7 @@ class Landmarks(msgspec.Struct, frozen=True, array_like=True):
 
 
 def signed_page(signed: SignedChain, pivot: int, first: int) -> bytes:
-    """A page with the producer's signature. Raises PrunedHistory, Unavailable."""
+    """Return a page with the producer's signature. Raises PrunedHistory, Unavailable."""
     page = msgspec.msgpack.encode(_page(signed.chain, pivot, pivot, first))
     block = signed.chain.require(pivot)
     # Members may have certified no later block, and need a new one among them to do so.
@@ -84,7 +84,8 @@ def signed_page(signed: SignedChain, pivot: int, first: int) -> bytes:
 def certified_page(
     genesis: Genesis, chain: RootStore, certified: int, first: int, wants_parent: bool = False
 ) -> bytes:
-    """A page for a certified block, with the certificate of its landmarks. Raises PrunedHistory, Unavailable.
+    """Return a page for a certified block, with the certificate of its landmarks. Raises PrunedHistory,
+    Unavailable.
 
     A follower has no transactions of its pivot, so it can't show that block. If it `wants_parent`, the pivot is the
     block before, where this chain has kept that.
@@ -102,12 +103,13 @@ def certified_page(
 
 
 def pack_certified(page: Landmarks, certificate: bytes) -> bytes:
-    """A certified page as the bytes that travel."""
+    """Serialize a certified page."""
     return zlib.compress(msgspec.msgpack.encode((page, certificate)), 1)
 
 
 def _page(chain: RootStore, pivot: int, linked: int, first: int) -> Landmarks:
-    """`linked`: the block from which all are sent."""
+    """Return the page that starts at block `first`. From block `linked` on, it has every block; before that, only
+    landmarks and the base of `linked`."""
     if not chain.oldest() <= pivot <= chain.head_number():
         raise PrunedHistory(f"block {pivot} isn't kept")
     blocks: list[bytes] = []
@@ -136,7 +138,7 @@ class RootDownload:
     """Fills an empty store with the root chain up to a pivot."""
 
     def __init__(self, genesis: Genesis, store: Store, anchor: RootBlock | None = None) -> None:
-        """`anchor`: a trusted block, from which the chain must go on."""
+        """Prepare to fill `store`. `anchor`: a trusted block that the chain must contain."""
         self._genesis: Final = genesis
         self._anchor: Final = anchor
         self._store: Final = store
@@ -159,7 +161,7 @@ class RootDownload:
 
     def take_certified(self, packed: bytes, proof: BlockProof, proven: Proven) -> None:
         """Add the next certified page. The proven block may be a later one than before. Raises InvalidInput."""
-        with self._emptied_if_refused():
+        with self._cleared_on_error():
             page, certificate = msgspec.msgpack.decode(
                 inflate(packed, FRAME_BYTES_MAX), type=tuple[Landmarks, bytes]
             )
@@ -180,7 +182,7 @@ class RootDownload:
     ) -> None:
         """Add the next page that the producer has signed. Without members, it chooses the pivot. Raises
         InvalidInput."""
-        with self._emptied_if_refused():
+        with self._cleared_on_error():
             inflated = inflate(packed, FRAME_BYTES_MAX)
             signature, encoded = inflated[:SIGNATURE_BYTES], inflated[SIGNATURE_BYTES:]
             signer = signer_of_text(_page_text(self._genesis, encoded), signature)
@@ -203,9 +205,9 @@ class RootDownload:
             self._store.write(batch, sync=False)
 
     def _batch(self, page: Landmarks, pivot: int, linked: Epoch) -> WriteBatch:
-        """The rows of a page. `linked`: the block from which all are sent."""
+        """Validate `page`, and return its rows. `linked`: the block from which all are sent."""
         blocks, first = list(map(RootBlock.decode, page.blocks)), self.place[1]
-        numbers = first - 1, *(each.number for each in blocks), page.stop
+        numbers = first - 1, *(block.number for block in blocks), page.stop
         is_next = page.pivot == pivot >= linked and first == page.first < page.stop <= pivot + 1
         if not is_next or any(before >= after for before, after in pairwise(numbers)):
             raise InvalidInput("it sent other landmarks than were asked for")
@@ -215,7 +217,7 @@ class RootDownload:
         if page.stop <= pivot:
             return batch
         if len(page.hashes) != min(linked, HISTORY_WINDOW) or any(
-            len(it) != 32 for it in page.hashes
+            len(block_hash) != 32 for block_hash in page.hashes
         ):
             raise InvalidInput("it sent other hashes than contracts can ask for")
         batch |= root_rows.pruned_to_batch(linked, page.hashes)
@@ -224,19 +226,24 @@ class RootDownload:
     def _proved(
         self, batch: WriteBatch, proof: BlockProof, authority: Authority, proven: RootBlock | None
     ) -> WriteBatch:
-        """The rows of a proof's signatures and certificates, if the store with its last page fits them."""
+        """Check the store plus `batch`, the last page, against `proof`. Return the rows of the proof's signatures
+        and certificates."""
         reader: Reader = Overlay(self._store, batch)
         chain, certificates = RootStore(reader), Certificates(self._genesis, reader)
         head = whole_root(chain.head().encode())
         is_proven = proven is None or head.hash in (proven.hash, proven.header.parent_hash)
         if head.number != chain.oldest() or not is_proven:
             raise InvalidInput("its landmarks don't end with the pivot")
-        changes = [each for each in authority.changes if each.number <= head.number]
+        changes = [change for change in authority.changes if change.number <= head.number]
         if certificates.authority.changes != changes:
             raise InvalidInput("its landmarks have other members than it has proved")
-        signatures = (read_succession(self._genesis, each).signature for each in proof.successions)
-        rows = root_rows.copied_signatures(each.encode() for each in signatures if each)
-        encoded = *(each for _, each in proof.member_changes), proof.certificate
+        signatures = (
+            read_succession(self._genesis, packed).signature for packed in proof.successions
+        )
+        rows = root_rows.copied_signatures(
+            signature.encode() for signature in signatures if signature
+        )
+        encoded = *(certificate for _, certificate in proof.member_changes), proof.certificate
         for certificate in map(Certificate.decode, filter(None, encoded)):
             if certificates.certified < certificate.number <= head.number:
                 rows |= certificates.add(certificate)
@@ -255,8 +262,8 @@ class RootDownload:
         return rows | anchor_batch(anchor)
 
     @contextmanager
-    def _emptied_if_refused(self) -> Iterator[None]:
-        """An earlier page may be the false one."""
+    def _cleared_on_error(self) -> Iterator[None]:
+        """Empty the store if a page is invalid, because the error may be in an earlier page."""
         try:
             with malformed_as(InvalidInput, "its landmarks are wrong"):
                 yield

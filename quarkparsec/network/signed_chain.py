@@ -1,4 +1,4 @@
-"""The signed root blocks that a master gives to followers.
+"""Lazy signing: the signed root blocks that a master serves to followers.
 
 A producer signs a block when somebody asks for it, so signing delays no commit, and only what is committed is signed.
 A follower passes on the signatures that it has stored. So each block range ends with a signature, and at the latest
@@ -54,7 +54,7 @@ class SignedChain:
         self._ahead: Final = role.tenures.ahead
 
     def roots(self, first: Epoch, count: int) -> SignedRoots:
-        """About `count` blocks from `first` on; none if no signature vouches for that one yet.
+        """Return about `count` blocks from `first` on, or none if no signature covers block `first` yet.
 
         Raises PrunedHistory, and Unavailable if it can't be signed.
         """
@@ -89,7 +89,7 @@ class SignedChain:
         return SignedRoots(encoded[:stop], participants, signature.encode())
 
     def unsigned_roots(self, first: Epoch, count: int) -> SignedRoots:
-        """At most `count` committed blocks from `first` on, whether anybody could sign them or not.
+        """Return at most `count` committed blocks from `first` on, whether anybody could sign them or not.
 
         They end with a succession, so that the next producer can sign what follows. Raises PrunedHistory.
         """
@@ -104,7 +104,8 @@ class SignedChain:
         return roots
 
     def successions(self, after: Epoch) -> list[SignedRoots]:
-        """Some of the blocks after this one that change the producer or the owner. Raises Unavailable."""
+        """Return a page of the signer changes after block `after`, up to the first one with members. Raises
+        Unavailable."""
         found = []
         for number in islice(self._directory.successions(after), SUCCESSIONS_AT_ONCE):
             block = self.chain.require(number)
@@ -118,20 +119,29 @@ class SignedChain:
         return found
 
     def proof_after(self, known: Hash32) -> list[SignedBlock]:
-        """A page of the highest tenure's proof: after a succession, or from the start if the proof lacks that one."""
+        """Return a page of the highest tenure's proof: after the signer change with the hash `known`, or from the
+        start if the proof lacks it."""
         numbers, ahead = list(self._directory.successions(Epoch(0))), self._ahead
-        hashes = [*map(self.chain.hash_of, numbers), *(each.root.hash for each in ahead)]
+        hashes = [
+            *map(self.chain.hash_of, numbers),
+            *(succession.root.hash for succession in ahead),
+        ]
         start = hashes.index(known) + 1 if known in hashes else 0
         blocks = map(self.chain.require, numbers[start:])
         own = (SignedBlock(block, (), self._signature(block)) for block in blocks)
         proof = chain(own, ahead[max(0, start - len(numbers)) :])
-        return list(islice((each for each in proof if each.signature), SUCCESSIONS_AT_ONCE))
+        return list(
+            islice(
+                (succession for succession in proof if succession.signature), SUCCESSIONS_AT_ONCE
+            )
+        )
 
     def retired_signature(self, first: int) -> BlockSignature | None:
-        """The next signature from a block on that followers need, and that only a retired key of this cluster can
-        make; None if there is none. Once all are stored, the key can be destroyed. Raises Unavailable."""
+        """Return the next signature from a block on that followers need, and that only a retired key of this
+        cluster can make, or None if there is none. Once all are stored, the key can be destroyed. Raises
+        Unavailable."""
         kept = max(self.chain.first_kept(), self.genesis.first_block + 1)
-        starts = sorted({max(1, each.since) for each in self._authority.tenures})
+        starts = sorted({max(1, tenure.since) for tenure in self._authority.tenures})
         for start, stop in pairwise(starts):
             number = max(first, start)
             if number >= stop or self.key_of(start) is None or self.chain.signature(stop - 1):
@@ -145,12 +155,12 @@ class SignedChain:
         return None
 
     def key_of(self, number: int) -> Key | None:
-        """The key that signs a block, if this cluster has it and may use it."""
+        """Return the key that signs block `number`, or None if this cluster lacks it or may not use it."""
         producer = self._authority.producer_of(number)
         return None if producer is None or self._signing_refusal else self._keys.get(producer)
 
     def obstacle(self, number: int) -> str:
-        """Why this cluster can't sign a block; "" if it can."""
+        """Return why this cluster can't sign block `number`, or "" if it can."""
         producer = self._authority.producer_of(number)
         if producer is None:
             return (
@@ -159,7 +169,7 @@ class SignedChain:
         if producer not in self._keys:
             return f"this cluster lacks the key of the producer, {data(producer)}"
         if self._signing_refusal:
-            return f"this cluster signs nothing, because {self._signing_refusal}; {RESUME} goes on regardless"
+            return f"this cluster signs nothing, because {self._signing_refusal}; {RESUME} overrides this"
         return ""
 
     def _check_is_kept(self, first: int) -> None:
@@ -167,7 +177,7 @@ class SignedChain:
             raise PrunedHistory(f"block {first} is no longer kept, or can't be executed again")
 
     def _last_of_revision(self, first: int, last: int) -> int:
-        """The last of some blocks that has the revision of the first."""
+        """Return the last of some blocks that has the revision of the first."""
 
         def revision(number: int) -> int:
             return self.chain.require(number).revision
@@ -177,18 +187,19 @@ class SignedChain:
         return first + bisect_right(range(first + 1, last + 1), own, key=revision)
 
     def _signature(self, block: RootBlock) -> BlockSignature | None:
+        """Return the stored signature of `block`, or else a new one if this cluster may sign it."""
         stored = self.chain.signature(block.number)
         key = None if stored else self.key_of(block.number)
         return stored if key is None else BlockSignature.make(self.genesis, block, key)
 
     def _check_may_sign(self, blocks: list[RootBlock]) -> None:
-        """Raise Unavailable, unless the block has only just been imported, and its block range's signature will
-        follow."""
+        """Raise Unavailable if `blocks` lack a signature that won't come. That of a newly imported block comes
+        with the end of its range."""
         last = self.chain.last_signature()
         for block in blocks:
             if last is not None and block.number < last.number:
                 raise Unavailable(
-                    f"the node that was asked lacks the signature that vouches for block {block.number}"
+                    f"the node that was asked lacks the signature that covers block {block.number}"
                 )
             if not self._follows and (reason := self.obstacle(block.number)):
                 raise Unavailable(reason)

@@ -1,9 +1,8 @@
-"""Snap sync: a follower begins with the state after a recent block, the *pivot*, like a chain that is pruned to
-there.
+"""Snap sync: a follower starts from the state after a recent block, the *pivot*, like a chain pruned up to there.
 
 It first fetches some root blocks (`root_download`). The state comes from any source, as rows of the flat tables. It
-is believed once each shard's rows give the state root that the pivot names. A store keeps its place, so an
-interrupted download goes on.
+is trusted once each shard's rows give the state root that the pivot names. The store records the position, so an
+interrupted download resumes.
 """
 
 from __future__ import annotations
@@ -36,13 +35,13 @@ from quarkparsec.types import ShardId
 from quarkparsec.versions import FORMAT_ROW, TRUE_BLOCKS_MARK
 
 PLACE_ROW: Final = b"z"
-"""While a store is being filled: where the download goes on."""
+"""The position at which the download resumes. The row exists only while a store is being filled."""
 
 _Rows = Annotated[list[tuple[bytes, bytes]], Meta(max_length=STATE_PAGE_ROWS)]
 
 
 def pack_rows(rows: Sequence[tuple[bytes, bytes]]) -> bytes:
-    """Rows of a state, as they travel."""
+    """Serialize and compress rows of a state."""
     return zlib.compress(msgspec.msgpack.encode(rows), 1)
 
 
@@ -90,6 +89,7 @@ class ShardDownload:
             raise InvalidInput(f"its state of shard {self.shard_id} is wrong: {error}") from error
 
     def _finish(self) -> None:
+        """Verify the state root, and turn the store into a shard's database. Raises Corrupt."""
         chain, store, pivot = self._chain, self._store, self._chain.head()
         last = pivot.summaries[self.shard_id].shard_header()
         place = Place(self.shard_id, pivot.shard_count)

@@ -1,13 +1,14 @@
-"""Which source a follower fetches blocks from, and when it asks the others.
+"""Peer selection: which source a follower fetches blocks from, and when it probes the others.
 
 One source is *current*: it is asked for the next blocks, and holds the request until it has some. The others are
 *probed* now and then: they say how far they are, and whether they have the follower's last signed block.
 
-A source that fails, sends rubbish, or withholds a block that it has claimed, is left alone for a while, and the next
-one becomes current. So does the next one if the follower has had nothing to do although another source was ahead.
+A source that fails, sends invalid data, or withholds a block that it has claimed, is skipped for a while, and the
+next one becomes current. So does the next one if the follower has had nothing to do although another source was
+ahead.
 
-*Hops* count the way to the producer, as in a distance-vector protocol. Followers that only follow each other count up
-to a limit, and then know that they reach nobody.
+*Hops* count the distance to the producer, as in a distance-vector protocol. Followers that only follow each other
+count up to a limit, and then know that they reach nobody.
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ PROBE_MS: Final = 2_000
 """How often the other sources are asked, and the current one is judged."""
 
 PAUSE_MS_MIN: Final = 125
-"""A source is left alone for this long after it has failed, and twice as long each further time."""
+"""A source is skipped for this long after it has failed, and twice as long each further time."""
 
 PAUSE_MS_MAX: Final = 4_000
 """A producer that has restarted is followed again within this time."""
@@ -48,25 +49,26 @@ NEAR_BLOCKS_MAX: Final = 512
 """A follower that lacks more blocks is behind at once. A busy chain makes fewer within IN_SYNC_MS."""
 
 UNHEARD: Final = "it hasn't answered yet"
-"""The trouble of a source until its first request has ended."""
+"""A source's status text until its first request has ended."""
 
 NAME_BYTES: Final = 8
 """A follower's random name, by which sources count their followers."""
 
 
 def introduction(name: bytes, revision: int) -> bytes:
-    """How a follower names itself, and the highest revision of the rules that it knows.
+    """Encode a follower's `name` and the highest `revision` of the rules that it knows.
 
     Both are one argument, because sources of release 0.3.0 refuse a further one.
     """
     return name + bytes([revision])
 
 
-def read_introduction(said: bytes) -> tuple[bytes, int | None]:
-    """The name and the revision; None if the client is no follower. Those of release 0.3.0 only say their names."""
-    if len(said) not in (NAME_BYTES, NAME_BYTES + 1):
-        return said, None
-    return said[:NAME_BYTES], int.from_bytes(said[NAME_BYTES:], "big")
+def read_introduction(encoded: bytes) -> tuple[bytes, int | None]:
+    """Return the follower's name and revision. The revision is None if the client is no follower, and 0 for
+    release 0.3.0, which sends only a name."""
+    if len(encoded) not in (NAME_BYTES, NAME_BYTES + 1):
+        return encoded, None
+    return encoded[:NAME_BYTES], int.from_bytes(encoded[NAME_BYTES:], "big")
 
 
 class Request(NamedTuple):
@@ -98,7 +100,8 @@ class Answer(NamedTuple):
 def read_answer(
     genesis: Genesis, trusted: Recipient | None, tip: RootBlock, request: Request, answer: Answer
 ) -> Sequence[SignedBlock] | Evidence:
-    """The authentic blocks after `tip`, or the proof of a second history. Raises InvalidInput for rubbish."""
+    """Return the authenticated blocks after `tip`, or the evidence of a second history. Raises InvalidInput for
+    invalid data."""
     if not answer.packed:
         return ()
     block_range = BlockRange.unpack(answer.packed, range_bytes_max(tip.shard_count))
@@ -111,30 +114,37 @@ def read_answer(
 
 @dataclass(slots=True)
 class _Source:
+    """What is known of one source."""
+
     head: int = 0
     hops: int | None = None
     trouble: str = UNHEARD
+    """Why the last request has failed; "" if it succeeded."""
     pause_ms: int = 0
+    """The current back-off. Invariant: pause_ms == 0 or PAUSE_MS_MIN <= pause_ms <= PAUSE_MS_MAX."""
     paused_until_ms: int = 0
     probed_ms: int | None = None
+    """When the source last answered; None if it hasn't since its last failure."""
     is_syncing: bool = False
     wait_ms: int = FETCH_WAIT_MS
     """How long it is asked to hold the next request."""
 
 
 class Sources:
-    """The sources of one follower. The caller has one request at a time under way to each."""
+    """The sources of one follower. The caller has at most one request in flight to each."""
 
     def __init__(self, now_ms: int, urls: Sequence[str], head: int) -> None:
         self._sources: Final = {url: _Source() for url in urls}
         self._current = urls[0] if urls else ""
         self._judged_ms = now_ms
         self._goal = 0
-        """The furthest that another source was when the current one was last judged."""
+        """The highest head of the other sources when the current one was last evaluated."""
         self._was_idle = False
         """Whether the follower has been without work since."""
         self._last_highest: int | None = None
+        """`highest` at the previous tick; None if the current source was failing."""
         self._in_sync_ms: int | None = None
+        """When the follower was last in sync."""
         self.starting = head
         """The head when the follower was last in sync."""
 
@@ -144,7 +154,7 @@ class Sources:
         return self._sources[self._current].head if self._current else 0
 
     def due_ms(self, url: str, *, has_room: bool) -> int:
-        """When a source is to be asked. `has_room`: whether the follower can take more blocks."""
+        """Return when a source is to be asked. `has_room`: whether the follower can take more blocks."""
         source = self._sources[url]
         if source.probed_ms is None or source.trouble or (url == self._current and has_room):
             return source.paused_until_ms
@@ -153,14 +163,14 @@ class Sources:
     def request(
         self, url: str, tip: int, known: BlockSignature | None, *, has_room: bool
     ) -> Request:
-        """What to ask a source that is due."""
+        """Return what to ask a source that is due."""
         if url != self._current or not has_room:
             return Request(tip + 1, 0, known, 0)
         wait_ms = 0 if self._sources[url].trouble else self._sources[url].wait_ms
         return Request(tip + 1, RANGE_BLOCKS_MAX, known, wait_ms)
 
     def answered(self, now_ms: int, url: str, request: Request, answer: Answer) -> None:
-        """A source has answered, and not with rubbish."""
+        """Record a valid `answer` from the source `url`."""
         source = self._sources[url]
         if request.blocks and not answer.packed and max(source.head, answer.head) >= request.first:
             self.failed(
@@ -182,7 +192,7 @@ class Sources:
             self._current = url
 
     def failed(self, now_ms: int, url: str, reason: str) -> None:
-        """A source hasn't answered, or what it has sent is rubbish."""
+        """Back off from the source `url`, which hasn't answered or has sent invalid data."""
         pause_ms = min(PAUSE_MS_MAX, max(PAUSE_MS_MIN, 2 * self._sources[url].pause_ms))
         self._sources[url] = _Source(0, None, reason, pause_ms, now_ms + pause_ms)
         if url == self._current:
@@ -190,8 +200,8 @@ class Sources:
 
     def tick(self, now_ms: int, head: int, head_age_ms: int, *, is_idle: bool) -> None:
         """Judge the current source, and whether the follower is in sync. Call this a few times a second."""
-        is_heard = bool(self._current) and not self._sources[self._current].trouble
-        if is_heard:
+        is_reachable = bool(self._current) and not self._sources[self._current].trouble
+        if is_reachable:
             goal = (
                 self.highest
                 if self._last_highest is None
@@ -200,34 +210,34 @@ class Sources:
             # A time in the future says nothing about how recent the head is.
             if head >= goal or abs(head_age_ms) <= IN_SYNC_MS:
                 self._in_sync_ms, self.starting = now_ms, head
-        self._last_highest = self.highest if is_heard else None
+        self._last_highest = self.highest if is_reachable else None
         self._was_idle |= is_idle
         if now_ms >= self._judged_ms + PROBE_MS:
             if self._was_idle and head < self._goal:
                 self._current = self._next(head + 1) or self._current
-            others = (each.head for url, each in self._sources.items() if url != self._current)
+            others = (source.head for url, source in self._sources.items() if url != self._current)
             self._judged_ms, self._goal, self._was_idle = now_ms, max(others, default=0), False
 
     def is_syncing(self, now_ms: int, head: int) -> bool:
-        """Whether the follower is far behind, has been behind for a while, or only has a source that is."""
+        """Return whether the follower is far behind, has been behind for a while, or only has a source that is."""
         # Only the nearest source counts. Otherwise, two that follow each other would wait for each other.
-        ways = nearest(self.statuses())
+        routes = nearest(self.statuses())
         if self.highest - head > NEAR_BLOCKS_MAX or (
-            ways and self._sources[ways[0].url].is_syncing
+            routes and self._sources[routes[0].url].is_syncing
         ):
             return True
         is_recent = self._in_sync_ms is not None and now_ms - self._in_sync_ms <= IN_SYNC_MS
         return head < self.highest and not is_recent
 
     def statuses(self) -> tuple[SourceStatus, ...]:
-        """What is known of each source."""
+        """Return what is known of each source."""
         return tuple(
-            SourceStatus(url, each.head, each.hops, each.trouble, url == self._current)
-            for url, each in self._sources.items()
+            SourceStatus(url, source.head, source.hops, source.trouble, url == self._current)
+            for url, source in self._sources.items()
         )
 
     def _next(self, head_min: int) -> str | None:
-        """The first source after the current one that has answered, and has this block."""
+        """Return the first healthy source after the current one whose head is at least `head_min`."""
         urls = list(self._sources)
         after = urls.index(self._current) + 1
         others = (url for url in urls[after:] + urls[: after - 1])
@@ -242,19 +252,20 @@ class Sources:
 
 
 def nearest(sources: Sequence[SourceStatus]) -> list[SourceStatus]:
-    """The sources through which a transaction reaches the producer, the shortest way first."""
-    usable = [each for each in sources if each.hops is not None and each.hops < HOPS_MAX]
-    return sorted(usable, key=lambda each: (each.hops, not each.is_current))
+    """Return the sources through which a transaction reaches the producer, the shortest way first."""
+    usable = [source for source in sources if source.hops is not None and source.hops < HOPS_MAX]
+    return sorted(usable, key=lambda source: (source.hops, not source.is_current))
 
 
 class Pauses:
-    """Limits one kind of further request to each source. Kinds that shared a limit could starve each other."""
+    """A rate limit for one kind of auxiliary request, by source. Kinds that shared a limit could starve each
+    other."""
 
     def __init__(self) -> None:
         self._due_ms: Final[dict[str, int]] = {}
 
     def take(self, now_ms: int, url: str) -> bool:
-        """Whether a source may be asked now. If so, its next pause begins."""
+        """Return whether the source `url` may be queried now. If so, start its next interval."""
         is_due = now_ms >= self._due_ms.get(url, now_ms)
         if is_due:
             self._due_ms[url] = now_ms + PAUSE_MS_MAX

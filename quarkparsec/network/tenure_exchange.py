@@ -1,6 +1,7 @@
-"""How two clusters tell each other of their tenures, and how a light client asks for one (`root.signers.tenures`).
+"""Anti-entropy for tenures: how two clusters synchronize them, and how a light client fetches one
+(`root.signers.tenures`).
 
-Each answer of a source names its tenure. If that isn't the follower's, each gets the successions that it may lack.
+Each answer of a source names its tenure. If that isn't the follower's, each gets the signer changes that it may lack.
 """
 
 from __future__ import annotations
@@ -19,36 +20,37 @@ from quarkparsec.root.signers.tenures import admitting
 from quarkparsec.types import Hash32
 
 PAGES_MAX: Final = 256
-"""The answers of one exchange, so that no source can draw it out for ever."""
+"""The most pages that one peer sends in an exchange, so that no source can prolong it for ever."""
 
 SUCCESSION_BYTES_MAX: Final = 2 * ROOT_BYTES_MAX
-"""A root block with its outlines, once it is inflated."""
+"""The largest decompressed signer change: a root block with its order metadata."""
 
 
 class Peer(Protocol):
     """One side of an exchange."""
 
     async def proof_after(self, known: Hash32) -> Sequence[SignedBlock]:
-        """The next page of its proof after a succession; the first page if its proof lacks that one."""
+        """Return the page of the peer's proof after the signer change with the hash `known`, or the first page if
+        the proof lacks that change."""
 
     async def show(self, succession: SignedBlock) -> None:
-        """Let it admit a succession, if that leads to a higher tenure."""
+        """Send `succession` to the peer, which admits it if it leads to a higher tenure."""
 
 
 async def exchange(ours: Peer, our_tenure: Hash32, theirs: Peer, their_tenure: Hash32) -> None:
-    """Bring two peers to the higher of their tenures. Raises their errors."""
+    """Bring two peers to the higher of their tenures. Their errors propagate."""
     await tell(theirs, ours, our_tenure)
     await tell(ours, theirs, their_tenure)
 
 
-async def tell(teller: Peer, listener: Peer, listener_tenure: Hash32) -> None:
-    """Show one peer the successions of another that it may lack. Raises their errors."""
-    async for succession in proof_of(teller, listener_tenure):
-        await listener.show(succession)
+async def tell(sender: Peer, receiver: Peer, receiver_tenure: Hash32) -> None:
+    """Send `receiver` the signer changes of `sender` that it may lack. Their errors propagate."""
+    async for succession in proof_of(sender, receiver_tenure):
+        await receiver.show(succession)
 
 
 async def proof_of(peer: Peer, known: Hash32) -> AsyncIterator[SignedBlock]:
-    """What a peer's proof has after a succession."""
+    """Yield the signer changes in the proof of `peer` after the one with the hash `known`."""
     for _ in range(PAGES_MAX):
         page = await peer.proof_after(known)
         for succession in page:
@@ -59,21 +61,21 @@ async def proof_of(peer: Peer, known: Hash32) -> AsyncIterator[SignedBlock]:
 
 
 def highest_of(first: Authority, proofs: Sequence[Sequence[SignedBlock]]) -> Tenure:
-    """The tenure that a cluster reaches which is shown several proofs, again and again."""
-    # The producer's key must not be able to outbid the members' coming.
-    proofs = sorted(proofs, key=lambda each: not reduce(admitting, each, first).has_members)
-    # One proof may go on from where a later one ends.
-    successions = [each for proof in proofs for each in proof] * len(proofs)
+    """Return the highest tenure that `proofs` lead to from the authority `first`, in any combination."""
+    # Apply proofs with members first, so that the producer can't override them.
+    proofs = sorted(proofs, key=lambda proof: not reduce(admitting, proof, first).has_members)
+    # Repeat them, because a proof may continue where a later one ends.
+    successions = [succession for proof in proofs for succession in proof] * len(proofs)
     return reduce(admitting, successions, first).tenure
 
 
 def pack_succession(succession: SignedBlock) -> bytes:
-    """A succession as the bytes that travel."""
+    """Serialize a signer change."""
     return BlockRange.of([succession], with_bodies=0).pack()
 
 
 def read_succession(genesis: Genesis, packed: bytes) -> SignedBlock:
-    """A succession with a signature, by whichever key. Raises InvalidInput."""
+    """Decode a signer change and its signature, without checking who has signed. Raises InvalidInput."""
     block_range = BlockRange.unpack(packed, SUCCESSION_BYTES_MAX)
     headers, signature, _ = vouch(genesis, block_range)
     block = read_root(block_range.roots[-1], headers[-1])

@@ -39,13 +39,13 @@ def check_url(url: str) -> None:
 
 
 def token_file_of(url: str) -> str | None:
-    """The file with a source's token, if its URL ends with `#token-file=PATH`. No server is sent that part."""
+    """Return the file with a source's token, if its URL ends with `#token-file=PATH`. No server is sent that part."""
     name, _, path = url.partition("#")[2].partition("=")
     return unquote(path) if name == "token-file" else None
 
 
 def shown_url(url: str) -> str:
-    """A URL without its login, path and query. Of a malformed one, only what is surely none of those."""
+    """Return a URL without its login, path and query. Of a malformed one, only what is surely none of those."""
     try:
         parts = urlsplit(url)
         _ = parts.port
@@ -59,12 +59,13 @@ def shown_url(url: str) -> str:
 
 
 def may_have_secret(url: str) -> bool:
-    """Whether a URL has more than can be shown."""
+    """Return whether a URL has more than can be shown."""
     return url.rstrip("/") != shown_url(url)
 
 
 def without_secrets(text: str, url: str) -> str:
-    """A server's message without the secrets of its URL. Many repeat the path or the login that they refuse."""
+    """Return a server's message without the secrets of its URL. Many repeat the path or the login that they
+    refuse."""
     try:
         parts = urlsplit(url)
     except ValueError:
@@ -72,12 +73,14 @@ def without_secrets(text: str, url: str) -> str:
     user, password = parts.username or "", parts.password or ""
     whole = [password, parts.path.strip("/"), parts.query]
     pieces = f"{user}/{parts.path}/{parts.query}".translate(_AS_SLASHES).split("/")
-    found = [each for each in whole if len(each) >= _PART_CHARACTERS_MIN]
-    found += [each for each in pieces if len(each) >= _WORD_CHARACTERS_MIN]
-    forms = {form for each in found for form in (each, unquote(each), quote(unquote(each)))}
+    found = [part for part in whole if len(part) >= _PART_CHARACTERS_MIN]
+    found += [piece for piece in pieces if len(piece) >= _WORD_CHARACTERS_MIN]
+    forms = {
+        form for secret in found for form in (secret, unquote(secret), quote(unquote(secret)))
+    }
     if user or password:
         login = unquote(f"{user}:{password}").encode("latin-1", "replace")
         forms.add(b64encode(login).decode())
-    for form in sorted(forms, key=lambda each: (-len(each), each)):
+    for form in sorted(forms, key=lambda secret: (-len(secret), secret)):
         text = text.replace(form, HIDDEN)
     return text

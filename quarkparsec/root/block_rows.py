@@ -1,4 +1,5 @@
-"""How a root block is stored. A true block is compressed, and refers to earlier rows for what it only repeats.
+"""Storage encoding of root blocks. A block in execution order (data format 6 and later, a "true" block below) is
+compressed, and refers to earlier rows for what it only repeats.
 
     0xc0 …      the block's own encoding: block 0, and those before the first true block
     0 ‖ body    an empty block; in place of its summaries, the number of its *base*, the last block of any shard
@@ -51,7 +52,7 @@ ReadRow = Callable[[int], bytes | None]
 
 
 def encode_row(block: RootBlock) -> bytes:
-    """The row of a block."""
+    """Return the row of a block."""
     if block.rules is None:
         return block.encode()
     if outlasts_pruning(block):
@@ -59,13 +60,13 @@ def encode_row(block: RootBlock) -> bytes:
     body = block.encode()
     if block.rules.has_lists:
         body = _with_reference(body, _RULES, block.rules.since)
-    if block.participants or any(each.sweep != SWEPT for each in block.summaries):
+    if block.participants or any(summary.sweep != SWEPT for summary in block.summaries):
         return _pack(_BUSY, body)
     return _pack(EMPTY, _with_reference(body, _SUMMARIES, _base(block)))
 
 
 def decode_row(row: bytes, read: ReadRow) -> RootBlock:
-    """The block in a row. Raises InvalidInput, also if a row that it refers to is missing."""
+    """Return the block in a row. Raises InvalidInput, also if a row that it refers to is missing."""
     if row[:1] not in (EMPTY, _BUSY):
         return RootBlock.decode(unpack(row))
     fields = _fields(row)
@@ -77,25 +78,26 @@ def decode_row(row: bytes, read: ReadRow) -> RootBlock:
 
 
 def header_in(row: bytes) -> bytes:
-    """The encoded header in a row, which is much faster to get than the block. Raises InvalidInput."""
+    """Return the encoded header in a row, which is much faster to get than the block. Raises InvalidInput."""
     start = unpack(row, _HEADER_BYTES_MAX)
     at = rlp.list_payload_offset(start) if start and start[0] >= 0xC0 else 0
     if not at or start[at : at + 1] != b"\xf9":
         # with its bloom, a header always has such a length
-        raise InvalidInput("a root block begins with its header")
+        raise InvalidInput("a root block must begin with its header")
     return start[at : at + 3 + int.from_bytes(start[at + 1 : at + 3], "big")]
 
 
 def number_in(header: bytes) -> Epoch:
-    """The number in an encoded header. Raises InvalidInput."""
+    """Return the number in an encoded header. Raises InvalidInput."""
     fields = rlp.split_list(header)
     if len(fields) <= _NUMBER:
-        raise InvalidInput("a header has 21 fields")
+        raise InvalidInput("a header must have 21 fields")
     return Epoch(rlp.scalar(rlp.decode(fields[_NUMBER]), bits=64))
 
 
 def base_of(row: bytes) -> Epoch | None:
-    """The block whose summaries one without participants repeats; None for any other. Raises InvalidInput.
+    """Return the block whose summaries one without participants repeats, or None for any other. Raises
+    InvalidInput.
 
     A landmark needs no base itself, but the empty blocks after it do.
     """
@@ -110,20 +112,20 @@ def base_of(row: bytes) -> Epoch | None:
 
 
 def own_rules(row: bytes) -> ChainRules | None:
-    """The rules in a row that refers to no other, such as the first one with them. Raises InvalidInput."""
+    """Return the rules in a row that refers to no other, such as the first one with them. Raises InvalidInput."""
     fields = [] if row[:1] in (EMPTY, _BUSY) else _fields(row)
     return ChainRules.from_item(rlp.decode(fields[_RULES])) if len(fields) > _RULES else None
 
 
 def is_landmark(row: bytes) -> bool:
-    """Whether a row outlasts pruning. Raises InvalidInput."""
+    """Return whether a row outlasts pruning. Raises InvalidInput."""
     if row[:1] in (EMPTY, _BUSY, _LANDMARK):
         return row[:1] == _LANDMARK
     return outlasts_pruning(RootBlock.decode(row))
 
 
 def unpack(row: bytes, bytes_max: int = FRAME_BYTES_MAX) -> bytes:
-    """The body of a row, or its beginning. Raises InvalidInput."""
+    """Return the body of a row, or its beginning. Raises InvalidInput."""
     if row[:1] not in (EMPTY, _BUSY, _LANDMARK):
         return row
     try:
@@ -137,11 +139,11 @@ _shard_number_in: Final = lru_cache(maxsize=2 * SHARDS_MAX)(number_in)
 
 
 def _base(block: RootBlock) -> Epoch:
-    return max(_shard_number_in(each.header) for each in block.summaries)
+    return max(_shard_number_in(summary.header) for summary in block.summaries)
 
 
 def _with_reference(body: bytes, position: int, number: Epoch) -> bytes:
-    """The body with the number of another block in place of a field."""
+    """Return the body with the number of another block in place of a field."""
     fields = rlp.split_list(body)
     fields[position] = rlp.encode_scalar(number)
     return rlp.encode_sequence(fields)
@@ -153,12 +155,12 @@ def _pack(kind: bytes, body: bytes) -> bytes:
 
 
 def outlasts_pruning(block: RootBlock) -> bool:
-    """Whether a block is a landmark."""
+    """Return whether a block is a landmark."""
     rules = block.rules
     if block.begins_rules or block.next_rules != rules:
         return True
     return not block.number or any(
-        each.created or each.sweep == SWEEP_BEGINS for each in block.summaries
+        summary.created or summary.sweep == SWEEP_BEGINS for summary in block.summaries
     )
 
 
@@ -179,10 +181,10 @@ def _referred(field: bytes, read: ReadRow) -> bytes:
 
 @lru_cache(maxsize=4)
 def _carried_over(base: bytes) -> bytes:
-    """The summaries of the empty blocks after a base. Cached, because there are many."""
+    """Return the summaries of the empty blocks after a base. Cached, because there are many."""
     items = rlp.decode_list(_fields(base)[_SUMMARIES])
     return rlp.encode_sequence(
-        [ShardSummary.from_item(each).carried_over().encode() for each in items]
+        [ShardSummary.from_item(item).carried_over().encode() for item in items]
     )
 
 

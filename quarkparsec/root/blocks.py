@@ -11,7 +11,7 @@
 *Splits.* A root block can double the number of shards. It commits the epoch of N shards like any other, but it holds
 2N summaries: those with which the next epoch starts. Shard s becomes the shards s and s + N, and both continue from
 the last block and state of s, so the second summary is the first one carried over under another number. Each half
-still holds all entries of the old shard, and has to sweep those of the other half.
+still holds all entries of the old shard, and has to garbage-collect those of the other half (its `sweep`).
 
 The split takes effect when that block becomes durable: at once, and for all shards. Everything else follows from the
 block, however long a shard takes to divide its data.
@@ -45,7 +45,7 @@ from quarkparsec.wire.epoch import Sealed
 
 
 def coinbase_home(parent: RootBlock) -> ShardId:
-    """The home of the coinbase of the epoch after `parent`."""
+    """Return the home of the coinbase of the epoch after `parent`."""
     coinbase = (parent.next_rules or parent.header).coinbase
     return shard_of(home_key(coinbase), parent.shard_count)
 
@@ -53,13 +53,15 @@ def coinbase_home(parent: RootBlock) -> ShardId:
 def read_summary(
     sealed: Sealed, plan: EpochPlan, parent: RootBlock, tips: Wei, outline: bytes = b""
 ) -> ShardSummary:
-    """The summary of a shard's sealed block. Raises InvalidInput unless the block belongs to this plan."""
+    """Return the summary of a shard's sealed block. Raises InvalidInput unless the block belongs to this plan."""
     summary = ShardSummary.decode(sealed.summary)
     if summary.shard_id != sealed.shard_id:
         raise InvalidInput("its summary belongs to another shard")
     check_summary(summary, plan, parent, tips)
     if summary.outline != outline or bool(outline) != bool(sealed.list_parts):
-        raise InvalidInput("its block hasn't the outline that the other shards were told")
+        raise InvalidInput(
+            "its block's order metadata differs from what the other shards received"
+        )
     return summary
 
 
@@ -86,7 +88,7 @@ def check_summary(summary: ShardSummary, plan: EpochPlan, parent: RootBlock, tip
         if found != wanted:
             raise InvalidInput(f"its block has the wrong {name}")
     if not goes_on(previous.sweep, summary.sweep):
-        raise InvalidInput("its sweep went back")
+        raise InvalidInput("its garbage collection cursor moved backwards")
 
 
 def build_root_block(
@@ -101,19 +103,19 @@ def build_root_block(
     roots: ListRoots = EMPTY_LISTS,
     upcoming: tuple[RuleChange, ...] | None = None,
 ) -> RootBlock:
-    """The block after `parent` that commits the summaries of all participants.
+    """Return the block after `parent` that commits the summaries of all participants.
 
     `fees` is what the coinbase was credited in this epoch, and `demand` the highest of any shard. `splits` doubles
-    the number of shards. A true block has the `roots`, and the `upcoming` changes if those aren't its parent's.
-    `load`: what `block_load` gives, if shards had no time for some transactions.
+    the number of shards. A block in execution order has the `roots`, and the `upcoming` changes if those aren't
+    its parent's. `load`: what `block_load` gives, if shards had no time for some transactions.
     """
     invariant(tuple(sorted(reported)) == plan.participants, "every participant has sealed")
     summaries = tuple(
         reported.get(summary.shard_id) or summary.carried_over() for summary in parent.summaries
     )
     summaries = divide(summaries) if splits else summaries
-    fees_pending = parent.fees_pending + sum(each.tips for each in reported.values()) - fees
-    supply = parent.supply + sum(each.minted - each.burned for each in reported.values())
+    fees_pending = parent.fees_pending + sum(summary.tips for summary in reported.values()) - fees
+    supply = parent.supply + sum(summary.minted - summary.burned for summary in reported.values())
     invariant(
         fees_pending >= 0 <= supply, "no fee is credited twice, and no more is burned than exists"
     )
@@ -134,7 +136,7 @@ def build_root_block(
 
 
 def still_upcoming(parent: RootBlock) -> tuple[RuleChange, ...]:
-    """The changes of rules that are still to come in the block after `parent`."""
+    """Return the changes of rules that are still to come in the block after `parent`."""
     return tuple([change for change in parent.upcoming if change.block > parent.number + 1])
 
 
@@ -144,7 +146,7 @@ def block_load(
     summaries: Mapping[ShardId, ShardSummary] | Sequence[ShardSummary],
     demands: Mapping[ShardId, Demand],
 ) -> int:
-    """The load of the block after `parent` if its base fee follows time; else 0."""
+    """Return the load of the block after `parent` if its base fee follows time; else 0."""
     if not (plan.rules and plan.rules.base_fee_doubling_s):
         return 0
     headers = {shard_id: summaries[shard_id].shard_header() for shard_id in plan.participants}
@@ -162,7 +164,7 @@ def root_header(
     demand: Demand = Demand.MET,
     load: int | None = None,
 ) -> Header:
-    """The sum of the epoch's work. Shards that didn't take part contribute only their state."""
+    """Return the sum of the epoch's work. Shards that didn't take part contribute only their state."""
     headers = [summaries[shard_id].shard_header() for shard_id in plan.participants]
     if plan.rules is None:
         roots = ListRoots(
@@ -198,7 +200,7 @@ def root_header(
 
 
 def is_swept(block: RootBlock) -> bool:
-    """Whether every shard has finished the sweep after its last split."""
+    """Return whether every shard has finished the garbage collection after its last split."""
     return all(summary.sweep == SWEPT for summary in block.summaries)
 
 
@@ -219,17 +221,17 @@ def check_split(head: RootBlock, shard_count: int) -> None:
 
 
 def divide(summaries: tuple[ShardSummary, ...]) -> tuple[ShardSummary, ...]:
-    """The summaries of twice as many shards, each at the start of its sweep."""
+    """Return the summaries of twice as many shards, each at the start of its sweep."""
     children = [
-        each.carried_over()._replace(shard_id=ShardId(each.shard_id + len(summaries)))
-        for each in summaries
+        summary.carried_over()._replace(shard_id=ShardId(summary.shard_id + len(summaries)))
+        for summary in summaries
     ]
     halves = [half._replace(sweep=SWEEP_BEGINS) for half in (*summaries, *children)]
     return _with_spreading(halves, summaries)
 
 
 def undivided(block: RootBlock, parent: RootBlock) -> tuple[ShardSummary, ...]:
-    """The summaries of the shards that ran the epoch of `block`, before a possible split."""
+    """Return the summaries of the shards that ran the epoch of `block`, before a possible split."""
     if block.shard_count == parent.shard_count:
         return block.summaries
     wholes = [half._replace(sweep=SWEPT) for half in block.summaries[: parent.shard_count]]
@@ -248,12 +250,14 @@ def _with_spreading(
 
 
 def swept_percent(sweep: bytes) -> int:
-    """The progress of a sweep. Recipients are hashes, so they are spread evenly."""
+    """Return the progress of garbage collection at the cursor `sweep`. Recipients are hashes, so they are evenly
+    distributed."""
     if sweep == SWEPT:
         return 100
     return int.from_bytes(sweep, "big") * 100 >> 8 * RECIPIENT_BYTES
 
 
 def goes_on(before: bytes, after: bytes) -> bool:
-    """Whether a sweep can get from one cursor to the other in one block: it never goes back."""
+    """Return whether garbage collection can move from the cursor `before` to `after` in one block: it never goes
+    back."""
     return after == SWEPT or (before != SWEPT and after >= before)

@@ -6,8 +6,8 @@ time. In doubt, the chain's time is therefore the earlier one, and blocks are ma
 *A running master* follows small steps of its wall clock. After a jump, in either direction, its time goes on by the
 monotonic clock, which here includes suspensions. That lasts until the wall clock is back, or an operator confirms it.
 
-*A master that begins* goes on with the time of the one that led before, if it has heard that. Otherwise it believes
-its wall clock, unless that is before the head, or too long after it. A jump that was in doubt stays in doubt.
+*A master that begins* goes on with the time of the one that led before, if it has received that. Otherwise it trusts
+its wall clock, unless that is before the head, or too long after it. An unconfirmed jump stays unconfirmed.
 
 *A head that is ahead* of that time doesn't stop the chain's time: it runs a little slowly, until the two meet.
 
@@ -45,7 +45,7 @@ DRIFT_MS_MAX: Final = 2 * STEP_MS_MAX
 """How far a block may be ahead of a follower's clock. Both hosts may have taken a step."""
 
 PAUSE_MS_MAX: Final = 180 * 86_400_000
-"""The longest pause that a start believes. Holidays are shorter, and a wrong year is longer."""
+"""The longest pause that a starting master accepts. Holidays are shorter, and a wrong year is longer."""
 
 SLOW_PERCENT: Final = 90
 """The pace of a chain's time while it is ahead. Contracts' deadlines still come, and the lead shrinks."""
@@ -74,14 +74,14 @@ class StoredClock(msgspec.Struct, frozen=True):
     """What a restart must not forget."""
 
     jump_ms: int = 0
-    """By how much the wall clock has jumped ahead, while that is in doubt."""
+    """By how much the wall clock has jumped ahead, while that is unconfirmed."""
     lead_ms: int = 0
     """By how much the chain is known to be ahead of the clock. A follower allows that beside the drift."""
     is_lead_confirmed: bool = False
 
     @classmethod
     def read(cls, reader: Reader) -> StoredClock:
-        """The row of a root chain. Raises Corrupt."""
+        """Return the row of a root chain. Raises Corrupt."""
         with malformed_as(Corrupt, "the state of the chain's clock"):
             return read_typed_json(reader.get(CLOCK_ROW) or b"{}", cls)
 
@@ -102,7 +102,7 @@ class ChainClock:
         self._wall = 0
         """The offset of the wall clock."""
         self._trusted: int | None = 0
-        """The offset that is believed; None while no reading has fitted the head."""
+        """The offset that is trusted; None while no reading has fitted the head."""
         self._base = 0
         """The offset from which steps are measured."""
         self._slow_since: tuple[int, int] | None = None
@@ -113,7 +113,7 @@ class ChainClock:
     # --- what can be read
 
     def time_ms(self, now_ms: int) -> int:
-        """The time of a block that is made now, unless its parent is later."""
+        """Return the time of a block that is made now, unless its parent is later."""
         monotonic_ms = now_ms + self._asleep_ms
         time_ms = 0 if self._trusted is None else monotonic_ms + self._trusted
         if self._slow_since is None:
@@ -122,16 +122,16 @@ class ChainClock:
         return max(time_ms, head_ms + (monotonic_ms - since_ms) * SLOW_PERCENT // 100)
 
     def trusted_ms(self, now_ms: int) -> int:
-        """The time for a master that leads next; 0 if this one isn't sure of it."""
+        """Return the time to pass on to the next leading master, or 0 if no clock reading is trusted."""
         return 0 if self._trusted is None else now_ms + self._asleep_ms + self._trusted
 
     def latest_s(self, now_ms: int) -> int:
-        """The latest timestamp that a follower may import now."""
+        """Return the latest timestamp that a follower may import now."""
         clock_ms = max(self._wall_ms(now_ms), self.trusted_ms(now_ms))
         return (clock_ms + self._stored.lead_ms + DRIFT_MS_MAX) // 1_000
 
     def status(self, now_ms: int) -> ClockStatus:
-        """The wall clock's time and the chain's, and what is wrong with them."""
+        """Return the wall clock's time and the chain's, and what is wrong with them."""
         wall_ms = self._wall_ms(now_ms)
         is_unsure = self._trusted is None and self._follows and wall_ms > self._head_ms
         chain_ms = wall_ms if is_unsure else max(self.time_ms(now_ms), self._head_ms)
@@ -141,7 +141,7 @@ class ChainClock:
         return ClockStatus(max(0, wall_ms), chain_ms, self._warning(wall_ms - chain_ms))
 
     def _warning(self, ahead_ms: int) -> str:
-        """The warning about the clock, if any. `ahead_ms`: the wall clock's time minus the chain's."""
+        """Return the warning about the clock, or "". `ahead_ms`: the wall clock's time minus the chain's."""
         if self._importer.early is not None:
             return FOLLOWER_WAITS
         if self._trusted is not None and self._trusted != self._wall:
@@ -172,7 +172,7 @@ class ChainClock:
         self._note_jump()
 
     def confirm(self, now_ms: int, seen_ms: int | None) -> None:
-        """An operator has seen `seen_ms` on the wall clock, and says that it is right. Raises Rejected."""
+        """Trust the wall clock, on which an operator has seen `seen_ms`. Raises Rejected."""
         wall_ms = self._wall_ms(now_ms)
         if seen_ms is not None and abs(seen_ms - wall_ms) > CONFIRMED_MS_MAX:
             raise Rejected(other_time(wall_ms - seen_ms))
@@ -188,7 +188,7 @@ class ChainClock:
             self._store(lead_ms=max(lead_ms, self._stored.lead_ms), is_lead_confirmed=True)
         self._note_jump()
 
-    # --- within
+    # --- internals
 
     @property
     def _is_dated(self) -> bool:
@@ -204,7 +204,7 @@ class ChainClock:
             self._slow_since = None
 
     def _first_offset(self, monotonic_ms: int, inherited: int | None) -> int | None:
-        """The offset to begin with; None if the wall clock doesn't fit the head."""
+        """Return the offset to begin with, or None if the wall clock doesn't fit the head."""
         stored, head = self._stored, self._head_ms - monotonic_ms
         earliest = head - DRIFT_MS_MAX - (stored.lead_ms if stored.is_lead_confirmed else 0)
         if inherited is not None and inherited >= earliest:
@@ -220,6 +220,7 @@ class ChainClock:
         return None if self._wall < earliest or is_too_late else self._wall
 
     def _take_step(self, now_ms: int) -> None:
+        """Follow the wall clock if it is within STEP_MS_MAX of `_base`. A larger change is a jump, and is ignored."""
         monotonic_ms = now_ms + self._asleep_ms
         passed_ms = 0 if self._read_ms is None else monotonic_ms - self._read_ms
         self._read_ms = monotonic_ms
@@ -233,12 +234,13 @@ class ChainClock:
             self._trusted = self._wall
 
     def _keep_going(self, now_ms: int) -> None:
-        """Let the time go on from a head that is ahead of it."""
+        """Let the chain's time advance slowly from a head that is ahead of it."""
         if self._is_dated and self._head_ms > self.time_ms(now_ms):
             self._slow_since = self._head_ms, now_ms + self._asleep_ms
 
     def _note_lead(self, now_ms: int, *, is_first: bool, may_end: bool) -> None:
-        """A cluster that begins with a head from the future has shown that already, and goes on from there.
+        """Store by how much the head is ahead of the clock when the master starts, and clear that once it no
+        longer is.
 
         `may_end`: the head is the newest block, or the clock has just been set right.
         """
@@ -249,6 +251,7 @@ class ChainClock:
             self._store(lead_ms=0, is_lead_confirmed=False)
 
     def _note_jump(self) -> None:
+        """Store by how much the wall clock is ahead of the trusted time."""
         if self._trusted is not None:
             jump_ms = max(0, self._wall - self._trusted)
             if abs(jump_ms - self._stored.jump_ms) > _ROUNDING_MS:
@@ -260,11 +263,12 @@ class ChainClock:
             self._effects.persist({CLOCK_ROW: msgspec.json.encode(self._stored)}, sync=True)
 
 
-# What operators are told when a master's clock and the chain's time disagree.
+# --- messages for operators
 
 
 def jumped(by_ms: int) -> str:
-    """The wall clock differs from the time that the master has kept, or has taken over."""
+    """Return the warning for a wall clock that differs by `by_ms` from the time that the master has kept or
+    inherited."""
     way = "ahead of" if by_ms > 0 else "behind"
     return (
         f"the master's clock is {duration(by_ms)} {way} the time that the cluster has kept, "
@@ -273,7 +277,7 @@ def jumped(by_ms: int) -> str:
 
 
 def long_pause(pause_ms: int) -> str:
-    """The wall clock was too far after the head when the master began."""
+    """Return the warning for a wall clock that was too far after the head when the master started."""
     return (
         f"the master's clock is {duration(pause_ms)} after the last block, which is too long for a "
         f"usual pause, so the chain's time goes on from that block; {_ADVICE}"
@@ -281,7 +285,7 @@ def long_pause(pause_ms: int) -> str:
 
 
 def ahead(lead_ms: int) -> str:
-    """The head is later than the wall clock."""
+    """Return the warning for a head that is later than the wall clock."""
     return (
         f"the chain's time is {duration(lead_ms)} ahead of the master's clock, and can't go back; "
         f"{_ADVICE}"
@@ -289,13 +293,15 @@ def ahead(lead_ms: int) -> str:
 
 
 def other_time(by_ms: int) -> str:
-    """Why a confirmation is refused."""
+    """Return the error for a confirmation that differs by `by_ms` from the wall clock."""
     way = "later" if by_ms > 0 else "earlier"
     return f"the master's clock is {duration(by_ms)} {way} than the time that was to be confirmed"
 
 
 def duration(span_ms: int) -> str:
-    """The length of a span, rounded to the largest unit of which it has two."""
+    """Return the length of a span, rounded to the largest unit of which it has two."""
     seconds = round(abs(span_ms) / 1_000)
-    size, unit = next((each for each in _UNITS_S if seconds >= 2 * each[0]), (1, "seconds"))
+    size, unit = next(
+        (candidate for candidate in _UNITS_S if seconds >= 2 * candidate[0]), (1, "seconds")
+    )
     return f"{round(seconds / size):,} {unit}"

@@ -19,10 +19,10 @@ from quarkparsec.types import Epoch
 from quarkparsec.wire.root_queries import FilterOfContracts
 
 FILTER_BYTES_MIN: Final = 2**17
-"""The first filter: room for 65,000 contracts."""
+"""The first filter: capacity for 65,000 contracts."""
 
 FILTER_BYTES_MAX: Final = 2**23
-"""The largest filter: room for four million contracts. With ten million, one in 25 other recipients passes."""
+"""The largest filter: capacity for four million contracts. With ten million, one in 25 other recipients passes."""
 
 _GROWTH: Final = 8
 """Each larger filter is built from the whole directory, so there are few sizes."""
@@ -42,13 +42,13 @@ class ContractFilter:
 
     @classmethod
     def of(cls, message: FilterOfContracts) -> Self:
-        """The filter in a message. Raises InvalidInput."""
+        """Return the filter in a message. Raises InvalidInput."""
         if not message.bits:
             raise InvalidInput("a filter of contracts has no bits")
         return cls(Epoch(message.epoch), bytearray(message.bits), message.count)
 
     def message(self) -> FilterOfContracts:
-        """The filter, for another process."""
+        """Return the filter, for another process."""
         return FilterOfContracts(self.epoch, bytes(self._bits), self._count)
 
     @property
@@ -57,7 +57,7 @@ class ContractFilter:
         return len(self._bits) < min(FILTER_BYTES_MAX, self._count * _BYTES_PER_CONTRACT)
 
     def larger(self) -> ContractFilter:
-        """An empty filter of the next size."""
+        """Return an empty filter of the next size."""
         size_bytes = min(FILTER_BYTES_MAX, len(self._bits) * _GROWTH)
         return ContractFilter(self.epoch, bytearray(size_bytes))
 
@@ -74,7 +74,7 @@ class ContractFilter:
 
     def take(self, block: RootBlock) -> None:
         """Add the contracts of the next root block."""
-        self.add(each.recipient for summary in block.summaries for each in summary.created)
+        self.add(address.recipient for summary in block.summaries for address in summary.created)
         self.epoch = block.number
 
     def may_have(self, recipient: bytes) -> bool:

@@ -38,11 +38,11 @@ class Directory:
         self._genesis: Final = genesis
 
     def head(self) -> Epoch:
-        """The last root block that was applied; the next one to apply follows it."""
+        """Return the last root block that was applied; the next one to apply follows it."""
         return Epoch(int.from_bytes(self._reader.get(_HEAD) or b"", "big"))
 
     def locate(self, recipient: Recipient) -> Location:
-        """Where a recipient lives, and whether it is a contract."""
+        """Return where a recipient lives, and whether it is a contract."""
         found = self._reader.get(_KEY + recipient)
         if found is not None:
             return Location(ShardKey(int.from_bytes(found[:SHARD_KEY_BYTES], "big")), True)
@@ -52,12 +52,12 @@ class Directory:
         return Location(allocated, True)
 
     def recipients(self, after: bytes, count: int) -> list[bytes]:
-        """The next registered recipients, in order. Those of the genesis file aren't among them."""
+        """Return the next registered recipients, in order. Those of the genesis file aren't among them."""
         rows = self._reader.scan(_KEY + after + b"\0", prefix_stop(_KEY))
         return [key[len(_KEY) :] for key, _ in islice(rows, count)]
 
     def missing(self, chain: RootStore) -> Iterator[RootBlock]:
-        """The root blocks that haven't been applied and may create contracts, in order, and the last one."""
+        """Yield the root blocks that haven't been applied and may create contracts, in order, and the last one."""
         first, head = self.head() + 1, chain.head_number()
         if first < head:
             yield from (block for block in chain.landmarks(first) if block.number < head)
@@ -65,20 +65,20 @@ class Directory:
             yield chain.require(head)
 
     def take(self, block: RootBlock) -> WriteBatch:
-        """The rows to write when a root block is applied."""
+        """Return the rows to write when a root block is applied."""
         created = (address for summary in block.summaries for address in summary.created)
         number = block.number.to_bytes(_EPOCH_BYTES, "big")
         succession = {_SUCCESSION + number: b"\1"} if is_succession(block) else {}
         return {**self._register(created, number), **succession, _HEAD: number}
 
     def successions(self, after: Epoch) -> Iterator[Epoch]:
-        """The later blocks that change the producer or the owner, in order."""
+        """Yield the later blocks that change the producer or the owner, in order."""
         start = _SUCCESSION + (after + 1).to_bytes(_EPOCH_BYTES, "big")
         for key, _ in self._reader.scan(start, prefix_stop(_SUCCESSION)):
             yield Epoch(int.from_bytes(key[len(_SUCCESSION) :], "big"))
 
     def forget(self, block: RootBlock, head: Epoch) -> WriteBatch:
-        """The rows to write when `block` is deleted, and `head` is the last one again."""
+        """Return the rows to write when `block` is deleted, and `head` is the last one again."""
         last = head.to_bytes(_EPOCH_BYTES, "big")
         batch: WriteBatch = {_HEAD: last}
         if is_succession(block):
@@ -99,6 +99,6 @@ class Directory:
         return batch
 
     def _is_known(self, recipient: Recipient) -> bool:
-        """Whether a contract is registered there, or was there at genesis."""
+        """Return whether a contract is registered there, or was there at genesis."""
         is_allocated = self._genesis.key_of_contract(recipient) is not None
         return is_allocated or self._reader.get(_KEY + recipient) is not None

@@ -1,8 +1,8 @@
 """What the master decides when it opens an epoch, before any shard has answered.
 
-*Timestamp.* The chain's time (clock/) in whole seconds, but never less than the parent's. Ethereum requires strictly
-rising timestamps. Epochs here take milliseconds, so with that rule a busy chain would run ahead of the clock without
-bound. Sub-second chains with Ethereum's block format (Arbitrum) do the same; contracts and clients cope.
+*Timestamp.* The chain's time (clock.py) in whole seconds, but never less than the parent's. Ethereum requires
+strictly rising timestamps. Epochs here take milliseconds, so with that rule a busy chain would run ahead of the clock
+without bound. Sub-second chains with Ethereum's block format (Arbitrum) do the same; contracts and clients cope.
 
 *Base fee.* There is one for the whole cluster; chain/fees.py derives it from the parent.
 
@@ -65,7 +65,7 @@ class EpochPlan(NamedTuple):
     """The shards that execute heavy transactions (root/schedule.py)."""
 
     rules: ChainRules | None = None
-    """The rules of the block, if it is a true block."""
+    """The rules of the block; None before data format 6."""
 
     given: RootBlock | None = None
     """The producer's block, which a follower's epoch must give."""
@@ -77,7 +77,7 @@ class EpochPlan(NamedTuple):
     """The participants' large blocks of the next epoch."""
 
     turn: ShardId | None = None
-    """The shard whose transactions get the epoch's turn."""
+    """The shard whose transactions get the epoch's lock escalation."""
 
     turn_gas: int = 0
     """The gas that every shard keeps free for it."""
@@ -90,7 +90,7 @@ class EpochPlan(NamedTuple):
 
     @property
     def is_true(self) -> bool:
-        """Whether the epoch makes a true block."""
+        """Whether the epoch makes a block in execution order (data format 6 and later)."""
         return self.rules is not None
 
     @property
@@ -114,28 +114,32 @@ class EpochPlan(NamedTuple):
         return lack_excerpts(self.blocks)
 
     def under(self, rules: ChainRules | None, parent: RootBlock) -> EpochPlan:
-        """This plan with its final rules. Those of the first true block may change its base fee."""
+        """Return this plan with its final `rules`. The first block in execution order may get another base fee
+        from them."""
         base_fee = self.base_fee if parent.is_true else base_fee_after(parent, rules)
         return self._replace(rules=rules, base_fee=base_fee)
 
     def legs(
         self, ended: Iterable[LaneEnded], missing: Iterable[ShardId]
     ) -> dict[ShardId, LegPlan]:
-        """The plans for the sums after these reports, by shard. `missing`: the shards that are enlisted anyway."""
-        census = dict(sorted([(each.shard_id, each.census) for each in ended if each.census]))
+        """Return the plans for the sums after these reports, by shard. `missing`: the shards that are enlisted
+        anyway."""
+        census = dict(
+            sorted([(report.shard_id, report.census) for report in ended if report.census])
+        )
         taking_part, rotation = {*self.participants, *missing}, int.from_bytes(self.seed)
         return plan_legs(census, taking_part, self.present, rotation, self.summed_calls_min)
 
     def splits(self, parent: RootBlock) -> bool:
-        """Whether the given block splits the shards."""
+        """Return whether the given block splits the shards."""
         return self.given is not None and self.given.shard_count != parent.shard_count
 
     def outsiders(self, shards: Iterable[ShardId]) -> tuple[ShardId, ...]:
-        """Which of these shards are present but don't take part yet, in ascending order."""
+        """Return those of `shards` that have joined but don't take part yet, in ascending order."""
         return tuple(sorted(self.tickets.keys() & {*shards}.difference(self.participants)))
 
     def enlist(self, shards: Iterable[ShardId]) -> EpochPlan:
-        """A copy of this plan with more participants."""
+        """Return a copy of this plan with more participants."""
         return self._replace(participants=tuple(sorted({*self.participants, *shards})))
 
 
@@ -147,7 +151,7 @@ def plan_epoch(
     clock_ms: int,
     takes_heavy: frozenset[ShardId] = frozenset(),
 ) -> EpochPlan:
-    """The attempt `epoch_round` at the epoch after `parent`. `clock_ms`: milliseconds since 1970."""
+    """Return the attempt `epoch_round` at the epoch after `parent`. `clock_ms`: milliseconds since 1970."""
     return EpochPlan(
         epoch_round,
         max(clock_ms // 1_000, parent.header.timestamp),
@@ -161,13 +165,13 @@ def plan_epoch(
 
 
 def seed_after(parent_hash: Hash32) -> Hash32:
-    """The seed of the epoch after a root block."""
+    """Return the seed of the epoch after a root block."""
     return keccak(_SEED_DOMAIN + parent_hash)
 
 
 def next_lane(lane: int, ended: Iterable[LaneEnded]) -> int | None:
-    """The lane after `lane`, or None if the blocks are to be sealed."""
-    wanted = {number for each in ended for number in each.wants}
+    """Return the lane after `lane`, or None if the blocks are to be sealed."""
+    wanted = {number for report in ended for number in report.wants}
     if lane == Lane.IN_SHARD and Lane.TICKETS in wanted:
         return Lane.TICKETS
     if lane == Lane.TICKETS or (lane == Lane.IN_SHARD and Lane.TRANSFERS in wanted):
@@ -176,7 +180,7 @@ def next_lane(lane: int, ended: Iterable[LaneEnded]) -> int | None:
 
 
 def paid_shard(home: ShardId, ended: Mapping[ShardId, LaneEnded]) -> ShardId | None:
-    """The participant that credits the tips; None if they stay pending, because a shard is away."""
+    """Return the participant that credits the tips, or None if they stay pending, because a shard is absent."""
     if home not in ended:
         return None
     elsewhere = ended[home].coinbase_shard
@@ -186,17 +190,17 @@ def paid_shard(home: ShardId, ended: Mapping[ShardId, LaneEnded]) -> ShardId | N
 
 
 def missing_participants(plan: EpochPlan, ended: Iterable[LaneEnded]) -> tuple[ShardId, ...]:
-    """The shards that the lanes after lane 1 are known to need, in ascending order."""
+    """Return the shards that the lanes after lane 1 are known to need, in ascending order."""
     answers = tuple(ended)
-    reached = {shard_id for each in answers for shard_id in each.reaches}
-    reached |= {each.coinbase_shard for each in answers if each.coinbase_shard is not None}
+    reached = {shard_id for report in answers for shard_id in report.reaches}
+    reached |= {report.coinbase_shard for report in answers if report.coinbase_shard is not None}
     if next_lane(Lane.IN_SHARD, answers) == Lane.TICKETS and not plan.enlists_late:
         reached |= set(plan.present)
     return plan.outsiders(reached)
 
 
 def lack_excerpts(blocks: Mapping[ShardId, wire.GivenBlock]) -> bool:
-    """Whether the blocks of an epoch's participants have neither each other's legs nor excerpts of them."""
+    """Return whether the blocks of an epoch's participants have neither each other's legs nor excerpts of them."""
     return any(
         len(block.legs) < len(blocks) and block.excerpts is None for block in blocks.values()
     )

@@ -40,7 +40,7 @@ class Gap(NamedTuple):
 
 
 def end_of_gap(header: Header) -> Epoch | None:
-    """The last block of the gap that a block is in; None if it is in none."""
+    """Return the last block of the gap that a block is in, or None if it is in none."""
     return (
         Epoch(int.from_bytes(header.extra_data, "big"))
         if header.number and len(header.extra_data) == _NUMBER_BYTES

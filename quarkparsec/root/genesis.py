@@ -1,4 +1,4 @@
-"""How a root chain begins.
+"""Initialization of a root chain from the genesis file.
 
 Root block 0 names block 0 of every shard and the total supply of the genesis file. The shards are assigned to the
 slaves of the configuration at this point only; later, the topology in the database counts.
@@ -53,14 +53,14 @@ def open_root_chain(
 def first_batch(
     genesis: Genesis, slaves: tuple[SlavePlace, ...], replicas: int = 1, roots: Roots = _UNKNOWN
 ) -> WriteBatch:
-    """The first rows of a root chain."""
+    """Return the first rows of a root chain."""
     topology = first_topology(slaves, genesis.shard_count, replicas)
     rows = block_batch(genesis_root_block(genesis, roots)) | topology_batch(topology)
     return {**rows, FORMAT_ROW: FIRST_MARK}
 
 
 def genesis_root_block(genesis: Genesis, roots: Roots = _UNKNOWN) -> RootBlock:
-    """Root block 0."""
+    """Return root block 0."""
     if genesis.migration is not None:
         return genesis.migration.block_0
     summaries = tuple(

@@ -1,6 +1,6 @@
-"""Health tracking: the status of each process and replica, from what the leading master has heard.
+"""Health tracking: the status of each process and replica, from the reports that the leading master receives.
 
-A process is *there* as long as it is connected. It *works* only if it also makes progress (`failover.stalls`): its
+A process is *present* as long as it is connected. It *works* only if it also makes progress (`failover.stalls`): its
 disk takes writes, a standby applies root blocks, and an etcd member commits. Likewise, a secondary works only if it
 applies its leader's blocks. `status`, the alerts and the autopilot all rely on this verdict.
 
@@ -40,7 +40,7 @@ _NO_PROGRESS: Final = {
 
 
 class ProcessId(NamedTuple):
-    """A process that should be there."""
+    """A process that the cluster should have."""
 
     kind: ProcessKind
     name: str
@@ -55,7 +55,7 @@ class Site(NamedTuple):
 
 @dataclass(slots=True)
 class _Present:
-    """What was heard last from a process that is there."""
+    """The last report of a connected process."""
 
     leads: bool = False
     lag: int = 0
@@ -71,24 +71,25 @@ class _Present:
 
 
 class HealthTracker:
-    """Everybody that the leading master knows of."""
+    """All processes that the leading master knows of."""
 
     def __init__(self, now_ms: int, before: ClusterHealth = NOBODY) -> None:
-        """`before` is what the last leading master said. Those who were there have some time to connect."""
+        """Continue from `before`, the previous leading master's view. The processes that were connected then get
+        some time to reconnect."""
         self.latest = before
-        """The result of the last look."""
+        """The result of the last `tick`."""
         self._began_ms: Final = now_ms
         self._present: Final = {
-            ProcessId(each.kind, each.name): _Present(lag=each.lag, release=each.release)
-            for each in before.processes
-            if each.away_since_s is None
+            ProcessId(view.kind, view.name): _Present(lag=view.lag, release=view.release)
+            for view in before.processes
+            if view.away_since_s is None
         }
         for shard_id, views in enumerate(before.replicas):
             for view in views:
                 if view.stage is not ReplicaStage.AWAY:
                     slave = self._present[ProcessId("slave", view.slave)]
                     slave.replicas[ShardId(shard_id)] = view
-        self._upkeep: Final = {each.name: each.upkeep for each in before.processes}
+        self._upkeep: Final = {view.name: view.upkeep for view in before.processes}
         self._awaited: Final = set(self._present)
         """The processes that haven't connected to this master yet."""
         self._process_stalls: Final = StallDetector[ProcessId]()
@@ -104,31 +105,31 @@ class HealthTracker:
         release: str = "",
         behind_at: int | None = None,
     ) -> None:
-        """A process is there. `behind_at` is its position, if it has work to finish."""
+        """Record that `process` is connected. `behind_at` is its position, if it has work to finish."""
         self._awaited.discard(process)
         self._present[process] = _Present(leads, lag, release, behind_at=behind_at)
 
     def hear_of_replicas(
         self, slave: str, head: Epoch, replicas: Sequence[ReplicaReport], release: str = ""
     ) -> None:
-        """A slave reports, while the root chain's last block is `head`."""
+        """Record the `replicas` that `slave` reports, while the root chain's last block is `head`."""
         self.hear(ProcessId("slave", slave), release=release)
         present = self._present[ProcessId("slave", slave)]
-        present.attached = {each.shard_id: each.attached for each in replicas}
+        present.attached = {report.shard_id: report.attached for report in replicas}
         present.epochs = {
             report.shard_id: report.epoch for report in replicas if report.stage.is_working
         }
         present.replicas = {
-            each.shard_id: ReplicaView(
+            report.shard_id: ReplicaView(
                 slave,
-                each.stage,
-                max(0, head - each.epoch) if each.stage.is_working else 0,
+                report.stage,
+                max(0, head - report.epoch) if report.stage.is_working else 0,
                 None,
-                each.reason,
-                each.starving,
-                each.unfinalized_bytes,
+                report.reason,
+                report.starving,
+                report.unfinalized_bytes,
             )
-            for each in replicas
+            for report in replicas
         }
 
     def hear_of_links(
@@ -138,18 +139,18 @@ class HealthTracker:
         lossy: tuple[str, ...],
         kind: ProcessKind = "slave",
     ) -> None:
-        """A process that has just reported has broken or lossy links to these others."""
+        """Record the broken and lossy links of the process `name`, which has just reported."""
         present = self._present[ProcessId(kind, name)]
         present.unreachable, present.lossy = unreachable, lossy
 
     def hear_of_upkeep(self, name: str, upkeep: Upkeep) -> None:
-        """A process has said what an operator must look after."""
+        """Record the maintenance report of the process `name`."""
         if upkeep.disk_fault and upkeep.free_bytes is None:  # the rest is on that disk
             upkeep = replace(self._upkeep.get(name, upkeep), disk_fault=upkeep.disk_fault)
         self._upkeep[name] = upkeep
 
     def lose(self, process: ProcessId) -> None:
-        """The connection to a process was lost."""
+        """Record that the connection to a process was lost."""
         self._present.pop(process, None)
 
     def tick(
@@ -159,7 +160,7 @@ class HealthTracker:
         processes: Mapping[ProcessId, Site],
         groups: Sequence[ShardGroup],
     ) -> ClusterHealth:
-        """Who is there of those who should be, and what the replicas in `groups` do. `now_s` is the wall clock."""
+        """Return the status of `processes` and of the replicas in `groups`. `now_s` is the wall clock."""
         if now_ms >= self._began_ms + RESPONSE_TIMEOUT_MS:
             while self._awaited:
                 self.lose(self._awaited.pop())
@@ -172,20 +173,22 @@ class HealthTracker:
         self._stalled_replicas = self._replica_stalls.look(now_ms, self._behind(groups), STALL_MS)
         views = [
             replace(
-                self._process(now_s, each, before.get(each)),
+                self._process(now_s, process, before.get(process)),
                 host=host,
                 zone=zone,
-                upkeep=self._upkeep.get(each.name, Upkeep()),
-                fault=faults.get(each.name, ""),
+                upkeep=self._upkeep.get(process.name, Upkeep()),
+                fault=faults.get(process.name, ""),
             )
-            for each, (host, zone) in processes.items()
+            for process, (host, zone) in processes.items()
         ]
-        slaves = {each.name: each for each in views if each.kind == "slave"}
+        slaves = {view.name: view for view in views if view.kind == "slave"}
         replicas = []
         for number, group in enumerate(groups):
             shard_id = ShardId(number)
             known = self.latest.replicas[shard_id : shard_id + 1]
-            last = {each.slave: each for one in known for each in one}
+            last = {
+                views_of_shard.slave: views_of_shard for view in known for views_of_shard in view
+            }
             replicas.append(
                 [
                     self._replica(now_s, shard_id, group.leader, slaves[name], last.get(name))
@@ -193,7 +196,7 @@ class HealthTracker:
                 ]
             )
         status = replace(self.latest, processes=views, replicas=replicas, time_ms=0)
-        unheard = {each.name for each in self._awaited}
+        unheard = {process.name for process in self._awaited}
         self.latest = replace(status, survival=present_survival(status, now_s, unheard))
         return self.latest
 
@@ -212,7 +215,7 @@ class HealthTracker:
         }
         faults = {process.name: _NO_PROGRESS[process.kind] for process in stalled}
         return faults | {
-            name: told.disk_fault for name, told in self._upkeep.items() if told.disk_fault
+            name: report.disk_fault for name, report in self._upkeep.items() if report.disk_fault
         }
 
     def _behind(self, groups: Sequence[ShardGroup]) -> dict[tuple[ShardId, str], int]:

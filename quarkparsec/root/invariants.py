@@ -38,7 +38,7 @@ def check_new_head(before: State, event: Event) -> None:
 
 def check_messages(event: Event, after: State, head: RootBlock, effects: Sequence[Effect]) -> None:
     """Rules 1 and 3: what the master may tell the shards."""
-    for message in [each.message for each in effects if type(each) is Send]:
+    for message in [effect.message for effect in effects if type(effect) is Send]:
         invariant(not isinstance(after, Starting), "root rule 1: the term is durable first")
         if isinstance(message, Commit):
             invariant(message.epoch <= head.number, "root rule 1: only the head is committed")

@@ -55,7 +55,8 @@ class Spreader:
         self.wanted: Spreading | None = None
         """What the next epoch with all shards begins."""
         self.full_slaves: Sequence[str] = []
-        """The slaves without room. They refuse transactions, and nothing else may fill their reserves either."""
+        """The slaves whose disks are full. They refuse transactions, and nothing else may fill their reserves
+        either."""
         self._busy_ms: int | None = None
         """When the last block had transactions. A new master may face a backlog, so its first block counts, too."""
         self._committed_ms = 0
@@ -72,7 +73,7 @@ class Spreader:
         self._writing.discard(token)
 
     def note_full_slaves(self, names: Sequence[str]) -> None:
-        """Pause until these slaves have room again."""
+        """Record which slaves have full disks. Spreading pauses while any has."""
         self.full_slaves = names
 
     def set_exempt(self, head: RootBlock, contract: Recipient, is_exempt: bool) -> None:
@@ -120,7 +121,8 @@ class Spreader:
         self.wanted = Spreading(*contract)
 
     def can_go_on(self, head: RootBlock, shards: ShardTracker) -> bool:
-        """Whether a contract waits for a step, and the shards for that are present and have room."""
+        """Return whether a contract waits for a step, and the shards that it needs have joined and have disk
+        space."""
         if (progress := head.spreading_under_way or self.wanted) is None or self.full_slaves:
             return False
         if progress.is_plain:

@@ -1,4 +1,4 @@
-"""A master's copy of the root chain: it follows the root log, and says when its master may lead.
+"""Log replay: a master's copy of the root chain applies the root log, and tells when that master may lead.
 
 `failover.master_failover` decides what comes next, and this module does it. The log may go on until a master owns the
 leader key. So a master looks again once it owns the key, and leads only if its copy is still complete then.
@@ -45,10 +45,10 @@ class RootLog(Protocol):
     """The log, as every master may read it."""
 
     def state(self) -> LogState:
-        """The present state."""
+        """Return the present state."""
 
     def batches_after(self, position: Position) -> Iterator[tuple[Position, WriteBatch]]:
-        """Some of the next entries, with the position after each. None if they aren't kept, or don't fit."""
+        """Return some of the next entries, with the position after each. None if they aren't kept, or don't fit."""
 
 
 class LogReplayer:
@@ -83,7 +83,7 @@ class LogReplayer:
                 return state, CopyChain()
 
     def may_lead(self, begin: Callable[[Position | None, Position], None]) -> bool:
-        """Whether the master may lead, now that it owns the leader key.
+        """Return whether the master may lead, now that it owns the leader key.
 
         `begin` begins a log. It gets the end of the last one, if there was one, and the position of the new one.
         """
@@ -109,7 +109,7 @@ class LogReplayer:
         return False
 
     def _apply(self, step: CatchUp) -> bool:
-        """Apply some entries. Returns False if the next one isn't to be had."""
+        """Apply the next entries. Return False if the next one is unavailable."""
         has_applied = False
         for position, batch in self._log.batches_after(step.position):
             self._database.write({**batch, **position_batch(position)}, sync=False)
@@ -122,8 +122,8 @@ class LogReplayer:
             self._database.write(self._directory.take(block), sync=False)
 
     def _check_follows(self, row: bytes, number: Epoch) -> None:
-        """Check that a block follows this copy's head. After pruned blocks, nothing connects the two chains any more.
-        The root log vouches for the new one."""
+        """Raise Corrupt if the block in `row` should follow this copy's head but doesn't. After pruned blocks,
+        nothing links the two chains any more, so only the root log verifies the new one."""
         try:
             header = Header.decode(header_in(row))
         except InvalidInput as error:
@@ -140,7 +140,8 @@ class LogReplayer:
 
 
 def chain_after(now: Reader, epoch: int, bytes_max: int) -> RootChain:
-    """What the leading master, with `now` in its database, sends to a copy that ends with root block `epoch`."""
+    """Return what the leading master, with `now` in its database, sends to a copy that ends with root block
+    `epoch`."""
     blocks: list[bytes] = []
     signatures: list[bytes] = []
     chain, size_bytes = RootStore(now), 0

@@ -19,7 +19,7 @@ at the end lists the events that each state handles. Rules, which `invariants` c
 A request of an operator (more shards, other slaves, a shard on another slave) is refused with Rejected before
 anything changes, or is under way when the call returns: see `rearrangement`, and `rule_changes` for new rules.
 
-A follower's epochs execute the blocks of another cluster: see `following`. If a shard stops on such a block,
+A follower's epochs execute the blocks of another cluster: see `importing`. If a shard stops on such a block,
 the others still end their lane, because one of them may refute it.
 """
 
@@ -53,6 +53,7 @@ from quarkparsec.root.shard_tracker import ShardTracker, TrackedShard
 from quarkparsec.root.signers.role import ALONE, NetworkSettings, Role
 from quarkparsec.root.states import (
     AllUpgraded,
+    Announcement,
     AwaitingLane,
     AwaitingSeals,
     Between,
@@ -66,7 +67,6 @@ from quarkparsec.root.states import (
     RoomRead,
     Starting,
     State,
-    Told,
     Transition,
     WritingRootBlock,
     always,
@@ -99,7 +99,7 @@ class RootMachine:
     ) -> None:
         self._genesis: Final = genesis
         self.window: Final = Window(genesis, store, retention)
-        self._effects: Final = Effects[Told]()
+        self._effects: Final = Effects[Announcement]()
         self._tick_ms = 0
         """When to check next whether messages must be repeated."""
         self._state: State = Starting(0)
@@ -118,8 +118,10 @@ class RootMachine:
         self._orders: Final = Orders(chain, self.term, self._shards, self._effects)
         self._rearrangement: Final = Rearrangement(chain.topology(), self._shards, self._effects)
         self.spreader: Final = Spreader(genesis, store, self._effects)
-        wishes = self._rearrangement, self._rule_changes, self.spreader
-        self._schedule: Final = Schedule(genesis, self.term, self._tickets, self._shards, *wishes)
+        requested_changes = self._rearrangement, self._rule_changes, self.spreader
+        self._schedule: Final = Schedule(
+            genesis, self.term, self._tickets, self._shards, *requested_changes
+        )
         self.pace: Final = self._schedule.pace
         self.minute: Final = self._schedule.minute
 
@@ -171,11 +173,11 @@ class RootMachine:
         return self._shards
 
     def start(self, now_ms: int) -> list[Effect]:
-        """The first step, before any event."""
+        """Return the first step, before any event."""
         self._now_ms = now_ms
         self.window.begin(now_ms)
         self._tickets.reserve(len(self._shards))
-        self.role.certifier.look_for_missed()
+        self.role.certifier.retry_missed()
         is_new = self.term == 1 and not self._head.number
         token = self._rule_changes.begin_term(rows.term_batch(self.term), is_new_chain=is_new)
         self._state = Starting(token)
@@ -216,11 +218,12 @@ class RootMachine:
         return self.request(now_ms, self.importer.add, self.head, blocks, highest)
 
     def learn(self, now_ms: int, succession: SignedBlock) -> list[Effect]:
-        """Admit a succession if it leads to a higher tenure, and drop all work for a lower one."""
+        """Admit the signer change `succession` if it leads to a higher tenure, and drop all work for a lower one."""
         return self.hear(now_ms, self.role.learn, succession)
 
     def hear(self, now_ms: int, act: Callable[..., bool], *arguments: Any) -> list[Effect]:
-        """Like `request`. If it has shown a block that the chain must reach, drop all work that can't lead there."""
+        """Like `request`. If `act` returns True, it has found a block that the chain must reach: drop all work
+        that can't lead there."""
         self._now_ms, has_produced = now_ms, not self.role.follows
         if act(*arguments) and (has_produced or not self.leads_on(())):
             self._rule_changes.wanted = self.spreader.wanted = None
@@ -230,7 +233,8 @@ class RootMachine:
         return self._end_step()
 
     def leads_on(self, blocks: Sequence[SignedBlock]) -> bool:
-        """Whether the blocks that wait to be imported, and then these, can lead where the chain must go."""
+        """Return whether the queued blocks, followed by `blocks`, are consistent with the highest tenure and all
+        certified blocks."""
         return self.role.leads_on(self.last_block, [*self.importer.waiting, *blocks])
 
     def reshard(self, now_ms: int, shard_count: int) -> list[Effect]:
@@ -239,7 +243,7 @@ class RootMachine:
         return self.request(now_ms, self._rearrangement.reshard, self._head, shard_count)
 
     def check_change(self, change: RuleChange) -> Outlook:
-        """What a change of rules would do if it were asked for now. Raises Rejected."""
+        """Return what a change of rules would do if it were asked for now. Raises Rejected."""
         now, time_ms = self._state, self.clock.time_ms(self._now_ms)
         is_old = isinstance(now, InRound) and not now.plan.is_true
         return self._rule_changes.check(self.last_block, change, time_ms, is_old=is_old)
@@ -286,7 +290,7 @@ class RootMachine:
         replica: ReplicaState,
         deposes: bool = False,
     ) -> list[Effect]:
-        """Let another replica lead a shard that is away or held, or any shard if it `deposes` the leader.
+        """Let another replica lead a shard that is absent or held, or any shard if it `deposes` the leader.
 
         Raises Rejected, also if the replica lacks the last block.
         """
@@ -309,16 +313,16 @@ class RootMachine:
         return self.request(now_ms, self._rearrangement.prefer, shard_id, slave)
 
     def leave_alone(self, now_ms: int, shard_id: ShardId) -> list[Effect]:
-        """Give up all replicas of a shard but the leader's. Raises Rejected."""
+        """Remove all replicas of a shard except the leader's. Raises Rejected."""
         return self.request(now_ms, self._rearrangement.leave_alone, shard_id)
 
     # --- the machine's environment
 
-    def _read_room(self, now: State, event: RoomRead) -> State:
+    def _on_room_read(self, now: State, event: RoomRead) -> State:
         self._schedule.has_room = event.has_room
         return now
 
-    def _read_clock(self, now: State, event: ClockRead) -> State:
+    def _on_clock_read(self, now: State, event: ClockRead) -> State:
         self.clock.read(self._now_ms, event, self._head, follows=self.role.follows)
         self.role.note_time(self._now_ms + event.ahead_ms)
         return now
@@ -353,7 +357,7 @@ class RootMachine:
         if is_needed:
             self.importer.fail(event)
         if isinstance(now, AwaitingLane) and now.plan.given and is_needed:
-            # A false copy may have stopped it, and then only its lender can tell. So the others go on.
+            # A false copy may have stopped it, and then only its lender can tell. So the others continue.
             self._shards.exclude(self._shards[event.shard_id], event.reason)
             return self._go_on(without_participant(now, event.shard_id))
         return self._exclude(now, self._shards[event.shard_id], event.reason)
@@ -372,14 +376,15 @@ class RootMachine:
         if event.join_attempt > shard.join_attempt:
             self._shards.wake(shard.shard_id)
             shard.begin_join_attempt(event.join_attempt)
-            now = self._lose_place(now, shard, sealed)
+            now = self._on_restart(now, shard, sealed)
         if sealed is None or not is_undecided(now, sealed):
             self._shards.include(shard, self.last_block.number)
             self._orders.welcome(self._now_ms, shard, event)
         return now
 
-    def _lose_place(self, now: State, shard: TrackedShard, sealed: Sealed | None) -> State:
-        """A participant that starts over has forgotten the round, unless it has sealed its block."""
+    def _on_restart(self, now: State, shard: TrackedShard, sealed: Sealed | None) -> State:
+        """Abort the round of a participant that has restarted, and so forgotten it, unless it has sealed its
+        block."""
         if not takes_part(now, shard.shard_id):
             return now
         if isinstance(now, AwaitingSeals) and sealed and sealed.round == now.plan.round:
@@ -391,36 +396,37 @@ class RootMachine:
         self._shards.exclude(shard, reason)
         return self._abort(now) if takes_part(now, shard.shard_id) else now
 
-    def _hear_of_work(self, now: State, event: HasWork) -> State:
+    def _on_has_work(self, now: State, event: HasWork) -> State:
         if (shard := self._shards.hear(self._now_ms, event)) is not None:
             shard.work = max(shard.work, event.work)
             self._orders.wake(self._now_ms, shard.shard_id)
         return now
 
-    def _hear_of_commit(self, now: State, event: Committed) -> State:
+    def _on_committed(self, now: State, event: Committed) -> State:
         """Send a Commit again if the shard missed it while it was still applying an earlier one."""
-        shard = self._shards.hear_of_commit(self._now_ms, event)
+        shard = self._shards.on_committed(self._now_ms, event)
         if shard is not None and (shard.work or not self._shards.is_dormant(shard.shard_id)):
             self._orders.catch_up(self._now_ms, shard)
         return now
 
-    def _hear_of_progress(self, now: State, event: Working) -> State:
-        """The other participants may be waiting for this one (rule 2)."""
+    def _on_working(self, now: State, event: Working) -> State:
+        """Extend the timeouts of all participants, which may be waiting for the sender (rule 2)."""
         together = now.plan.participants if takes_part(now, event.shard_id) else ()
-        self._shards.hear_of_progress(self._now_ms, event, together)
+        self._shards.on_working(self._now_ms, event, together)
         return now
 
     # --- an epoch
 
     def _open_if_due(self, between: Between) -> State:
+        """Open the next epoch if it is due. A follower writes empty blocks without an epoch."""
         head, shards = self._head, self._shards
         self.importer.latest_s = self.clock.latest_s(self._now_ms)
         if not self.role.follows:
             plan = self._schedule.next_plan(self._now_ms, head, self.clock.time_ms(self._now_ms))
         elif not (self._schedule.has_room and shards.are_caught_up(head.number)):
             return between
-        elif empty := [each.root for each in self.importer.empty_blocks(head)]:
-            skipped = tuple([each.hash for each in empty[:-1]])
+        elif empty := [signed.root for signed in self.importer.empty_blocks(head)]:
+            skipped = tuple([root.hash for root in empty[:-1]])
             return WritingRootBlock(empty[-1], self._write(empty[-1], splits=False), skipped)
         else:
             round_ = self._schedule.next_round(head)
@@ -485,7 +491,7 @@ class RootMachine:
             self._shards.request(self._now_ms, seal_order(awaiting, shard_id))
         return self._store_if_sealed(awaiting)
 
-    def _hear_of_sealed(self, now: AwaitingSeals, event: Sealed) -> State:
+    def _on_sealed(self, now: AwaitingSeals, event: Sealed) -> State:
         shard = self._shards.hear(self._now_ms, event)
         if shard is None or event.round != now.plan.round:
             return now
@@ -502,6 +508,7 @@ class RootMachine:
             return self._exclude(now, shard, str(fault))
 
     def _store_if_sealed(self, now: AwaitingSeals) -> State:
+        """Once all participants have sealed, build or verify the root block, and start writing it."""
         if len(now.summaries) < len(now.plan.participants):
             return now
         splits, roots = self._rearrangement.splits, now.roots()
@@ -513,6 +520,7 @@ class RootMachine:
         return WritingRootBlock(block, self._write(block, splits=splits))
 
     def _write(self, block: RootBlock, *, splits: bool) -> int:
+        """Persist `block` with all rows that belong to it. Return the write's token."""
         batch = self.importer.batch(block) if self.role.follows else rows.block_batch(block)
         is_whole, last = not self._shards.away, self.role.certifier.certificates.last_prunable
         batch |= self.window.batch(self._now_ms, block, is_whole=is_whole, rows=batch, last=last)
@@ -523,7 +531,7 @@ class RootMachine:
         return self._effects.persist(batch, sync=True)
 
     def _commit(self, writing: WritingRootBlock, event: Persisted) -> State:
-        """The root block is durable: tell the shards; rule 1."""
+        """Make the durable root block the head, and notify the shards; rule 1."""
         if event.token != writing.token:
             return writing
         self._head = writing.block
@@ -578,20 +586,20 @@ class RootMachine:
 
 TRANSITIONS: Final[Mapping[type, Mapping[type, Transition]]] = {
     Join: once_started(RootMachine._join),
-    HasWork: once_started(RootMachine._hear_of_work),
-    Committed: once_started(RootMachine._hear_of_commit),
-    Working: once_started(RootMachine._hear_of_progress),
+    HasWork: once_started(RootMachine._on_has_work),
+    Committed: once_started(RootMachine._on_committed),
+    Working: once_started(RootMachine._on_working),
     LaneEnded: {AwaitingLane: RootMachine._count_lane},
     wire.Enlist: {AwaitingLane: RootMachine._enlist},
     wire.ExcerptsMade: once_started(RootMachine._relay_ahead),
     Hurry: always(RootMachine._hurry),
-    Sealed: {AwaitingSeals: RootMachine._hear_of_sealed},
+    Sealed: {AwaitingSeals: RootMachine._on_sealed},
     LinkUp: once_started(RootMachine._link_up),
     LinkDown: once_started(RootMachine._link_down),
     Down: once_started(RootMachine._shard_down),
-    RoomRead: always(RootMachine._read_room),
+    RoomRead: always(RootMachine._on_room_read),
     AllUpgraded: always(RootMachine._upgrade),
-    ClockRead: always(RootMachine._read_clock),
+    ClockRead: always(RootMachine._on_clock_read),
     Persisted: {
         Starting: RootMachine._begin,
         WritingRootBlock: RootMachine._commit,

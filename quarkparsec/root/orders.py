@@ -35,7 +35,7 @@ from quarkparsec.wire.amounts import to_amount
 
 
 def open_order(head: RootBlock, plan: EpochPlan, shard_id: ShardId) -> wire.Open:
-    """Begin the epoch after `head`, as planned."""
+    """Return the message that starts the epoch after `head` in a shard."""
     step = step_for(plan.spreading, shard_id, head.shard_count)
     return wire.Open(
         shard_id,
@@ -59,7 +59,7 @@ def open_order(head: RootBlock, plan: EpochPlan, shard_id: ShardId) -> wire.Open
 
 
 def seal_order(awaiting: AwaitingSeals, shard_id: ShardId) -> wire.Seal:
-    """Every lane has ended: seal the block."""
+    """Return the message that lets a shard seal its block, after every lane has ended."""
     fees = awaiting.fees.get(shard_id, Wei(0))
     outlines = awaiting.outlines if shard_id in awaiting.outlines else {}
     return wire.Seal(shard_id, awaiting.plan.round, to_amount(fees), outlines)
@@ -73,7 +73,7 @@ def commit_order(
     skipped: tuple[Hash32, ...] = (),
     finalized: int | None = None,
 ) -> wire.Commit:
-    """The message that lets a shard commit. `head` is durable, and so are the `skipped` blocks before it."""
+    """Return the message that lets a shard commit. `head` is durable, and so are the `skipped` blocks before it."""
     return wire.Commit(
         shard_id,
         term,
@@ -92,7 +92,7 @@ def commit_order(
 def welcome_order(
     head: RootBlock, hashes: Iterable[Hash32], term: int, shard: TrackedShard
 ) -> wire.Welcome:
-    """What the shard needs to know of the root chain. `hashes` are the last blocks', in ascending order."""
+    """Return what the shard needs to know of the root chain. `hashes` are the last blocks', in ascending order."""
     summary = head.summaries[shard.shard_id]
     return wire.Welcome(
         shard.shard_id,
@@ -131,7 +131,7 @@ class Orders:
         self._shards.request(now_ms, welcome_order(self._head, hashes, self._term, shard))
 
     def open(self, now_ms: int, now: AwaitingLane, shards: Iterable[ShardId]) -> None:
-        """Let these participants run the lane."""
+        """Send `shards` the message that starts the current lane."""
         for shard_id in shards:
             self._shards.wake(shard_id)
             self._opened.add(shard_id)
@@ -146,7 +146,7 @@ class Orders:
                 self._effects.send(preview)
 
     def abort(self, now_ms: int, now: InRound) -> None:
-        """End a round. A shard that it has woken may not have caught up yet."""
+        """Abort the round `now`, and send the head's Commit to the participants that haven't applied it."""
         for shard_id in now.plan.participants:
             self._effects.send(wire.Abort(shard_id, now.plan.round))
             self.catch_up(now_ms, self._shards[shard_id])
@@ -176,7 +176,7 @@ class Orders:
         self._hashes.follow(head, skipped)
         told, first_kept = (self._opened.union(_due(parent, head)), self._chain.first_kept())
         self._opened.clear()
-        for shard in [each for each in shards.awake if each.joined]:
+        for shard in [awake for awake in shards.awake if awake.joined]:
             is_idle = shard.work == wire.Work.NONE and shard.applied == parent.number
             is_alone = len(topology.groups[shard.shard_id].replicas) == 1
             if is_idle and is_alone and shard.hold is Hold.NONE:
@@ -202,7 +202,7 @@ class Orders:
         return owed is None or self._shards.ask_again(now_ms, owed)
 
     def _owed(self, now: State, shard: TrackedShard) -> wire.FromMaster | None:
-        """The message that a shard hasn't answered, or may still be working on for other shards."""
+        """Return the message that a shard hasn't answered, or may still be working on for other shards."""
         shard_id = shard.shard_id
         if shard.is_held:
             return None
@@ -247,20 +247,20 @@ def _without_previewed(order: wire.Open, sent: wire.Preview) -> wire.Open:
 
 
 def _due(parent: RootBlock, head: RootBlock) -> Iterable[ShardId]:
-    """The shards that hear of the blocks after `parent` even if they are dormant."""
+    """Return the shards that are notified of the blocks after `parent` even if they are dormant."""
     count = parent.shard_count
     is_same = head.shard_count == count and head.next_rules == parent.next_rules
     if not is_same or head.revision < RUNS_ANYWHERE:
         return map(ShardId, range(count))
-    firsts = [-each % DORMANT_BLOCKS_MAX for each in range(parent.number + 1, head.number + 1)]
-    return [ShardId(each) for first in firsts for each in range(first, count, DORMANT_BLOCKS_MAX)]
-
-
-# A cache of the hashes of the last root blocks, which the master sends to shards that join or were dormant.
+    firsts = [-number % DORMANT_BLOCKS_MAX for number in range(parent.number + 1, head.number + 1)]
+    return [
+        ShardId(shard) for first in firsts for shard in range(first, count, DORMANT_BLOCKS_MAX)
+    ]
 
 
 class RecentHashes:
-    """The end of the root chain. Older hashes are read once a shard lacks them, and kept for the other shards."""
+    """A cache of the last root blocks' hashes, for shards that join or were dormant. Older hashes are read once a
+    shard lacks them, and kept for the other shards."""
 
     def __init__(self, chain: RootStore) -> None:
         """Read the last hashes from the root chain. Raises Corrupt."""
@@ -276,12 +276,12 @@ class RecentHashes:
         self._hashes.extend((*skipped, head.hash))
 
     def between(self, applied: Epoch) -> tuple[Hash32, ...]:
-        """The hashes after block `applied` and before the head, in ascending order. All are of this term."""
+        """Return the hashes after block `applied` and before the head, in ascending order. All are of this term."""
         return tuple(islice(reversed(self._hashes), 1, self._head - applied))[::-1]
 
     def since(self, wanted: Epoch | None) -> list[Hash32]:
-        """The hashes that BLOCKHASH can ask for, and older ones from `wanted` on, in ascending order. Raises
-        Corrupt."""
+        """Return the hashes that BLOCKHASH can ask for, and older ones from `wanted` on, in ascending order.
+        Raises Corrupt."""
         usual = self._head + 1 - BLOCK_HASH_WINDOW
         first = max(
             0, self._head - HISTORY_WINDOW, usual if wanted is None else min(usual, wanted)

@@ -1,4 +1,4 @@
-"""The changes that operators ask for: more shards, other slaves, a shard on another slave.
+"""Topology changes that operators request: more shards, other slaves, a shard on another slave.
 
 There is one change at a time: no shard moves while the shards are being split, and the other way round.
 
@@ -10,7 +10,7 @@ stays the last. Once its data has been copied, the new topology is written. That
 hold: the shard is invited at its new place. Until that write, a hold can be released without a trace. Holds live in
 memory, so a restarted master has forgotten them.
 
-*A new leader* takes over while a shard is away or held (`failover`). Again, the write of the topology decides.
+*A new leader* takes over while a shard is absent or held (`failover`). Again, the write of the topology decides.
 
 Each change of the topology is announced once it is durable.
 """
@@ -37,11 +37,11 @@ class Rearrangement:
 
     def __init__(self, topology: Topology, shards: ShardTracker, effects: Effects[Any]) -> None:
         self.topology = topology
-        """The last durable one."""
+        """The last durable topology."""
         self.splits = False
         """Whether the next root block will split the shards."""
         self._latest = topology
-        """The last one, durable or being written."""
+        """The last topology, durable or being written. Invariant: _latest.version >= topology.version."""
         self._writing: Final[dict[int, Topology]] = {}
         """The topologies that are being written, by token."""
         self._moved: Final[dict[int, TrackedShard]] = {}
@@ -57,7 +57,7 @@ class Rearrangement:
         check_split(head, shard_count)
         away = self._shards.away
         if away:
-            raise Rejected(f"shards {list(away)} are away; try again when they have joined")
+            raise Rejected(f"shards {list(away)} are unavailable; try again when they have joined")
         self.splits = True
 
     def divide(self, batch: WriteBatch) -> int:
@@ -89,7 +89,7 @@ class Rearrangement:
         self._check_nothing_is_under_way()
         shard = self._shard(shard_id)
         if not shard.joined:
-            raise Rejected(f"shard {shard_id} is away")
+            raise Rejected(f"shard {shard_id} is unavailable")
         shard.hold = Hold.WANTED
 
     def take_holds(self, head: RootBlock) -> None:
@@ -140,11 +140,11 @@ class Rearrangement:
         """The split or move that keeps other changes waiting, in words; "" if there is none."""
         if self.splits:
             return "the shards are being split"
-        held = (each.shard_id for each in self._shards if each.hold is not Hold.NONE)
+        held = (shard.shard_id for shard in self._shards if shard.hold is not Hold.NONE)
         return next((f"shard {shard_id} is being moved" for shard_id in held), "")
 
     def leave_alone(self, shard_id: ShardId) -> None:
-        """Give up all replicas of a shard but the leader's. Raises Rejected."""
+        """Remove all replicas of a shard except the leader's. Raises Rejected."""
         self._check_nothing_is_under_way()
         if not self._shard(shard_id).has_all_blocks:
             raise Rejected(
@@ -155,7 +155,7 @@ class Rearrangement:
     # --- writing
 
     def written(self, now_ms: int, token: int) -> None:
-        """A write batch is durable. If it contains a topology, that one counts now."""
+        """Record that the write `token` is durable. A topology in it takes effect now."""
         topology = self._writing.pop(token, None)
         if topology is None:
             return
@@ -168,7 +168,7 @@ class Rearrangement:
             self._settle(now_ms, shard, has_new_leader=group.term != was.term)
 
     def _settle(self, now_ms: int, shard: TrackedShard, *, has_new_leader: bool) -> None:
-        """The change is done: invite the shard. A new leader counts its join attempts from the beginning."""
+        """End the hold of `shard` and invite it. A new leader counts its join attempts from the beginning."""
         shard.end_hold(now_ms)
         if has_new_leader:
             shard.begin_join_attempt(NO_JOIN_ATTEMPT)

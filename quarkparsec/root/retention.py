@@ -1,11 +1,11 @@
 """Pruning of old blocks: how much history a cluster keeps, and the deletion of its root blocks.
 
-The leading master decides which is the *first kept block*, and writes that with a root block. Every shard hears of it
-with the commit. From then on, nothing shows an earlier block. Each database then deletes those in the background, by
-itself; `shard.blocks.expiry` does that for a shard. No root and no replica depends on how far that has come. The
+The leading master decides which is the *first kept block*, and writes that with a root block. Every shard learns of
+it with the commit. From then on, nothing shows an earlier block. Each database then deletes those in the background,
+by itself; `shard.blocks.expiry` does that for a shard. No root and no replica depends on how far that has come. The
 state and the root block before the first kept block stay, so that it can be run again.
 
-A *leap* is time between two blocks for which there is only the word of a wall clock. It makes no block older.
+A *leap* is time between two blocks that only a wall clock attests. It makes no block older.
 A clock may have jumped there, or the cluster was stopped; nobody can tell afterwards. A master takes the time between
 two blocks as real if its monotonic clock has seen it pass, and otherwise as far as a heartbeat explains it.
 
@@ -66,7 +66,9 @@ class Leaps:
     def follow(self, now_ms: int, chain: RootStore, head: RootBlock) -> None:
         """Take the blocks up to a new head. `chain` has those before it."""
         seen_s = (now_ms - self._seen_ms) // 1_000
-        times_s = [chain.header(each).timestamp for each in range(self._number + 1, head.number)]
+        times_s = [
+            chain.header(number).timestamp for number in range(self._number + 1, head.number)
+        ]
         for time_s in (*times_s, head.header.timestamp):
             gap_s = time_s - self._time_s
             if gap_s > max(seen_s, self._usual_s) + ROUNDING_S:
@@ -79,7 +81,8 @@ class Leaps:
             self._leaps[0] = Leap(following.until_s, following.seconds + oldest.seconds)
 
     def span_s(self) -> int:
-        """By how much a block's timestamp must be before the head's for the block to be older than the window."""
+        """Return by how much a block's timestamp must be before the head's for the block to be older than the
+        window."""
         span_s = self._window_s
         for leap in reversed(self._leaps):
             if leap.until_s <= self._time_s - span_s:
@@ -135,7 +138,8 @@ class Retention(NamedTuple):
         return f"the last {time}, and at least {self.blocks} blocks"
 
     def first_kept(self, chain: RootStore, head: RootBlock) -> Epoch:
-        """The first block to keep once `head`, which `chain` doesn't have yet, is committed. It never goes back."""
+        """Return the first block to keep once `head`, which `chain` doesn't have yet, is committed. It never goes
+        back."""
         first, latest = chain.first_kept(), head.number - self.blocks + 1
         if not self.seconds or latest <= first:
             return Epoch(max(first, latest))
@@ -166,7 +170,7 @@ class _Span:
             self._leaps = Leaps(self._retention.seconds, heartbeat_ms, chain, now_ms)
 
     def follow(self, now_ms: int, chain: RootStore, head: RootBlock) -> Retention:
-        """The retention at a new head."""
+        """Return the retention at a new head."""
         if self._leaps is None:
             return self._retention
         self._leaps.follow(now_ms, chain, head)
@@ -190,7 +194,7 @@ class Window:
         self._backup_span = _Span(Retention(KEPT_BLOCKS_MIN, wait_s))
 
     def begin(self, now_ms: int) -> None:
-        """The master starts. Raises Corrupt."""
+        """Search the chain for leaps, when the master starts. Raises Corrupt."""
         if self._span is not None:
             for span in filter(None, (self._span, self._backup_span)):
                 span.begin(now_ms, RootStore(self._reader), self._heartbeat_ms)
@@ -204,11 +208,11 @@ class Window:
         rows: WriteBatch | None = None,
         last: int | None = None,
     ) -> WriteBatch:
-        """What to write with a new head. `rows` has the blocks before it, if they aren't stored yet.
+        """Return what to write with a new head. `rows` has the blocks before it, if they aren't stored yet.
 
-        `is_whole`: no shard is away. One that is may have to be repaired from a backup and all blocks since, so the
-        window waits for it. It also waits for true blocks: older releases know nothing of pruning. `last`: the
-        last block that may be pruned, if there is such a limit.
+        `is_whole`: no shard is absent. An absent one may have to be repaired from a backup and all blocks since,
+        so the window waits for it. It also waits for data format 6: older releases know nothing of pruning.
+        `last`: the last block that may be pruned, if there is such a limit.
         """
         if self._span is None:
             return {}
@@ -241,15 +245,13 @@ def parse_retention(text: str) -> Retention | None:
     return Retention(count)
 
 
-# Deletes the root blocks that are no longer kept, a limited piece at a time.
-#
-# Landmarks stay (`block_rows`), and so does the base of the oldest kept block. Of the others, the hashes stay for as
-# long as a kept block's contracts can ask for them. A chain with members keeps some more (`members.landmarks`).
-
-
 class RootPruner:
-    """The pruning of one master's database. It remembers how far it is, because LevelDB is slow to skip deleted
-    rows."""
+    """Deletes the root blocks that are no longer kept from one master's database, a bounded batch at a time.
+
+    Landmarks stay (`block_rows`), and so does the base of the oldest kept block. Of the others, the hashes stay
+    for as long as a kept block's contracts can ask for them. A chain with members keeps some more
+    (`members.landmarks`). The pruner remembers its position, because LevelDB is slow to skip deleted rows.
+    """
 
     def __init__(self, reader: Reader) -> None:
         self._reader: Final = reader
@@ -259,13 +261,13 @@ class RootPruner:
         """A block that was passed over because kept ones referred to it."""
 
     def last_work(self) -> int:
-        """The last block of any shard, or the head."""
+        """Return the last block of any shard, or the head."""
         head = self._chain.head_number()
         base = self._chain.base_of(head)
         return head if base is None else base
 
     def next_batch(self) -> WriteBatch:
-        """The next rows to delete; empty if there are none at present. Raises Corrupt."""
+        """Return the next rows to delete, or empty if there are none at present. Raises Corrupt."""
         oldest = self._chain.first_linked()
         if oldest <= 1:
             return {}

@@ -1,4 +1,4 @@
-"""The root log: what several masters agree on.
+"""Replicated log: the root chain's writes, on which several masters agree through etcd.
 
 Each synced write batch of the root machine is one entry of the log. etcd orders the entries and keeps them on a
 majority of its members; an epoch is committed as soon as etcd has its root block. Every master applies all entries to
@@ -9,7 +9,7 @@ chain:
     format             the data format (versions.py); that of the leading master's database
     first              the position at which the log began
     last               the position of the last entry
-    left               the master that went on without the log, if one did
+    left               the master that continued without the log, if one did
     entries/<number>   the last entries, compressed
     parts/<number>/…   the beginning of an entry that is too large for one transaction
     groups/<shard>     for people: who leads the shard's group in which term, its last epoch, and that block's hash
@@ -47,7 +47,7 @@ from quarkparsec.types import ShardId
 from quarkparsec.versions import FIRST_MARK, FORMAT_ROW
 
 LOG_ENTRIES_MAX: Final = 4_096
-"""Entries that etcd keeps: minutes of full load, and 5 MB for four shards. A master that was away for longer copies
+"""Entries that etcd keeps: minutes of full load, and 5 MB for four shards. A master that was down for longer copies
 the chain from the leading one."""
 
 LOG_PART_BYTES: Final = 2**20
@@ -125,17 +125,17 @@ class _Stored(msgspec.Struct, frozen=True, array_like=True):
 
 
 def entry_key(number: int) -> str:
-    """The key of an entry. The keys sort in the order of the numbers."""
+    """Return the key of an entry. The keys sort in the order of the numbers."""
     return f"entries/{number:012}"
 
 
 def part_key(number: int, part: int) -> str:
-    """The key of a part of a large entry."""
+    """Return the key of a part of a large entry."""
     return f"parts/{number:012}/{part:03}"
 
 
 def append(last: Position, reader: Reader, batch: Mapping[bytes, bytes | None]) -> Append:
-    """How to append a write batch after `last`. `reader` is the root chain without it."""
+    """Return how to append a write batch after `last`. `reader` is the root chain without it."""
     packed = zlib.compress(msgspec.msgpack.encode(batch), _FASTEST)
     position = _after(last, packed)
     cuts = range(0, len(packed), LOG_PART_BYTES)
@@ -157,15 +157,15 @@ def append(last: Position, reader: Reader, batch: Mapping[bytes, bytes | None]) 
 
 
 def part_keys(number: int, value: bytes) -> list[str]:
-    """The keys of the parts that an entry needs, besides its value. Raises Corrupt."""
+    """Return the keys of the parts that an entry needs, besides its value. Raises Corrupt."""
     return [part_key(number, part) for part in range(_stored(value).parts)]
 
 
 def read_entry(
     last: Position, value: bytes, parts: Sequence[bytes]
 ) -> tuple[Position, WriteBatch] | None:
-    """The write batch of the entry after `last`, and the position after it; None if it belongs after another
-    position.
+    """Return the write batch of the entry after `last`, and the position after it, or None if it belongs after
+    another position.
 
     Raises Corrupt.
     """
@@ -181,19 +181,19 @@ def read_entry(
 
 
 def beginning(number: int, reader: Reader) -> Position:
-    """The position of a root chain at which a log begins. It depends only on the chain's present state."""
+    """Return the position of a root chain at which a log begins. It depends only on the chain's present state."""
     rows = sorted(state_rows(reader).items())
     return Position(number, _digest(msgspec.msgpack.encode(rows)))
 
 
 def read_position(reader: Reader) -> Position | None:
-    """The position of a database; None if it isn't in a log."""
+    """Return the position of a database, or None if it isn't in a log."""
     text = reader.get(POSITION_ROW)
     return None if text is None else Position.decode(text)
 
 
 def position_batch(position: Position | None) -> WriteBatch:
-    """The row that stores a position, or removes it."""
+    """Return the row that stores a position, or removes it."""
     return {POSITION_ROW: None if position is None else position.encode()}
 
 
@@ -211,8 +211,8 @@ def _stored(value: bytes) -> _Stored:
 
 
 def _group_lines(reader: Reader, batch: Mapping[bytes, Any]) -> Puts:
-    """The lines that a write batch changes: those of the shards in a new block, or all if it splits or moves shards,
-    or begins a term.
+    """Return the lines that a write batch changes: those of the shards in a new block, or all if it splits or
+    moves shards, or begins a term.
 
     A transaction has room for a limited number of lines. If there are more, they take turns.
     """

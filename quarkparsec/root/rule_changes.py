@@ -1,6 +1,7 @@
 """The master's part in the changes of a chain's rules (`chain.rules`).
 
-*The upgrade* takes a chain to true blocks of the latest revision. It is the mark of this release's data format in the
+*The upgrade* takes a chain to the latest revision, with blocks in execution order
+("true" in names). It is the mark of this release's data format in the
 root chain. A chain that no master has run yet gets it with its first term, and an older chain when every process is
 new. The next epoch that opens has the latest rules. Until then, the chain keeps those that its own format allows.
 
@@ -34,7 +35,7 @@ from quarkparsec.versions import DATA_FORMAT, FIRST_FORMAT, FORMAT_ROW, TRUE_BLO
 
 
 class Outlook(NamedTuple):
-    """The block from which a change holds, and its rules without the change and with it."""
+    """The effect of a change: the block from which it holds, and that block's rules without and with it."""
 
     block: Epoch
     before: ChainRules
@@ -81,11 +82,11 @@ class RuleChanges:
         return self._marking
 
     def written(self, token: int) -> None:
-        """A write batch is durable."""
+        """Record that a write batch is durable."""
         self.is_upgraded |= token == self._marking
 
     def keep_mark(self, batch: WriteBatch) -> WriteBatch:
-        """The rows of a block, without the mark of its older rules if that would undo the upgrade."""
+        """Return the rows of a block, without the mark of its older rules if that would undo the upgrade."""
         return batch | upgrade_batch() if self._is_marked and FORMAT_ROW in batch else batch
 
     @property
@@ -94,7 +95,7 @@ class RuleChanges:
         return self.is_upgraded or self._marking is not None
 
     def revision_max(self, head: RootBlock) -> int:
-        """The highest revision that all processes of this cluster know."""
+        """Return the highest revision that all processes of this cluster know."""
         return LATEST_REVISION if self._is_marked else head.revision
 
     @property
@@ -103,7 +104,7 @@ class RuleChanges:
         return self.wanted is not None or self._role.appointed is not None
 
     def rules_after(self, parent: RootBlock) -> ChainRules | None:
-        """The rules of an epoch that opens now."""
+        """Return the rules of an epoch that opens now."""
         number, rules = Epoch(parent.number + 1), self._role.appointed or parent.next_rules
         if self.is_upgraded or self._allows_true_blocks:
             rules = rules or self._genesis.rules.made_true(number).revised(
@@ -117,14 +118,16 @@ class RuleChanges:
     # --- changes
 
     def check(self, last: RootBlock, wanted: RuleChange, time_ms: int, *, is_old: bool) -> Outlook:
-        """What a change does if a block after `last` records it. Raises Rejected.
+        """Return what a change does if a block after `last` records it. Raises Rejected.
 
         `time_ms`: the chain's time. `is_old`: whether the epoch after `last` has begun, and makes no true block.
         """
         self._role.check_produces()
         rules = self.rules_after(last)
         if rules is None or is_old:
-            raise Rejected("the chain is switching to true blocks; try again after its next block")
+            raise Rejected(
+                "the chain is upgrading its block format; try again after its next block"
+            )
         if self.wanted is not None:
             raise Rejected("another change is being recorded; try again in a moment")
         if (wanted.next_revision or 0) > (known := self.revision_max(last)):
@@ -157,7 +160,7 @@ class RuleChanges:
             )
 
     def record(self, parent: RootBlock, plan: EpochPlan) -> tuple[RuleChange, ...]:
-        """The upcoming changes of the block after `parent`, which has this plan.
+        """Return the upcoming changes of the block after `parent`, which has this plan.
 
         An appointment withdraws all that the deposed producer has scheduled. A proposal that has expired since it
         was checked is dropped.
@@ -173,7 +176,7 @@ class RuleChanges:
 
 
 def outlook_of(last: RootBlock, rules: ChainRules, wanted: RuleChange) -> Outlook:
-    """What a change does if the block after `last`, which has these rules, records it. Raises Rejected."""
+    """Return what a change does if the block after `last`, which has these rules, records it. Raises Rejected."""
     earliest = Epoch(last.number + 2)
     wanted = wanted._replace(block=wanted.block or earliest)
     if wanted.block < earliest:

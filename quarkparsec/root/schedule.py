@@ -1,10 +1,10 @@
-"""When the next epoch opens, which shards take part in it, and how much slow work it takes.
+"""Epoch scheduler: when the next epoch opens, which shards take part in it, and how much slow work it takes.
 
 An epoch opens when there is work: `min_epoch_ms` after the last one if a transaction can run. It opens later if all
-waiting transactions are priced below the base fee (empty blocks lower the base fee) or need a shard that is away.
-If the genesis file sets a heartbeat, an epoch also opens at that interval, unless every shard is away or the disk is
-nearly full. After a block with transactions, the next few come sooner, because clients may wait for confirmations. A
-requested split or change of rules opens an epoch, too, and so does a contract that is being spread. So does a new
+waiting transactions are priced below the base fee (empty blocks lower the base fee) or need an absent shard.
+If the genesis file sets a heartbeat, an epoch also opens at that interval, unless every shard is absent or the disk
+is nearly full. After a block with transactions, the next few come sooner, because clients may wait for confirmations.
+A requested split or change of rules opens an epoch, too, and so does a contract that is being spread. So does a new
 lowest or fixed base fee, because wallets take their price from the latest block. None opens while a shard that is
 awake lags behind.
 
@@ -23,7 +23,8 @@ The pace also follows the epochs' own cost. After a block with several transacti
 multiple of the time that this one took. That only lasts while nobody waits: as soon as a client asks for any
 transaction or receipt, its gateway says so, and the epoch opens when it otherwise would have.
 
-All shards wait for the slowest one, and only heavy transactions and turns are slow (`shard/candidate.py`). So an
+All shards wait for the slowest one, and only heavy transactions and *turns* are slow (`shard/candidate.py`). A turn
+is a lock escalation: one ticket locks all shards. An
 epoch that had a turn, or was long because of heavy transactions, is followed by *light* ones for as long as it took.
 All other transactions thus have half of the time for themselves, whatever arrives. An epoch that is only long because
 the hosts are slow changes nothing. Shards get turns in the order in which they have asked, and less often
@@ -133,12 +134,13 @@ class SlowWork(NamedTuple):
 
 
 class Pace:
-    """When the last attempt at an epoch began, and how long epochs stay light."""
+    """The timing of epochs: when the last attempt started, and how long epochs stay light."""
 
     def __init__(self, genesis: Genesis) -> None:
         self._genesis: Final = genesis
         self.opened_ms = 0
         self._interval_ms = genesis.min_epoch_ms
+        """The time between the starts of two epochs while transactions are ready. Invariant: >= min_epoch_ms."""
         self.backlog_ms = 0
         """By how much a backlog, or a slow pace, makes the next epoch longer than a busy one."""
         self._long_ms: Final = 2 * paced_ms(LONG_EPOCH_MS // 2, genesis.min_epoch_ms)
@@ -172,13 +174,13 @@ class Pace:
         """Until when an empty block would make more than two blocks a second."""
 
     def slow_work(self, now_ms: int, present: Collection[ShardId], topology: Topology) -> SlowWork:
-        """The slow work of an epoch that opens now."""
+        """Return the slow work of an epoch that opens now."""
         if now_ms < self._light_until_ms:
             return SlowWork()
         is_cautious = now_ms < self._cautious_until_ms
-        gives_way = self._had_turn or (bool(self._behind) and now_ms < self._turn_due_ms)
+        yields = self._had_turn or (bool(self._behind) and now_ms < self._turn_due_ms)
         is_early = self._is_busy and now_ms < self._busy_turn_due_ms
-        turn = None if is_early or (is_cautious and gives_way) else self._next_turn(present)
+        turn = None if is_early or (is_cautious and yields) else self._next_turn(present)
         self._had_turn = turn is not None
         if turn is not None:
             takes_heavy = frozenset(() if is_cautious else present)
@@ -189,7 +191,7 @@ class Pace:
         together: dict[str, list[ShardId]] = {}
         for shard_id in present:
             together.setdefault(topology.holder(shard_id), []).append(shard_id)
-        chosen = [min(some, key=self._place_in_line) for some in together.values()]
+        chosen = [min(slave_shards, key=self._place_in_line) for slave_shards in together.values()]
         self._chosen_ms.update(dict.fromkeys(chosen, now_ms))
         return SlowWork(frozenset(chosen))
 
@@ -198,10 +200,10 @@ class Pace:
         return shard_id not in self._behind, self._chosen_ms[shard_id]
 
     def _next_turn(self, present: Collection[ShardId]) -> ShardId | None:
-        return next((each for each in self._wanting if each in present), None)
+        return next((shard_id for shard_id in self._wanting if shard_id in present), None)
 
     def opened(self, now_ms: int) -> None:
-        """An attempt has begun."""
+        """Record that an attempt at an epoch has started."""
         self._usual_share = self._interval_ms / self._linger_ms if self.lingers else 1.0
         self.opened_ms, self._linger_ms = now_ms, 0
 
@@ -215,19 +217,20 @@ class Pace:
         self._linger_ms = min(BUSY_EPOCH_MS, LINGER_FACTOR * (now_ms - self.opened_ms))
 
     def hurry(self, now_ms: int) -> None:
-        """A client may be waiting for the next block."""
+        """Stop lingering, because a client may be waiting for the next block."""
         self._linger_ms = min(self._linger_ms, now_ms - self.opened_ms)
 
     def lanes_ended(self, reports: Collection[LaneEnded]) -> None:
-        """The participants of the attempt have ended their last lane."""
+        """Record that the participants of the attempt have ended their last lane."""
         self._reports = reports
-        self._behind = {each.shard_id for each in reports if each.demand != Demand.MET}
+        self._behind = {report.shard_id for report in reports if report.demand != Demand.MET}
         self._wanting.update(
-            sorted([(each.shard_id, each.turn_gas) for each in reports if each.wants_turn])
+            sorted([(report.shard_id, report.turn_gas) for report in reports if report.wants_turn])
         )
 
     def committed(self, now_ms: int, transactions: int, *, has_room: bool = True) -> None:
-        """An epoch with so many transactions has ended. `has_room`: whether its blocks were less than half full."""
+        """Record an epoch with `transactions` transactions. `has_room`: whether its blocks were less than half
+        full."""
         left = max(0, self._confirmations - 1)
         self._confirmations = self._genesis.confirmations if transactions else left
         quiet_ms = max(0, self._quiet_until_ms - self.opened_ms) + POLLED_EPOCH_MS
@@ -242,8 +245,8 @@ class Pace:
         self._interval_ms = max(self._genesis.min_epoch_ms, busy_ms + backlog_ms)
         self.backlog_ms = max(backlog_ms, self._genesis.min_epoch_ms - BUSY_EPOCH_MS)
         reports, self._reports = self._reports, ()
-        had_turn = any(each.has_run_turn for each in reports)
-        was_heavy = sum(each.heavy_ms for each in reports) >= self._long_ms // 2
+        had_turn = any(report.has_run_turn for report in reports)
+        was_heavy = sum(report.heavy_ms for report in reports) >= self._long_ms // 2
         is_long = took_ms >= self._long_ms and (was_heavy or had_turn)
         if is_long or had_turn:
             self._light_until_ms = now_ms + took_ms
@@ -264,7 +267,7 @@ class Pace:
         is_awaited: bool = False,
         has_dormant: bool = False,
     ) -> int | None:
-        """When the next attempt may begin; None if there is no reason for one, or a shard lags behind.
+        """Return when the next attempt may begin, or None if there is no reason for one, or a shard lags behind.
 
         `heartbeat_ms`: how often a block is made that nothing needs; 0 means never, and None what the genesis file
         says, with confirmations. `is_awaited`: the next block is needed, even if it is empty. `has_dormant`: more
@@ -297,13 +300,13 @@ class Pace:
 
 
 def _backlog_ms(transactions: int, took_ms: int) -> int:
-    """By how much longer than a busy one the next block collects."""
+    """Return by how much longer than a busy one the next block collects."""
     wanted_ms = min(BACKLOG_EPOCH_MS, transactions // BACKLOG_TRANSACTIONS_PER_MS)
     return max(0, min(wanted_ms, WALLET_WAIT_MS - 2 * took_ms) - BUSY_EPOCH_MS)
 
 
 def participants(shards: Iterable[TrackedShard], coinbase_home: ShardId) -> tuple[ShardId, ...]:
-    """The shards that have work, and the coinbase's home, which all tips need."""
+    """Return the shards that have work, and the coinbase's home, which all tips need."""
     found = {
         shard.shard_id
         for shard in shards
@@ -329,12 +332,12 @@ class TicketSupply:
             self._writing[self._effects.persist(tickets_batch(bound), sync=True)] = bound
 
     def written(self, token: int) -> None:
-        """A write batch is durable. If it reserved tickets, they can be granted now."""
+        """Record that the write `token` is durable. Tickets that it has reserved can be granted now."""
         if token in self._writing:
             self._machine.reserved(self._writing.pop(token))
 
     def grant(self, shards: tuple[ShardId, ...], term: int) -> Mapping[ShardId, Tickets] | None:
-        """Tickets for one round; None until enough of them are durable."""
+        """Return tickets for one round, or None until enough of them are durable."""
         if self._machine.left < len(shards) * TICKETS_PER_ROUND:
             return None
         return self._machine.grant(shards, term, TICKETS_PER_ROUND)
@@ -365,7 +368,7 @@ class Schedule:
         self._attempt = 0
         """The number of the next attempt at the epoch after the head."""
         self.has_room = True
-        """Whether the disk has room for blocks that nothing needs."""
+        """Whether the disk has free space for optional blocks, such as heartbeats."""
 
     @property
     def _is_awaited(self) -> bool:
@@ -373,7 +376,8 @@ class Schedule:
         return self._rearrangement.splits or self._rule_changes.is_awaited
 
     def due_ms(self, head: RootBlock) -> int | None:
-        """When the epoch after `head` may begin; None if there is no reason for it, or a shard lags behind."""
+        """Return when the epoch after `head` may begin, or None if there is no reason for it, or a shard lags
+        behind."""
         awake = self._shards.awake
         rules = head.next_rules if head.number else self._genesis.rules
         misleads = is_outdated(head.header.base_fee, rules) and bool(self._shards.present)
@@ -387,7 +391,8 @@ class Schedule:
         )
 
     def next_plan(self, now_ms: int, head: RootBlock, clock_ms: int) -> EpochPlan | None:
-        """The attempt that begins now, at the chain's `clock_ms`; None if none is due, or tickets are lacking."""
+        """Return the attempt that begins now, at the chain's `clock_ms`, or None if none is due, or tickets are
+        lacking."""
         due_ms = self.due_ms(head)
         if due_ms is None or now_ms < due_ms:
             return None
@@ -421,27 +426,27 @@ class Schedule:
         return plan.under(rules, head)
 
     def next_round(self, head: RootBlock) -> Round:
-        """The next attempt at the epoch after `head`."""
+        """Return the next attempt at the epoch after `head`."""
         return Round(Epoch(head.number + 1), self._term, self._attempt)
 
     def lanes_ended(self, now_ms: int, reports: Collection[LaneEnded]) -> None:
-        """The participants of the attempt have ended their last lane."""
+        """Record that the participants of the attempt have ended their last lane."""
         self.pace.lanes_ended(tuple(reports))
-        self.minute.add(now_ms, {each.shard_id: each.tallies for each in reports})
+        self.minute.add(now_ms, {report.shard_id: report.tallies for report in reports})
         for report in reports:
             if report.storage is not None:
                 self.minute.add_storage(report.shard_id, report.storage)
 
     def aborted(self) -> None:
-        """The attempt has failed."""
+        """Record that the attempt has failed."""
         self._attempt += 1
 
     def committed(self, now_ms: int, block: RootBlock) -> None:
-        """The attempt has produced a block."""
+        """Record that the attempt has produced a block."""
         self._attempt = 0
         self._spreader.committed(now_ms, block)
         for shard_id in block.participants:
-            self._shards[shard_id].has_kept_up(now_ms, now_ms - self.pace.opened_ms)
+            self._shards[shard_id].record_epoch(now_ms, now_ms - self.pace.opened_ms)
         count = sum(block.summaries[shard].transaction_count for shard in block.participants)
         has_room = block.demand == Demand.MET and 2 * block.gas_as_fullest < block.header.gas_limit
         self.pace.committed(now_ms, count, has_room=has_room)

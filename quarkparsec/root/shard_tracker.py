@@ -1,4 +1,4 @@
-"""What the master knows about each shard, and how it talks to all of them.
+"""Progress tracker: the master's state for each shard, with timeouts and retransmission.
 
 A shard is *joined* once its join attempt has been answered with a Welcome, and *caught up* once it has reported that
 it applied the root chain's head. Only shards that are caught up take part in an epoch. No epoch opens while a joined
@@ -41,7 +41,7 @@ CALM_LIMITS: Final = 10
 """The limit for a working shard is the usual one again after this many times its length without an overrun."""
 
 REJOIN_MS: Final = 5_000
-"""After a hold, a shard usually joins again at once. One that hasn't by this time is simply away."""
+"""After a hold, a shard usually joins again at once. One that hasn't by this time counts as absent."""
 
 NO_JOIN_ATTEMPT: Final = wire.JoinAttempt(0, 0)
 """Earlier than any shard's first join attempt."""
@@ -69,17 +69,17 @@ class TrackedShard:
     absence: str = "it has not joined yet"
     """Why it doesn't take part, if it doesn't."""
     applied: Epoch | None = None
-    """The last root block that it reported as applied in this join attempt."""
+    """The last root block that the shard has reported as applied in this join attempt, like Raft's matchIndex."""
     joined_at: int = 0
     """The last root block when it joined, even if that was still being written."""
     was_dormant: bool = False
     """Whether it may have been left out of Commits since it joined. Then each has all hashes after `applied`."""
     work: wire.Work = wire.Work.NONE
-    """What waits in its pool."""
+    """The most urgent kind of work in the shard's txpool."""
     asked_ms: int | None = None
     """When it was sent the message that it hasn't answered yet; None if it has answered everything."""
     said_ms: int = 0
-    """When the master last sent it a message that needs an answer."""
+    """When the master last sent the shard a message that needs an answer. Invariant: asked_ms <= said_ms, if set."""
     working_ms: int = 0
     """When it last reported that it is working, or a shard did for which it may be waiting."""
     hold: Hold = Hold.NONE
@@ -118,11 +118,12 @@ class TrackedShard:
         return self.joined and self.applied is not None and self.applied >= self.joined_at
 
     def is_caught_up(self, head: Epoch) -> bool:
-        """Whether it may take part in the epoch after `head`."""
+        """Return whether it may take part in the epoch after `head`."""
         return self.joined and self.applied == head
 
     def is_changing(self, now_ms: int) -> bool:
-        """Whether it is getting another slave or leader, or has just got one and is about to join again."""
+        """Return whether the shard is getting another slave or leader, or has just got one and is about to join
+        again."""
         return self.hold is not Hold.NONE or (not self.joined and now_ms < self.rejoins_by_ms)
 
     def end_hold(self, now_ms: int) -> None:
@@ -130,7 +131,7 @@ class TrackedShard:
         self.hold, self.rejoins_by_ms = Hold.NONE, now_ms + REJOIN_MS
 
     def is_lost(self, now_ms: int) -> bool:
-        """Whether it has been silent, or working, for too long."""
+        """Return whether the shard has timed out: it has been silent, or working, for too long."""
         if self.asked_ms is None:
             return False
         waited_ms = now_ms - self.asked_ms
@@ -138,13 +139,13 @@ class TrackedShard:
         return silent_ms >= self.silence_ms_max or waited_ms >= self.working_ms_max
 
     def back_off(self, now_ms: int) -> None:
-        """Give a shard that is lost more time for when it is back."""
+        """Count a timeout, so that the shard gets more time after it has joined again."""
         if now_ms - self.working_ms < self.silence_ms_max:
             self.overruns, self.overrun_ms = self.overruns + 1, now_ms
         else:
             self.silences += 1
 
-    def has_kept_up(self, now_ms: int, took_ms: int) -> None:
+    def record_epoch(self, now_ms: int, took_ms: int) -> None:
         """Note that the shard has taken part in an epoch that took `took_ms`."""
         if self.silences and took_ms < self.silence_ms_max // 2:
             self.silences -= 1
@@ -178,6 +179,7 @@ class ShardTracker:
     def __init__(self, shard_count: int, term: int, effects: Effects[Any]) -> None:
         self._shards: Final[list[TrackedShard]] = []
         self._awake: Final[dict[ShardId, TrackedShard]] = {}
+        """The shards that aren't dormant. Invariant: a shard that hasn't joined is awake."""
         self._term: Final = term
         self._effects: Final = effects
         self.grow(shard_count)
@@ -212,11 +214,11 @@ class ShardTracker:
         return {shard.shard_id for shard in self.awake if shard.is_ready}
 
     def have_joined(self, shards: Iterable[ShardId]) -> bool:
-        """Whether none of these shards is away."""
+        """Return whether all of `shards` have joined."""
         return all(self[shard_id].joined for shard_id in shards)
 
     def are_caught_up(self, head: Epoch) -> bool:
-        """Whether all shards that have joined have applied `head`, or are dormant."""
+        """Return whether all shards that have joined have applied `head`, or are dormant."""
         return all(shard.applied == head for shard in self.awake if shard.joined)
 
     def grow(self, shard_count: int) -> None:
@@ -226,11 +228,11 @@ class ShardTracker:
             self.wake(shard_id)
 
     def is_dormant(self, shard_id: ShardId) -> bool:
-        """Whether the shard is left out of the Commits."""
+        """Return whether the shard is left out of the Commits."""
         return shard_id not in self._awake
 
     def make_dormant(self, shard: TrackedShard) -> None:
-        """Leave a joined shard alone until it is woken."""
+        """Stop sending Commits to a joined `shard` until it is woken."""
         shard.was_dormant = True
         del self._awake[shard.shard_id]
 
@@ -247,7 +249,7 @@ class ShardTracker:
         shard.joined, shard.absence = False, reason
 
     def include(self, shard: TrackedShard, last: Epoch) -> None:
-        """A shard has joined, while `last` is the head or is being written."""
+        """Record that `shard` has joined, while block `last` is the head or is being written."""
         if not shard.joined:
             self._effects.announce(Joined(shard.shard_id))
         shard.joined, shard.joined_at = True, last
@@ -286,25 +288,26 @@ class ShardTracker:
     # --- messages from the shards
 
     def hear(self, now_ms: int, message: wire.FromShard) -> TrackedShard | None:
-        """The sender of a message. If it hasn't joined, it is invited, and its message doesn't count."""
+        """Return the sender of `message`. If it hasn't joined, invite it and return None: its message doesn't
+        count."""
         shard = self[message.shard_id]
         if shard.joined:
             return shard
         self.invite(now_ms, shard)
         return None
 
-    def hear_of_commit(self, now_ms: int, message: wire.Committed) -> TrackedShard | None:
-        """A shard has applied a root block. Returns None if it hasn't joined, or answered an earlier master."""
+    def on_committed(self, now_ms: int, message: wire.Committed) -> TrackedShard | None:
+        """Record that a shard has applied a root block, and return the shard; None if it hasn't joined or has
+        answered an earlier master."""
         shard = self.hear(now_ms, message)
         if shard is None or message.term != self._term:
             return None
         shard.follow(message.epoch, message.work)
         return shard
 
-    def hear_of_progress(
-        self, now_ms: int, message: wire.Working, together: Iterable[ShardId]
-    ) -> None:
-        """A shard is working, and the shards `together` with it in a round may be waiting for it."""
+    def on_working(self, now_ms: int, message: wire.Working, together: Iterable[ShardId]) -> None:
+        """Extend the timeout of a working shard, and of the shards `together` with it in a round, which may be
+        waiting for it."""
         shard = self.hear(now_ms, message)
         if shard is not None and message.term == self._term:
             for shard_id in (shard.shard_id, *together):

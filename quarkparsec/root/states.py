@@ -7,7 +7,7 @@
 
 - *Starting*: the new term isn't durable yet, so the master sends nothing.
 - *Between*: no epoch is open. Shards join, catch up and report work; the next epoch opens when it is due.
-  A follower's is due when it has the producer's next block (`following.importer`).
+  A follower's is due when it has the producer's next block (`importing.importer`).
 - *AwaitingLane*: the participants run a lane: lane 1, then 2 and 3 if they are needed.
 - *AwaitingSeals*: the participants make their blocks durable.
 - *WritingRootBlock*: all headers have arrived, and the root block is being written. It may be durable already, so
@@ -42,18 +42,22 @@ from quarkparsec.wire.root_queries import Hurry
 
 
 class Starting(NamedTuple):
+    """The new term is being written, with the write `token`."""
+
     token: int
 
 
 class Between(NamedTuple):
-    pass
+    """No epoch is open."""
 
 
 class AwaitingLane(NamedTuple):
+    """The participants of `plan` are running `lane`."""
+
     plan: EpochPlan
     lane: int
     ended: dict[ShardId, LaneEnded]
-    """The answers so far."""
+    """The reports so far. Invariant: ended.keys() <= plan.participants."""
     late: frozenset[ShardId] = frozenset()
     """The participants that have been enlisted for this lane, and begin with it."""
     legs: Mapping[ShardId, LegPlan] = {}
@@ -62,7 +66,7 @@ class AwaitingLane(NamedTuple):
     """What a follower's shards have sent each other before this lane."""
 
     def followed_by(self, lane: int, missing: Collection[ShardId]) -> AwaitingLane:
-        """The next lane, with the missing shards and those that get a leg."""
+        """Return the next lane, with the missing shards and those that get a leg."""
         legs = self.plan.legs(self.ended.values(), missing) if lane == Lane.TICKETS else {}
         excerpts = relay(self.ended.values())
         return AwaitingLane(self.plan, lane, {}, legs=legs, excerpts=excerpts).enlist(
@@ -70,18 +74,20 @@ class AwaitingLane(NamedTuple):
         )
 
     def legs_for(self, shard_id: ShardId) -> LegPlan | None:
-        """A shard's plan for the sums. One that is enlisted later only owns keys."""
+        """Return a shard's plan for the sums. One that is enlisted later only owns keys."""
         other = next(iter(self.legs.values()), None)
         return self.legs.get(
             shard_id, other and LegPlan(other.legs, other.owners, other.ticket_share)
         )
 
     def enlist(self, shards: Collection[ShardId]) -> AwaitingLane:
-        """The lane with more participants."""
+        """Return the lane with more participants."""
         return self._replace(plan=self.plan.enlist(shards), late=self.late.union(shards))
 
 
 class AwaitingSeals(NamedTuple):
+    """All lanes have ended, and the participants are making their blocks durable."""
+
     plan: EpochPlan
     tips: dict[ShardId, Wei]
     """The tips of each participant's lanes."""
@@ -90,13 +96,13 @@ class AwaitingSeals(NamedTuple):
     fees: dict[ShardId, Wei]
     """What the coinbase's shard credits, if it takes part."""
     summaries: dict[ShardId, ShardSummary]
-    """The answers so far."""
+    """The summaries of the blocks sealed so far. Invariant: summaries.keys() <= plan.participants."""
 
     outlines: dict[ShardId, bytes]
-    """The outlines of the participants that have transactions in a true block."""
+    """The order metadata of the participants that have transactions in a block in execution order."""
 
     list_parts: dict[ShardId, bytes]
-    """What each has answered with its summary."""
+    """Each participant's share of the roots of transactions and receipts, sent with its summary."""
 
     @property
     def credited(self) -> Wei:
@@ -111,7 +117,7 @@ class AwaitingSeals(NamedTuple):
         *,
         splits: bool,
     ) -> RootBlock:
-        """The block after `head`, once all have answered."""
+        """Return the block after `head`, once all have answered."""
         return build_root_block(
             head,
             self.plan,
@@ -125,12 +131,16 @@ class AwaitingSeals(NamedTuple):
         )
 
     def roots(self) -> ListRoots:
-        """The roots of the block's transactions and receipts, once all have answered. Raises InvalidInput."""
-        count = sum(each.transaction_count for each in self.summaries.values() if each.outline)
+        """Return the roots of the block's transactions and receipts, once all have answered. Raises InvalidInput."""
+        count = sum(
+            summary.transaction_count for summary in self.summaries.values() if summary.outline
+        )
         return list_roots(count, self.list_parts.values())
 
 
 class WritingRootBlock(NamedTuple):
+    """The root block is being written, with the write `token`. The epoch can't be aborted any more."""
+
     block: RootBlock
     token: int
     skipped: tuple[Hash32, ...] = ()
@@ -146,30 +156,30 @@ Transition = Callable[[Any, Any, Any], State]
 
 
 def always(transition: Transition) -> dict[type, Transition]:
-    """A transition in every state."""
+    """Return the table that applies `transition` in every state."""
     return {Starting: transition, **once_started(transition)}
 
 
 def once_started(transition: Transition) -> dict[type, Transition]:
-    """A transition in every state but the first."""
+    """Return the table that applies `transition` in every state but Starting."""
     return dict.fromkeys((Between, *get_args(InRound), WritingRootBlock), transition)
 
 
 def awaiting_seals(head: RootBlock, now: AwaitingLane) -> AwaitingSeals:
-    """What follows from the participants' reports, once all have ended the last lane."""
+    """Return the state that follows once all participants have ended the last lane."""
     tips = {shard_id: from_amount(ended.tips) for shard_id, ended in now.ended.items()}
     paid = paid_shard(coinbase_home(head), now.ended)
     total = Wei(head.fees_pending + sum(tips.values()))
     demands = {shard_id: Demand(ended.demand) for shard_id, ended in now.ended.items()}
     fees = {} if paid is None else {paid: total}
-    outlines = {each.shard_id: each.outline for each in now.ended.values() if each.outline}
+    outlines = {report.shard_id: report.outline for report in now.ended.values() if report.outline}
     return AwaitingSeals(now.plan, tips, demands, fees, {}, outlines, {})
 
 
 def latecomers(
     now: AwaitingLane, following: int | None, missing: tuple[ShardId, ...], ready: set[ShardId]
 ) -> tuple[ShardId, ...]:
-    """The shards that still run lane 1 after the participants have ended it.
+    """Return the shards that still run lane 1 after the participants have ended it.
 
     A missing shard does if transactions have reached it meanwhile: it makes a block anyway. Lane 2 is long, so before
     it, all `ready` shards get that chance, but only once.
@@ -181,21 +191,21 @@ def latecomers(
 
 
 def takes_part(now: State, shard_id: ShardId) -> TypeGuard[InRound]:
-    """Whether an attempt at an epoch is under way that includes the shard."""
+    """Return whether an attempt at an epoch is under way that includes the shard."""
     return isinstance(now, InRound) and shard_id in now.plan.participants
 
 
 def without_participant(now: AwaitingLane, shard_id: ShardId) -> AwaitingLane:
-    """The lane, but waiting only for the other shards."""
-    others = tuple([each for each in now.plan.participants if each != shard_id])
-    ended = {each: report for each, report in now.ended.items() if each != shard_id}
+    """Return the state `now` without the participant `shard_id`."""
+    others = tuple([other for other in now.plan.participants if other != shard_id])
+    ended = {other: report for other, report in now.ended.items() if other != shard_id}
     return AwaitingLane(
         now.plan._replace(participants=others), now.lane, ended, excerpts=now.excerpts
     )
 
 
 def is_undecided(now: State, sealed: Sealed) -> bool:
-    """Whether a sealed block may still be committed, or may be committed already."""
+    """Return whether a sealed block may still be committed, or may be committed already."""
     if isinstance(now, WritingRootBlock):
         return sealed.round.epoch == now.block.number
     return isinstance(now, InRound) and sealed.round == now.plan.round
@@ -228,7 +238,7 @@ class ClockRead(NamedTuple):
 
 
 class RoomRead(NamedTuple):
-    """Whether the master's disk has room for more than the necessary writes."""
+    """Whether the master's disk has free space for more than the necessary writes."""
 
     has_room: bool
 
@@ -296,13 +306,13 @@ class Refuted(NamedTuple):
     """A follower has found the block after its head invalid."""
 
     blocks: tuple[SignedBlock, ...]
-    """The invalid block, and those after it up to the signature that vouches for it."""
+    """The invalid block, and those after it up to the next signature."""
     reason: str
     is_provable: bool
     """False if whoever has passed the block on may have changed it."""
 
 
-Told = Union[
+Announcement = Union[
     EpochCommitted,
     Excluded,
     Joined,
@@ -313,4 +323,4 @@ Told = Union[
     Equivocated,
     wire.HeadAdvanced,
 ]
-Effect = Union[effect.Send[wire.FromMaster], effect.Persist, effect.WakeAt, Told]
+Effect = Union[effect.Send[wire.FromMaster], effect.Persist, effect.WakeAt, Announcement]

@@ -5,10 +5,10 @@
     HASH    epoch  → the hash of a pruned block
     SIGNED  epoch  → the producer's signature, if a follower got one with this block
     LAST_SIGNED    → the last of them
-    ROLE           → whether the cluster produces or follows (following/role.py)
-    CLOCK          → a jump of the wall clock that is in doubt, and the chain's lead (clock/chain_clock.py)
-    TENURE         → the proof of a higher tenure than the chain's (following/tenures.py)
-    ANCHOR         → the root block that the operator trusts (following/anchor.py)
+    ROLE           → whether the cluster produces or follows (signers/role.py)
+    CLOCK          → a jump of the wall clock that is unconfirmed, and the chain's lead (clock.py)
+    TENURE         → the proof of a higher tenure than the chain's (signers/tenures.py)
+    ANCHOR         → the root block that the operator trusts (signers/anchor.py)
     CERTIFIED      → the last certificate, and one whose block the chain lacks (members/certificates.py)
     BOUNDARIES     → the certificates of the last blocks before other members
     CHECKPOINT epoch → the certificate of a block whose number is round
@@ -18,7 +18,7 @@
     HELD_KEYS      → the members' keys that wait for their operator, because the database is a copy
     STAMP          → how one master tells its database from a copy of the files; no other master gets this row
     EXEMPT         → the contracts that this cluster doesn't spread (live_spreading.py)
-    KEPT           → the first kept block, if earlier ones are pruned (retention/)
+    KEPT           → the first kept block, if earlier ones are pruned (retention.py)
     HEAD           → the last epoch
     TERM           → how often a master has been started here
     TICKETS        → tickets below this number may have been given out
@@ -106,42 +106,43 @@ class RootStore:
         self._reader: Final = reader
 
     def is_begun(self) -> bool:
-        """Whether there is a root block at all."""
+        """Return whether there is a root block at all."""
         return self._reader.get(HEAD_ROW) is not None
 
     def head_number(self) -> Epoch:
-        """The number of the last root block. Raises Corrupt if there is none, not even genesis."""
+        """Return the number of the last root block. Raises Corrupt if there is none, not even genesis."""
         head = self._reader.get(HEAD_ROW)
         if head is None:
             raise Corrupt("the root chain has no head")
         return _decode(head)
 
     def head(self) -> RootBlock:
-        """The last root block. Raises Corrupt."""
+        """Return the last root block. Raises Corrupt."""
         block = self.block(self.head_number())
         if block is None:
             raise Corrupt("the root chain has no head")
         return block
 
     def first_kept(self) -> Epoch:
-        """The first block whose transactions are kept; 0 if nothing is pruned."""
+        """Return the first block whose transactions are kept, or 0 if nothing is pruned."""
         return _decode(self._reader.get(KEPT_ROW) or b"")
 
     def oldest(self) -> Epoch:
-        """The root block from which all are kept: the parent of the first kept one."""
+        """Return the root block from which all are kept: the parent of the first kept one."""
         return Epoch(max(0, self.first_kept() - 1))
 
     def first_linked(self) -> Epoch:
-        """The root block from which none is deleted. On a chain with members, it can be before `oldest`."""
+        """Return the root block from which none is deleted. On a chain with members, it can be before `oldest`."""
         row = self._reader.get(LINKED_ROW)
         return self.oldest() if row is None else min(self.oldest(), _decode(row[:_NUMBER_BYTES]))
 
     def landmark_certificate(self) -> bytes:
-        """The encoded certificate of the landmarks up to a block from which all are kept; b"" if there is none."""
+        """Return the encoded certificate of the landmarks up to a block from which all are kept, or b"" if there
+        is none."""
         return (self._reader.get(LINKED_ROW) or b"")[_NUMBER_BYTES:]
 
     def block(self, epoch: Epoch) -> RootBlock | None:
-        """Root block `epoch`; None if it is later than the head, or pruned."""
+        """Return root block `epoch`, or None if it is later than the head, or pruned."""
         row = self._row(epoch)
         try:
             return None if row is None else block_rows.decode_row(row, self._row)
@@ -151,33 +152,34 @@ class RootStore:
             raise Corrupt(f"root block {epoch}: {error}") from error
 
     def require(self, epoch: int) -> RootBlock:
-        """Root block `epoch`. Raises Corrupt if it is missing."""
+        """Return root block `epoch`. Raises Corrupt if it is missing."""
         block = self.block(Epoch(epoch))
         if block is None:
             raise Corrupt(f"root block {epoch} is missing")
         return block
 
     def header(self, epoch: int) -> Header:
-        """The header of a block, without the rest. Raises Corrupt if it is missing."""
+        """Return the header of a block, without the rest. Raises Corrupt if it is missing."""
         try:
             return Header.decode(block_rows.header_in(self._row(epoch) or b""))
         except InvalidInput as error:
             raise Corrupt(f"root block {epoch} is missing or malformed: {error}") from error
 
     def base_of(self, epoch: int) -> Epoch | None:
-        """The block whose summaries one without participants repeats; None for any other. Raises Corrupt."""
+        """Return the block whose summaries one without participants repeats, or None for any other. Raises
+        Corrupt."""
         try:
             return block_rows.base_of(self._row(epoch) or b"")
         except InvalidInput as error:
             raise Corrupt(f"root block {epoch}: {error}") from error
 
     def rows(self, first: int, stop: int) -> Iterator[tuple[Epoch, bytes]]:
-        """The stored blocks from `first` to before `stop`, with their numbers."""
+        """Return the stored blocks from `first` to before `stop`, with their numbers."""
         found = self._reader.scan(_BLOCK + _encode(first), _BLOCK + _encode(max(first, stop)))
         return ((_decode(key[len(_BLOCK) :]), row) for key, row in found)
 
     def kept_rows(self, first: int) -> Iterator[tuple[Epoch, bytes]]:
-        """The stored blocks from `first` up to the head, without those that only wait for the pruner. Raises
+        """Yield the stored blocks from `first` up to the head, without those that only wait for the pruner. Raises
         Corrupt."""
         oldest = self.first_linked()
         base = self.base_of(oldest)
@@ -186,7 +188,7 @@ class RootStore:
                 yield number, row
 
     def gaps(self, first: int = 0) -> Iterator[Gap]:
-        """The gaps that end with this block or a later one, in order."""
+        """Yield the gaps that end with block `first` or later, in order."""
         for key, row in self._reader.scan(_GAP + _encode(first), prefix_stop(_GAP)):
             yield Gap(
                 _decode(row[:_NUMBER_BYTES]),
@@ -195,19 +197,20 @@ class RootStore:
             )
 
     def outside_gaps(self, numbers: range) -> Collection[int]:
-        """The numbers in a range whose blocks aren't in a gap."""
+        """Return the numbers in a range whose blocks aren't in a gap."""
         parts, first = [], numbers.start
-        for gap in takewhile(lambda each: each.first < numbers.stop, self.gaps(first)):
+        for gap in takewhile(lambda gap: gap.first < numbers.stop, self.gaps(first)):
             parts.append(range(first, gap.first))
             first = gap.last + 1
         return (
-            [each for part in (*parts, range(first, numbers.stop)) for each in part]
+            [number for part in (*parts, range(first, numbers.stop)) for number in part]
             if parts
             else numbers
         )
 
     def landmarks(self, first: int) -> Iterator[RootBlock]:
-        """The blocks from `first` on that create contracts, split the shards or change the rules. Raises Corrupt."""
+        """Yield the blocks from `first` on that create contracts, split the shards or change the rules. Raises
+        Corrupt."""
         for number, row in self.rows(first, self.head_number() + 1):
             if _is_landmark(number, row):
                 yield self.require(number)
@@ -219,7 +222,8 @@ class RootStore:
             raise Corrupt(f"root block {block.number} has the wrong mark for landmarks")
 
     def last_kept(self, epoch: int) -> RootBlock:
-        """The last block up to this one that pruning has left. It has the same rules. Raises Corrupt."""
+        """Return the last block up to `epoch` that pruning has left. It has the same rules as block `epoch`.
+        Raises Corrupt."""
 
         def next_kept(first: int) -> int:
             return next(self.kept_rows(first), (epoch + 1,))[0]
@@ -227,48 +231,49 @@ class RootStore:
         return self.require(bisect_right(range(epoch + 1), epoch, key=next_kept) - 1)
 
     def birth_of(self, shard_id: ShardId) -> Epoch:
-        """The first root block that has a shard. Raises Corrupt."""
+        """Return the first root block that has a shard. Raises Corrupt."""
 
         def next_kept(epoch: int) -> RootBlock:
             return self.require(next(self.kept_rows(epoch), (epoch,))[0])
 
         epochs = range(self.head_number())
         return next_kept(
-            bisect_right(epochs, int(shard_id), key=lambda each: next_kept(each).shard_count)
+            bisect_right(epochs, int(shard_id), key=lambda number: next_kept(number).shard_count)
         ).number
 
     def epoch_of(self, root_hash: Hash32) -> Epoch | None:
-        """The number of the root block with that hash."""
+        """Return the number of the root block with that hash."""
         epoch = self._reader.get(_NUMBER + root_hash)
         return None if epoch is None else Epoch(int.from_bytes(epoch, "big"))
 
     def block_by_hash(self, root_hash: Hash32) -> RootBlock | None:
-        """The root block with that hash."""
+        """Return the root block with that hash."""
         epoch = self.epoch_of(root_hash)
         return None if epoch is None else self.block(epoch)
 
     def data_format(self) -> int:
-        """The format that the chain's next blocks may have. Raises Corrupt."""
+        """Return the format that the chain's next blocks may have. Raises Corrupt."""
         marked = int(self._reader.get(FORMAT_ROW) or FIRST_MARK)
         return max(marked, data_format_of(self.head().rules))
 
     def term(self) -> int:
-        """The term of the last master that was started here."""
+        """Return the term of the last master that was started here."""
         return int.from_bytes(self._reader.get(TERM_ROW) or b"", "big")
 
     def last_hashes(self, count: int) -> list[Hash32]:
-        """The hashes of the last `count` root blocks, in ascending order. Raises Corrupt if one is missing."""
+        """Return the hashes of the last `count` root blocks, in ascending order. Raises Corrupt if one is missing."""
         head = self.head_number()
         return self.hashes(max(0, head - count + 1), head)
 
     def hashes_seen_after(self, epoch: int) -> list[Hash32]:
-        """The hashes that contracts can ask for once this root block is the head, and its own. Raises Corrupt."""
+        """Return the hashes that contracts can ask for once this root block is the head, and its own. Raises
+        Corrupt."""
         return self.hashes(max(0, epoch - HISTORY_WINDOW), epoch)
 
     def hashes(self, first: int, last: int) -> list[Hash32]:
-        """The hashes of the root blocks from `first` to `last`. Raises Corrupt if one is missing."""
+        """Return the hashes of the root blocks from `first` to `last`. Raises Corrupt if one is missing."""
         derived = {}
-        for gap in takewhile(lambda each: each.first <= last, self.gaps(first)):
+        for gap in takewhile(lambda gap: gap.first <= last, self.gaps(first)):
             before = self.require(gap.first - 1)
             for epoch in range(max(first, gap.first), min(last, gap.last) + 1):
                 derived[epoch] = gap.block(before, epoch).hash
@@ -281,7 +286,7 @@ class RootStore:
         return hashes
 
     def hash_of(self, epoch: int) -> Hash32 | None:
-        """The hash of a root block, even of a pruned one if contracts of kept blocks can ask for it. Raises
+        """Return the hash of a root block, even of a pruned one if contracts of kept blocks can ask for it. Raises
         Corrupt."""
         row = self._row(epoch)
         if row is not None:
@@ -290,25 +295,25 @@ class RootStore:
         return None if found is None else Hash32(found)
 
     def signature(self, epoch: int) -> BlockSignature | None:
-        """The stored signature of a block. Raises Corrupt."""
+        """Return the stored signature of a block. Raises Corrupt."""
         return _signature_in(self._reader.get(_SIGNED + _encode(epoch)))
 
     def has_signatures(self) -> bool:
-        """Whether the signature of any block is stored."""
+        """Return whether the signature of any block is stored."""
         return bool(self._reader.get(_LAST_SIGNED)) or any(
             self._reader.scan(_SIGNED, prefix_stop(_SIGNED))
         )
 
     def last_signature(self) -> BlockSignature | None:
-        """The last signature that was stored. Raises Corrupt."""
+        """Return the last signature that was stored. Raises Corrupt."""
         return _signature_in(self._reader.get(_LAST_SIGNED))
 
     def tickets_bound(self) -> int:
-        """Where the ticket machine continues: all smaller numbers may have been given out."""
+        """Return where the ticket machine continues: all smaller numbers may have been given out."""
         return int.from_bytes(self._reader.get(_TICKETS) or b"", "big")
 
     def topology(self) -> Topology:
-        """The last topology. Raises Corrupt if none was ever written."""
+        """Return the last topology. Raises Corrupt if none was ever written."""
         encoded = self._reader.get(TOPOLOGY_ROW)
         if encoded is None:
             raise Corrupt("the root chain has no topology")
@@ -323,7 +328,7 @@ class RootStore:
 
 
 def block_batch(block: RootBlock) -> WriteBatch:
-    """The rows that make `block` the head."""
+    """Return the rows that make `block` the head."""
     number = _encode(block.number)
     rows: WriteBatch = {
         _BLOCK + number: block_rows.encode_row(block),
@@ -334,98 +339,103 @@ def block_batch(block: RootBlock) -> WriteBatch:
 
 
 def signature_batch(signature: BlockSignature | None) -> WriteBatch:
-    """The rows that store a signature, which is the last one."""
+    """Return the rows that store a signature, which is the last one."""
     if signature is None:
         return {}
     return dict.fromkeys((_SIGNED + _encode(signature.number), _LAST_SIGNED), signature.encode())
 
 
 def forget_signatures_batch(reader: Reader, head: Epoch) -> WriteBatch:
-    """The rows that delete the signatures after a block. The last signature is unknown until the next one comes."""
+    """Return the rows that delete the signatures after a block. The last signature is unknown until the next one
+    comes."""
     later = reader.scan(_SIGNED + _encode(head + 1), prefix_stop(_SIGNED))
     return {key: None for key, _ in later} | {_LAST_SIGNED: reader.get(_SIGNED + _encode(head))}
 
 
 def copied_signatures(encoded: Iterable[bytes]) -> WriteBatch:
-    """The rows of signatures from another database. The last signature stays as it is. Raises Corrupt."""
+    """Return the rows of signatures from another database. The last signature stays as it is. Raises Corrupt."""
     found = filter(None, map(_signature_in, encoded))
-    return {_SIGNED + _encode(each.number): each.encode() for each in found}
+    return {_SIGNED + _encode(signature.number): signature.encode() for signature in found}
 
 
 def upgrade_batch() -> WriteBatch:
-    """The row that lets the chain have the latest rules. Older releases refuse it from then on."""
+    """Return the row that lets the chain have the latest rules. Older releases refuse it from then on."""
     return {FORMAT_ROW: FORMAT_MARK}
 
 
 def forget_batch(block: RootBlock) -> WriteBatch:
-    """The rows that delete a block. It must not be the head."""
+    """Return the rows that delete a block. It must not be the head."""
     return {_BLOCK + _encode(block.number): None, _NUMBER + block.hash: None}
 
 
 def gap_batch(gap: Gap) -> WriteBatch:
-    """The row of a gap."""
+    """Return the row of a gap."""
     return {_GAP + _encode(gap.last): _encode(gap.first) + _encode(gap.interval_s)}
 
 
 def forget_gaps_batch(reader: Reader, head: Epoch) -> WriteBatch:
-    """The rows that delete the gaps after a block."""
+    """Return the rows that delete the gaps after a block."""
     return {_GAP + _encode(gap.last): None for gap in RootStore(reader).gaps(head)}
 
 
 def kept_batch(first_kept: Epoch) -> WriteBatch:
-    """The row that lets everything before a block be pruned."""
+    """Return the row that lets everything before a block be pruned."""
     return {KEPT_ROW: _encode(first_kept)}
 
 
 def linked_batch(first: Epoch, certificate: bytes) -> WriteBatch:
-    """The row that keeps all root blocks from one on, with the certificate of the landmarks up to there."""
+    """Return the row that keeps all root blocks from one on, with the certificate of the landmarks up to there."""
     return {LINKED_ROW: _encode(first) + certificate}
 
 
 def pruned_to_batch(head: Epoch, hashes: Sequence[bytes]) -> WriteBatch:
-    """The rows that make a chain one that is pruned up to its head. `hashes` are those of the blocks before it."""
+    """Return the rows that make a chain one that is pruned up to its head. `hashes` are those of the blocks before
+    it."""
     rows: WriteBatch = {
-        _HASH + _encode(number): each for number, each in enumerate(hashes, head - len(hashes))
+        _HASH + _encode(number): block_hash
+        for number, block_hash in enumerate(hashes, head - len(hashes))
     }
     return rows | kept_batch(Epoch(head + 1)) | upgrade_batch()
 
 
 def prune_batch(epoch: Epoch, row: bytes, *, keeps_hash: bool) -> WriteBatch:
-    """The rows that delete a stored block, except perhaps its hash. Raises Corrupt."""
+    """Return the rows that delete a stored block, except perhaps its hash. Raises Corrupt."""
     number, block_hash = _encode(epoch), _hash_in(epoch, row)
     batch: WriteBatch = dict.fromkeys((_BLOCK + number, _NUMBER + block_hash, _SIGNED + number))
     return batch | {_HASH + number: block_hash} if keeps_hash else batch
 
 
 def expire_batch(reader: Reader, first: int, stop: int) -> tuple[WriteBatch, int]:
-    """The rows that delete some hashes of pruned blocks from `first` to before `stop`, and where the rest begins."""
+    """Return the rows that delete some hashes of pruned blocks from `first` to before `stop`, and where the rest
+    begins."""
     rows = reader.scan(_HASH + _encode(first), _HASH + _encode(max(first, stop)))
     batch: WriteBatch = {key: None for key, _ in islice(rows, PRUNED_ROWS_MAX)}
     return batch, _decode(max(batch)[len(_HASH) :]) + 1 if batch else first
 
 
 def head_batch(epoch: Epoch) -> WriteBatch:
-    """The row that makes an earlier block the head again."""
+    """Return the row that makes an earlier block the head again."""
     return {HEAD_ROW: _encode(epoch)}
 
 
 def term_batch(term: int) -> WriteBatch:
-    """The row that begins a term."""
+    """Return the row that begins a term."""
     return {TERM_ROW: _encode(term)}
 
 
 def tickets_batch(bound: int) -> WriteBatch:
-    """The row that reserves all tickets below `bound`."""
+    """Return the row that reserves all tickets below `bound`."""
     return {_TICKETS: _encode(bound)}
 
 
 def topology_batch(topology: Topology) -> WriteBatch:
-    """The row that makes `topology` the last one."""
+    """Return the row that makes `topology` the last one."""
     return {TOPOLOGY_ROW: topology.encode()}
 
 
 def state_rows(reader: Reader) -> dict[bytes, bytes]:
-    """The rows that, with the older root blocks, are the whole root chain. The head among them refers to no other."""
+    """Return the rows that, with the older root blocks, are the whole root chain. The head among them refers to no
+    other."""
     of_cluster = TOPOLOGY_ROW, CLOCK_ROW, ATTESTED_ROW, HELD_KEYS_ROW, ANCHOR_ROW, HEAD_ROW
     found = {key: reader.get(key) for key in (*_PORTABLE, *of_cluster)}
     if (head := found[HEAD_ROW]) is not None:
@@ -434,28 +444,31 @@ def state_rows(reader: Reader) -> dict[bytes, bytes]:
 
 
 def pruned_hashes(reader: Reader) -> dict[bytes, bytes]:
-    """The rows with the hashes that a copy of a pruned chain needs beside the kept blocks. Raises Corrupt."""
+    """Return the rows with the hashes that a copy of a pruned chain needs beside the kept blocks. Raises Corrupt."""
     chain = RootStore(reader)
     numbers = range(max(0, chain.first_linked() - HISTORY_WINDOW), chain.first_linked())
     hashes = chain.hashes(numbers.start, numbers.stop - 1)
-    return {_HASH + _encode(number): each for number, each in zip(numbers, hashes, strict=True)}
+    return {
+        _HASH + _encode(number): block_hash
+        for number, block_hash in zip(numbers, hashes, strict=True)
+    }
 
 
 def pruning_rows(first: Mapping[bytes, bytes], last: Mapping[bytes, bytes]) -> WriteBatch:
-    """The rows that say where a copy begins, of a chain that had the `first` rows at the copy's head and has been
-    pruned meanwhile."""
+    """Return the rows that mark where a copy's history starts. `first` has the source's state rows at the copy's
+    head, and `last` those after further pruning."""
     rows: WriteBatch = {
         key: row for key, row in last.items() if key == KEPT_ROW or key.startswith(_HASH)
     }
     copied = range(RootStore(MemoryStore(last)).first_linked(), _decode(first[HEAD_ROW]) + 1)
-    linked = (each[LINKED_ROW] for each in (first, last) if LINKED_ROW in each)
+    linked = (copy[LINKED_ROW] for copy in (first, last) if LINKED_ROW in copy)
     return rows | {
-        LINKED_ROW: next((it for it in linked if _decode(it[:_NUMBER_BYTES]) in copied), None)
+        LINKED_ROW: next((row for row in linked if _decode(row[:_NUMBER_BYTES]) in copied), None)
     }
 
 
 def copied_batch(rows: Iterable[bytes], head: int) -> WriteBatch:
-    """What the rows of blocks from another database add to a chain that ends with `head`.
+    """Return what the rows of blocks from another database add to a chain that ends with `head`.
 
     Raises Corrupt unless they come in order.
     """
@@ -475,7 +488,8 @@ def copied_batch(rows: Iterable[bytes], head: int) -> WriteBatch:
 
 
 def portable_rows(reader: Reader) -> Iterator[tuple[bytes, bytes]]:
-    """What another cluster needs to continue the chain: nothing about processes, and nothing that can be derived."""
+    """Yield what another cluster needs to continue the chain: nothing about processes, and nothing that can be
+    derived."""
     yield from ((_BLOCK + _encode(number), row) for number, row in RootStore(reader).kept_rows(0))
     yield from (row for row in state_rows(reader).items() if row[0] in _PORTABLE)
     yield from pruned_hashes(reader).items()
@@ -485,7 +499,8 @@ def portable_rows(reader: Reader) -> Iterator[tuple[bytes, bytes]]:
 
 
 def portable_batch(reader: Reader, rows: Sequence[tuple[bytes, bytes]]) -> WriteBatch:
-    """What the next of these rows add to a chain. Raises Corrupt for any others, and for blocks out of order.
+    """Return the batch that adds `rows`, the next part of `portable_rows`, to the chain in `reader`. Raises
+    Corrupt for any other rows, and for blocks out of order.
 
     The audit finds blocks that are missing.
     """

@@ -3,7 +3,7 @@
 That takes one master, a majority of the etcd members, and a majority of each shard's replicas. Each of these is a
 *quorum*, and the cluster survives what its weakest quorum does. A host without a zone counts as a zone of its own.
 
-Only processes that make progress and have room count. Of two that can't reach each other, only one does.
+Only processes that make progress and have disk space count. Of two that can't reach each other, only one does.
 """
 
 from __future__ import annotations
@@ -39,16 +39,16 @@ class Quorum(NamedTuple):
 
 
 def majority(count: int) -> int:
-    """How many of so many processes are a majority."""
+    """Return how many of so many processes are a majority."""
     return count // 2 + 1
 
 
 def survival(quorums: Sequence[Quorum], zones: Mapping[str, str]) -> Survival:
-    """What all quorums survive. `zones` has the zones of those hosts that are in one."""
-    weakest = min(quorums, key=lambda each: _losses(each.hosts, each.needed))
+    """Return what all quorums survive. `zones` has the zones of those hosts that are in one."""
+    weakest = min(quorums, key=lambda quorum: _losses(quorum.hosts, quorum.needed))
     lost_zones = min(
-        _losses([zones.get(host) or (host,) for host in each.hosts], each.needed)
-        for each in quorums
+        _losses([zones.get(host) or (host,) for host in quorum.hosts], quorum.needed)
+        for quorum in quorums
     )
     return Survival(
         _losses(weakest.hosts, weakest.needed), lost_zones if zones else None, weakest.name
@@ -56,16 +56,17 @@ def survival(quorums: Sequence[Quorum], zones: Mapping[str, str]) -> Survival:
 
 
 def present_survival(status: ClusterHealth, now_s: int, unheard: Container[str] = ()) -> Survival:
-    """What a cluster survives with the processes that are there, and the replicas that are attached.
+    """Return what a cluster survives with the processes that are connected, and the replicas that are attached.
 
-    `unheard`: the processes of which only the last leading master has said so. They may be lost with it.
+    `unheard`: processes that only the previous leading master has reported as connected. They may have failed with
+    it.
     """
-    zones = {each.host: each.zone for each in status.processes if each.zone}
+    zones = {process.host: process.zone for process in status.processes if process.zone}
     return survival(list(_quorums(status, now_s, unheard)), zones)
 
 
 def survival_text(hosts: int, zones: int | None) -> str:
-    """How many hosts and zones may be lost, as a sentence without its full stop."""
+    """Return how many hosts and zones may be lost, as a sentence without its full stop."""
     if not hosts:
         return "No host may be lost"
     text = f"Any {counted(hosts, 'host')} may be lost"
@@ -75,13 +76,17 @@ def survival_text(hosts: int, zones: int | None) -> str:
 
 
 def _losses(places: Iterable[Hashable], needed: int) -> int:
-    """How many places may be lost, the fullest first, so that `needed` processes remain."""
+    """Return how many places may be lost, the fullest first, so that `needed` processes remain."""
     counts = sorted(Counter(places).values(), reverse=True)
     return sum(sum(counts) - lost >= needed for lost in accumulate(counts))
 
 
 def _quorums(status: ClusterHealth, now_s: int, unheard: Container[str]) -> Iterator[Quorum]:
-    ready = [it for it in status.processes if _is_ready(it) and it.name not in unheard]
+    ready = [
+        process
+        for process in status.processes
+        if _is_ready(process) and process.name not in unheard
+    ]
     slaves = {process.name: process for process in ready if process.kind == "slave"}
     for shard_id, replicas in enumerate(status.replicas):
         working = _linked_hosts(
@@ -92,10 +97,10 @@ def _quorums(status: ClusterHealth, now_s: int, unheard: Container[str]) -> Iter
             ]
         )
         yield Quorum(f"the replicas of shard {shard_id}", working, majority(len(replicas)))
-    if members := sum(each.kind == "etcd" for each in status.processes):
+    if members := sum(process.kind == "etcd" for process in status.processes):
         working = _linked_hosts([process for process in ready if process.kind == "etcd"])
         yield Quorum("the etcd members", working, majority(members))
-    yield Quorum("the masters", [each.host for each in ready if each.kind == "master"], 1)
+    yield Quorum("the masters", [process.host for process in ready if process.kind == "master"], 1)
 
 
 def _linked_hosts(processes: Sequence[ProcessView]) -> list[str]:

@@ -41,7 +41,7 @@ class Sharing(NamedTuple):
     zones: list[int]
 
     def is_as_safe_as(self, other: Sharing) -> bool:
-        """Whether the loss of any number of hosts, or of zones, takes no more replicas than with `other`."""
+        """Return whether the loss of any number of hosts, or of zones, takes no more replicas than with `other`."""
         return all(
             sum(own[:lost]) <= sum(others[:lost])
             for own, others in zip(self, other, strict=True)
@@ -50,9 +50,9 @@ class Sharing(NamedTuple):
 
 
 def sharing(slaves: Sequence[SlavePlace]) -> Sharing:
-    """How replicas on these slaves share hosts and zones."""
-    hosts = Counter([each.host for each in slaves])
-    zones = Counter([each.zone or (each.host,) for each in slaves])
+    """Return how replicas on these slaves share hosts and zones."""
+    hosts = Counter([slave.host for slave in slaves])
+    zones = Counter([slave.zone or (slave.host,) for slave in slaves])
     return Sharing(sorted(hosts.values(), reverse=True), sorted(zones.values(), reverse=True))
 
 
@@ -80,27 +80,27 @@ class ShardGroup(Struct, frozen=True, array_like=True):
     """The slaves of all replicas. The first one leads if nothing speaks against it."""
 
     def led_by(self, slave: str) -> ShardGroup:
-        """This group with another leader."""
+        """Return this group with another leader."""
         return ShardGroup(self.term + 1, slave, self.replicas)
 
     def moved(self, old: str, new: str) -> ShardGroup:
-        """This group with a replica on another slave."""
+        """Return this group with a replica on another slave."""
         replicas = tuple(new if name == old else name for name in self.replicas)
         if self.leader == old:
             return ShardGroup(self.term + 1, new, replicas)
         return ShardGroup(self.term, self.leader, replicas)
 
     def grown(self, slave: str) -> ShardGroup:
-        """This group with one more replica."""
+        """Return this group with one more replica."""
         return ShardGroup(self.term, self.leader, (*self.replicas, slave))
 
     def preferring(self, slave: str) -> ShardGroup:
-        """This group with the replica on `slave` as the one that should lead."""
+        """Return this group with the replica on `slave` as the one that should lead."""
         others = tuple(name for name in self.replicas if name != slave)
         return ShardGroup(self.term, self.leader, (slave, *others))
 
     def alone(self) -> ShardGroup:
-        """This group with the leader's replica only."""
+        """Return this group with the leader's replica only."""
         return ShardGroup(self.term, self.leader, (self.leader,))
 
 
@@ -124,52 +124,52 @@ class Topology(Struct, frozen=True, array_like=True, omit_defaults=True):
         return tuple(group.leader for group in self.groups)
 
     def slave(self, name: str) -> SlavePlace | None:
-        """The slave with that name."""
+        """Return the slave with that name."""
         return next((slave for slave in self.slaves if slave.name == name), None)
 
     def holder(self, shard_id: ShardId) -> str:
-        """The name of the slave that leads a shard."""
+        """Return the name of the slave that leads a shard."""
         return self.groups[shard_id].leader
 
     def is_led_by(self, shard_id: ShardId, name: str) -> bool:
-        """Whether there is such a shard, and this slave leads it."""
+        """Return whether the shard `shard_id` exists, and the slave `name` leads it."""
         return 0 <= shard_id < len(self.groups) and self.holder(shard_id) == name
 
     def shards_of(self, name: str) -> tuple[ShardId, ...]:
-        """The shards that a slave leads, ascending."""
+        """Return the shards that a slave leads, ascending."""
         numbered = enumerate(self.groups)
         return tuple(ShardId(shard_id) for shard_id, group in numbered if group.leader == name)
 
     def held_by(self, name: str) -> tuple[ShardId, ...]:
-        """The shards of which a slave has a replica, ascending."""
+        """Return the shards of which a slave has a replica, ascending."""
         numbered = enumerate(self.groups)
         return tuple(ShardId(shard_id) for shard_id, group in numbered if name in group.replicas)
 
     def followed_by(self, name: str) -> tuple[ShardId, ...]:
-        """The shards of which a slave has a replica that doesn't lead, ascending."""
+        """Return the shards of which a slave has a replica that doesn't lead, ascending."""
         return tuple(shard_id for shard_id in self.held_by(name) if self.holder(shard_id) != name)
 
     def hosts(self) -> tuple[tuple[str, ...], ...]:
-        """The names of the slaves on each host."""
+        """Return the names of the slaves on each host."""
         found: dict[str, list[str]] = {}
         for slave in self.slaves:
             found.setdefault(slave.host, []).append(slave.name)
         return tuple(map(tuple, found.values()))
 
     def sharing(self, names: Collection[str]) -> Sharing:
-        """How replicas on these slaves share hosts and zones."""
+        """Return how replicas on these slaves share hosts and zones."""
         return sharing([slave for slave in self.slaves if slave.name in names])
 
     def with_autopilot(self, settings: AutopilotSettings) -> Topology:
-        """This topology with other settings of the autopilot."""
+        """Return this topology with other settings of the autopilot."""
         return Topology(self.version + 1, self.slaves, self.groups, settings)
 
     def divided(self) -> Topology:
-        """This topology after a split: both halves of each shard are in its old places."""
+        """Return this topology after a split: both halves of each shard are in its old places."""
         return self._next(groups=self.groups * 2)
 
     def led(self, shard_id: ShardId, slave: str) -> Topology:
-        """This topology with another leader of a shard. Raises Rejected."""
+        """Return this topology with another leader of a shard. Raises Rejected."""
         group = self._group(shard_id)
         if slave not in group.replicas:
             raise Rejected(f"{slave} has no replica of shard {shard_id}")
@@ -178,18 +178,18 @@ class Topology(Struct, frozen=True, array_like=True, omit_defaults=True):
         return self._with(shard_id, group.led_by(slave))
 
     def preferring(self, shard_id: ShardId, slave: str) -> Topology:
-        """This topology with another replica as the one that should lead a shard. Raises Rejected."""
+        """Return this topology with another replica as the one that should lead a shard. Raises Rejected."""
         group = self._group(shard_id)
         if slave not in group.replicas:
             raise Rejected(f"{slave} has no replica of shard {shard_id}")
         return self._with(shard_id, group.preferring(slave))
 
     def alone(self, shard_id: ShardId) -> Topology:
-        """This topology with the leader's replica of a shard only."""
+        """Return this topology with the leader's replica of a shard only."""
         return self._with(shard_id, self._group(shard_id).alone())
 
     def moved(self, move: Move) -> Topology:
-        """This topology with a replica of a shard on another slave. Raises Rejected."""
+        """Return this topology with a replica of a shard on another slave. Raises Rejected."""
         if self.slave(move.slave) is None:
             raise Rejected(f"there is no slave {move.slave}")
         group = self._group(move.shard_id)
@@ -204,26 +204,26 @@ class Topology(Struct, frozen=True, array_like=True, omit_defaults=True):
         return self._with(move.shard_id, changed)
 
     def joined(self, slave: SlavePlace) -> Topology:
-        """This topology with one more slave, which holds no shards yet. Raises Rejected."""
+        """Return this topology with one more slave, which holds no shards yet. Raises Rejected."""
         if self.slave(slave.name) is not None:
             raise Rejected(f"there is already a slave {slave.name}")
-        if any((each.host, each.port) == (slave.host, slave.port) for each in self.slaves):
+        if any((other.host, other.port) == (slave.host, slave.port) for other in self.slaves):
             raise Rejected(f"another slave already listens on {slave.host}:{slave.port}")
         return self._next(slaves=(*self.slaves, slave))
 
     def readdressed(self, slave: SlavePlace) -> Topology:
-        """This topology with another address or zone of a slave. Raises Rejected.
+        """Return this topology with another address or zone of a slave. Raises Rejected.
 
         Another slave may still be recorded there, because two that swap their addresses report one after the other.
         """
         if self.slave(slave.name) is None:
             raise Rejected(f"there is no slave {slave.name}")
         return self._next(
-            slaves=tuple(slave if each.name == slave.name else each for each in self.slaves)
+            slaves=tuple(slave if other.name == slave.name else other for other in self.slaves)
         )
 
     def left(self, name: str) -> Topology:
-        """This topology without a slave that holds no shards. Raises Rejected."""
+        """Return this topology without a slave that holds no shards. Raises Rejected."""
         if self.slave(name) is None:
             raise Rejected(f"there is no slave {name}")
         if self.held_by(name):
@@ -231,11 +231,12 @@ class Topology(Struct, frozen=True, array_like=True, omit_defaults=True):
         return self._next(slaves=tuple(slave for slave in self.slaves if slave.name != name))
 
     def is_older(self, known: Topology) -> bool:
-        """Whether it is older than the one that a slave knows: the slave must not follow former leaders again."""
+        """Return whether this topology is older than `known`. A slave ignores such a one, so that it never follows
+        a former leader again."""
         return self.version < known.version
 
     def encode(self) -> bytes:
-        """The form in which it is stored and sent."""
+        """Return the form in which it is stored and sent."""
         return msgspec.msgpack.encode(self)
 
     @classmethod
@@ -267,7 +268,7 @@ class Topology(Struct, frozen=True, array_like=True, omit_defaults=True):
 def first_topology(
     slaves: tuple[SlavePlace, ...], shard_count: int, replicas: int = 1
 ) -> Topology:
-    """The topology of a new chain: its shards are assigned to the slaves in turn. Raises InvalidInput."""
+    """Return the topology of a new chain: its shards are assigned to the slaves in turn. Raises InvalidInput."""
     if replicas > len(slaves):
         raise InvalidInput(
             f"{replicas} replicas of each shard need as many slaves, not {len(slaves)}"
@@ -277,12 +278,12 @@ def first_topology(
 
 
 def alone(holders: Iterable[str]) -> tuple[ShardGroup, ...]:
-    """Groups with one replica each, on these slaves."""
+    """Return groups with one replica each, on these slaves."""
     return tuple(ShardGroup(1, name, (name,)) for name in holders)
 
 
 def _spread(slaves: Sequence[SlavePlace], first: int, count: int) -> tuple[str, ...]:
-    """The next `count` slaves from `first` on, spread evenly over hosts and zones."""
+    """Return the next `count` slaves from `first` on, spread evenly over hosts and zones."""
     in_turn = [*slaves[first:], *slaves[:first]]
     chosen: list[SlavePlace] = []
     while len(chosen) < count:

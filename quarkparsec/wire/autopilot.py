@@ -1,4 +1,5 @@
-"""The autopilot's settings, and what it tells operators and the next leading master (placement/autopilot.py)."""
+"""The autopilot's settings, and what it tells operators and the next leading master
+(replication/placement/autopilot.py)."""
 
 from __future__ import annotations
 
@@ -14,7 +15,7 @@ from quarkparsec.types import Recipient, ShardId, is_shard_count
 from quarkparsec.wire.moves import MoveId
 
 REPLACE_AFTER_MS: Final = 300_000
-"""By default, a slave is lost after so long an absence. A reboot or an upgrade takes less."""
+"""By default, a slave counts as failed after so long an absence. A reboot or an upgrade takes less."""
 
 REPLACE_AFTER_RANGE_MS: Final = (5_000, 365 * 86_400_000)
 """What an operator may choose instead. The restart of a process takes a few seconds."""
@@ -47,7 +48,7 @@ class AutopilotSettings(Struct, frozen=True, array_like=True):
     copy_mb_per_s: int = COPY_MB_PER_S
 
     def changed_to(self, stored: AutopilotSettings | None) -> AutopilotSettings:
-        """The settings in force, if these are cluster.json's, and `stored` those that an operator has made."""
+        """Return the settings in force, if these are cluster.json's, and `stored` those that an operator has made."""
         settings = stored or self
         if settings.configured_max == self.max_shards:
             return settings

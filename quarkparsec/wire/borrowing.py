@@ -56,7 +56,8 @@ class EntryCopy(Struct, frozen=True, array_like=True):
     account: bytes
     """The account as the state trie has it; b"" if there is no account."""
     is_reference: bool = False
-    """The account lives elsewhere: a contract under the key in `account`, or if that is empty, a user at home."""
+    """Whether this is a forwarding pointer: the account is a contract under the key in `account`, or if that is
+    empty, a user at home."""
     slots: tuple[tuple[SlotField, WordField], ...] = ()
     code: bytes = b""
     """The code, only if it was asked for, or is new."""
@@ -87,15 +88,15 @@ class RowCredit(Struct, frozen=True, order=True, array_like=True):
 
 
 def code_key_of(recipient: Recipient) -> bytes:
-    """The key of a contract's code."""
+    """Return the key of a contract's code."""
     return recipient + b"c"
 
 
 def is_code(key: bytes) -> bool:
-    """Whether a key names a contract's code."""
+    """Return whether a key names a contract's code."""
     return len(key) == RECIPIENT_BYTES + 1
 
 
 def is_slot(key: bytes) -> bool:
-    """Whether a key names a word of storage."""
+    """Return whether a key names a word of storage."""
     return len(key) == SLOT_KEY_BYTES

@@ -29,7 +29,7 @@ class ConnectionLimiter(Generic[Connection]):
     def __init__(self, connections_max: int) -> None:
         self._connections_max: Final = connections_max
         self._networks: Final[dict[Connection, str]] = {}
-        self._taken: Final[dict[str, _Taken[Connection]]] = {}
+        self._taken: Final[dict[str, _NetworkConnections[Connection]]] = {}
 
     def __len__(self) -> int:
         return len(self._networks)
@@ -40,7 +40,7 @@ class ConnectionLimiter(Generic[Connection]):
     def admit(self, newcomer: Connection, network: str, now_ms: int) -> Connection | None:
         """Admit a new connection. Returns the connection that is evicted for it, if any."""
         self._networks[newcomer] = network
-        self._taken.setdefault(network, _Taken({}, {})).waiting[newcomer] = now_ms
+        self._taken.setdefault(network, _NetworkConnections({}, {})).waiting[newcomer] = now_ms
         if len(self) <= self._connections_max:
             return None
         leaving = self._next_to_leave()
@@ -54,21 +54,21 @@ class ConnectionLimiter(Generic[Connection]):
             self.admit(connection, network, now_ms)
 
     def begin_work(self, connection: Connection, now_ms: int) -> None:
-        """The client has sent a request."""
+        """Record that the client has sent a request."""
         if (network := self._networks.get(connection)) is not None:
             taken = self._taken[network]
             taken.waiting.pop(connection, None)
             taken.working[connection] = now_ms
 
     def end_work(self, connection: Connection, now_ms: int) -> None:
-        """The answer is ready, and the client can read it and send the next request."""
+        """Record that the answer is ready, so that the client has to act next."""
         if (network := self._networks.get(connection)) is not None:
             taken = self._taken[network]
             taken.working.pop(connection, None)
             taken.waiting[connection] = now_ms
 
     def leave(self, connection: Connection) -> None:
-        """The connection is closed. Ignored if it was evicted."""
+        """Forget a closed connection. Do nothing if it was evicted."""
         network = self._networks.pop(connection, None)
         if network is None:
             return
@@ -81,18 +81,21 @@ class ConnectionLimiter(Generic[Connection]):
     def _next_to_leave(self) -> Connection:
         most = max(taken.size for taken in self._taken.values())
         longest = [taken.longest() for taken in self._taken.values() if taken.size == most]
-        return min(longest, key=lambda each: each[:2]).connection
+        return min(
+            longest, key=lambda candidate: (candidate.is_working, candidate.since_ms)
+        ).connection
 
 
 class _Candidate(NamedTuple, Generic[Connection]):
-    """A connection, whose turn it is, and since when."""
+    """A connection that could be evicted: whether its request is in progress, and since when it has been in that
+    state."""
 
-    is_ours: bool
+    is_working: bool
     since_ms: int
     connection: Connection
 
 
-class _Taken(NamedTuple, Generic[Connection]):
+class _NetworkConnections(NamedTuple, Generic[Connection]):
     """The connections of one network and the time of their last change, the earliest first."""
 
     waiting: dict[Connection, int]
@@ -105,14 +108,14 @@ class _Taken(NamedTuple, Generic[Connection]):
         return len(self.waiting) + len(self.working)
 
     def longest(self) -> _Candidate[Connection]:
-        """The next connection to leave."""
-        is_ours = not self.waiting
+        """Return the next connection to leave."""
+        is_working = not self.waiting
         connection, since_ms = next(iter((self.waiting or self.working).items()))
-        return _Candidate(is_ours, since_ms, connection)
+        return _Candidate(is_working, since_ms, connection)
 
 
 def network_of(address: str) -> str:
-    """The network of an address: the address itself, or for IPv6 its 64-bit prefix."""
+    """Return the network of an address: the address itself, or for IPv6 its 64-bit prefix."""
     try:
         parsed = ip_address(address.partition("%")[0])
     except ValueError:

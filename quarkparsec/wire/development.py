@@ -23,7 +23,7 @@ WOULD_FAIL: Final = "the transaction would fail"
 
 
 def refusal_of(verdict: str) -> Rejected:
-    """The error for a verdict in `Admitted`."""
+    """Return the error for a verdict in `Admitted`."""
     return WouldFail(verdict) if verdict == WOULD_FAIL else Rejected(verdict)
 
 
@@ -216,7 +216,7 @@ class Settings(BusMessage, frozen=True):
         return 0 < self.interval_ms < 1_000
 
     def next_time_ms(self, clock_ms: int, last_s: int) -> int:
-        """The time of a block made now, after one at `last_s`. `clock_ms` is the clock on the wall."""
+        """Return the time of a block made now, after one at `last_s`. `clock_ms` is the clock on the wall."""
         wanted_ms = clock_ms + self.ahead_ms if self.next_time is None else 1_000 * self.next_time
         return max(wanted_ms, 1_000 * (last_s if self.shares_seconds else last_s + 1))
 

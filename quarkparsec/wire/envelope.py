@@ -157,7 +157,7 @@ def decode_envelope(payload: bytes) -> Envelope:
 
 
 def to_failure(error: QuarkparsecError) -> Failure:
-    """The answer to a request that has raised `error`."""
+    """Return the answer to a request that has raised `error`."""
     names = [kind.__name__ for kind in type(error).__mro__]
     kind = next(filter(_KINDS.__contains__, names), InvalidInput.__name__)
     return Failure(kind, str(error), next(filter(_SUBKINDS.__contains__, names), ""))

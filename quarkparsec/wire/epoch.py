@@ -79,7 +79,7 @@ class Work(IntEnum):
     PATIENT = 1
     """Transactions with a fee cap below the next base fee."""
     STUCK = 2
-    """Transactions that need a shard that is away, or garbage of a split. They are worth a block now and then."""
+    """Transactions that need an absent shard, or garbage of a split. They are worth a block now and then."""
     HEAVY = 3
     """Heavy transactions, which wait for an epoch that takes them."""
     READY = 4
@@ -95,7 +95,7 @@ class Sealed(Struct, frozen=True, tag=True):
     round: Round
     summary: bytes
     list_parts: bytes = b""
-    """The shard's parts of the roots of a true block's transactions and receipts (chain/commitments.py)."""
+    """The shard's parts of the roots of the transactions and receipts (chain/commitments.py)."""
 
 
 class Join(Struct, frozen=True, tag=True, rename={"join_attempt": "visit"}):
@@ -145,10 +145,11 @@ class LaneEnded(Struct, frozen=True, tag=True):
     """Whether transactions have to wait because of the time limits."""
 
     outline: bytes = b""
-    """The outline of the shard's part of a true block so far (chain/block_order.py)."""
+    """The order metadata of the shard's part of the block so far (chain/block_order.py)."""
 
     coinbase_shard: ShardId | None = None
-    """From the coinbase's home, in a true block: where the coinbase lives, if it is a contract in another shard."""
+    """From the coinbase's home, from data format 6 on: where the coinbase lives, if it is a contract in another
+    shard."""
 
     fault: str = ""
     """Why the given block is invalid."""
@@ -160,7 +161,8 @@ class LaneEnded(Struct, frozen=True, tag=True):
     """The time that it has spent on heavy transactions in this epoch so far."""
 
     wants_turn: bool = False
-    """Whether a transaction of its pool waits for a turn (shard/lanes/tickets/turn.py)."""
+    """Whether a transaction of its pool waits for a *turn*: a lock escalation to all shards
+    (shard/lanes/tickets/turn.py)."""
 
     has_run_turn: bool = False
     """Whether it has locked all shards for a turn in this epoch."""
@@ -172,7 +174,7 @@ class LaneEnded(Struct, frozen=True, tag=True):
     """The calls that it has executed in this epoch, if no later lane can add any."""
 
     census: Census | None = None
-    """After lane 1 of an epoch that allows sums."""
+    """The count of the pending calls, after lane 1 of an epoch that allows sums."""
 
     storage: StorageTally | None = None
     """With the tallies, if the rules let a contract spread."""
@@ -245,7 +247,7 @@ class Welcome(Struct, frozen=True, tag=True, rename={"join_attempt": "visit"}):
     """The number of shards from the next epoch on: twice the shard's own number if it has been split since."""
 
     rules: bytes = b""
-    """The rules of the next epoch, encoded; b"" before the first true block."""
+    """The rules of the next epoch, encoded; b"" before data format 6."""
 
 
 class Tickets(Struct, frozen=True, array_like=True):
@@ -290,7 +292,7 @@ class Open(Struct, frozen=True, tag=True):
     """Only release 0.2 sends any, on a development chain. The field keeps the places of the next ones."""
 
     rules: bytes = b""
-    """The rules of a true block, encoded."""
+    """The rules of the block, encoded; b"" before data format 6."""
 
     given: GivenBlock | None = None
 
@@ -371,7 +373,7 @@ class Seal(Struct, frozen=True, tag=True):
     round: Round
     fees: AmountField
     outlines: dict[ShardId, bytes] = {}
-    """The outlines of all participants with transactions in a true block, if this shard is one of them."""
+    """The order metadata of all participants with transactions, if this shard is one of them."""
 
 
 class Commit(Struct, frozen=True, tag=True, omit_defaults=True):
@@ -389,7 +391,7 @@ class Commit(Struct, frozen=True, tag=True, omit_defaults=True):
     """The number of shards from the next epoch on: twice the shard's own number if this block splits it."""
 
     rules: bytes = b""
-    """The rules of the next epoch, encoded; b"" before the first true block."""
+    """The rules of the next epoch, encoded; b"" before data format 6."""
 
     first_kept: CountField = 0
     """Earlier blocks may be pruned. 0 says nothing."""

@@ -41,7 +41,7 @@ class FrameBuffer:
         self._bytes += received
 
     def next_frame(self) -> bytes | None:
-        """The next whole frame without its length, or None. Raises FrameTooLarge."""
+        """Return the next whole frame without its length, or None. Raises FrameTooLarge."""
         if len(self._bytes) < LENGTH_BYTES:
             return None
         size = int.from_bytes(self._bytes[:LENGTH_BYTES], "big")

@@ -1,4 +1,5 @@
-"""The cluster's health: which processes are there and which are away, and what each replica does.
+"""The cluster's health: which processes are connected and which are unreachable ("away"), and what each replica
+does.
 
 Every slave and every standby master reports to the leading master once a second. That one puts the reports together
 (root/health.py), and tells the gateways and the standbys. Operators read it in `qp_getCluster`.
@@ -34,7 +35,7 @@ class ReplicaStage(Enum):
     STOPPED = "stopped"
     """The replica's database can't be used."""
     AWAY = "away"
-    """The replica's slave is away."""
+    """The replica's slave is disconnected."""
 
     @property
     def is_working(self) -> bool:
@@ -138,7 +139,7 @@ class BackupStatus(Struct, frozen=True):
 
 
 class Upkeep(Struct, frozen=True, tag=True):
-    """From every process to the leading master: what an operator must look after. Times are seconds since 1970."""
+    """A maintenance report, from every process to the leading master. Times are seconds since 1970."""
 
     free_bytes: CountField | None = None
     """The free space on its disk."""
@@ -184,9 +185,9 @@ class ProcessView(Struct, frozen=True, array_like=True):
     lag: int
     """How many root blocks a standby master lacks."""
     away_since_s: int | None
-    """Since when the process has been away, in seconds since 1970; None if it is there."""
+    """Since when the process has been disconnected, in seconds since 1970; None if it is connected."""
     release: str = ""
-    """The process's release; empty for one that is away, and for etcd."""
+    """The process's release; empty for one that is disconnected, and for etcd."""
     unreachable: tuple[str, ...] = ()
     """For a slave or an etcd member: the others that it can't reach, although the master does."""
     lossy: tuple[str, ...] = ()
@@ -194,17 +195,17 @@ class ProcessView(Struct, frozen=True, array_like=True):
     host: str = ""
     zone: str = ""
     upkeep: Upkeep = Upkeep()
-    """What it has said last, even if it is away."""
+    """Its last maintenance report, even if it is disconnected."""
     fault: str = ""
     """Why it makes no progress, whether it is connected or not; "" if no reason is known."""
 
     @property
     def works(self) -> bool:
-        """Whether the process is there, and makes progress."""
+        """Whether the process is connected, and makes progress."""
         return self.away_since_s is None and not self.fault
 
     def lacks_key(self, producer: bytes | None) -> bool:
-        """Whether it is a master that is there, and couldn't sign for this producer."""
+        """Return whether this process is a connected master that lacks the key of `producer`."""
         keys = self.upkeep.producers
         return bool(producer) and not (self.away_since_s or keys is None or producer in keys)
 
@@ -244,16 +245,20 @@ class ClusterHealth(BusMessage, frozen=True, tag="Attendance"):
         return next((leader.upkeep.backup for leader in leaders), None)
 
     def free_bytes(self, process: ProcessView) -> int | None:
-        """The free space of a process. For one that is away, others on its host know better."""
+        """Return the free space of a process. For one that is disconnected, others on its host know better."""
         if process.away_since_s is not None:
-            for each in self.processes:
-                if each.host == process.host and each.kind != "etcd" and each.away_since_s is None:
-                    return each.upkeep.free_bytes
+            for other in self.processes:
+                if (
+                    other.host == process.host
+                    and other.kind != "etcd"
+                    and other.away_since_s is None
+                ):
+                    return other.upkeep.free_bytes
         return process.upkeep.free_bytes
 
     @property
     def full_slaves(self) -> list[str]:
-        """The slaves that are there and hold a replica, but whose disks have no room for new work."""
+        """The slaves that are connected and hold a replica, but whose disks have no room for new work."""
         holders = {replica.slave for group in self.replicas for replica in group}
         return [
             process.name
@@ -264,7 +269,10 @@ class ClusterHealth(BusMessage, frozen=True, tag="Attendance"):
     @property
     def unfinalized_bytes(self) -> int:
         """The disk space that waits for certificates, in one replica of each shard."""
-        return sum(max((it.unfinalized_bytes for it in some), default=0) for some in self.replicas)
+        return sum(
+            max((replica.unfinalized_bytes for replica in group), default=0)
+            for group in self.replicas
+        )
 
 
 class ReadMeasurements(BusMessage, frozen=True):

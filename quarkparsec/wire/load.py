@@ -1,4 +1,11 @@
-"""A gateway's question to the leading master: which contracts were busy in the last minute, and what limits them."""
+"""Messages about the load, and about where calls run.
+
+Shards count their executed calls (`Tally`), and slaves report their use of cores (`CoreUse`). From those, the
+leading master answers a gateway's `ReadLoad`: which contracts were busy in the last minute, and what limits them.
+
+After lane 1, shards also count their pending calls (`Census`), and the master plans the legs (`LegPlan`). Calls
+that must share a leg form a *group*, which has a number from 0 on. Blocks contain nothing of this.
+"""
 
 from __future__ import annotations
 
@@ -53,7 +60,7 @@ class BusyContract(Struct, frozen=True, array_like=True):
     """The calls that have entered one contract."""
 
     contract: bytes
-    """An address, or `routing.OTHER_CONTRACTS`."""
+    """An address, or `OTHER_CONTRACTS`."""
     calls: int
     time_us: int
     shards: tuple[ShardId, ...]
@@ -82,9 +89,6 @@ class LoadReport(BusMessage, frozen=True):
 
 
 LoadMessage = ReadLoad | LoadReport
-
-
-# What the master hears about the load: the shards' tallies of their calls, and the slaves' use of cores.
 
 
 class Tally(Struct, frozen=True, array_like=True):
@@ -122,7 +126,7 @@ class StorageTally(Struct, frozen=True, array_like=True):
 
 
 class Routes(Struct, frozen=True, array_like=True):
-    """Where release 0.10.0 runs calls. Later ones only read past this."""
+    """Where release 0.10.0 runs calls. Later releases decode and ignore it."""
 
     meetings: dict[bytes, ShardId] = {}
     leaving: dict[bytes, bool] = {}
@@ -138,16 +142,11 @@ class CoreUse(Struct, frozen=True, array_like=True):
     """By nobody, of those that it may use."""
 
 
-# What decides where calls run: after lane 1, shards count their waiting calls, and the master plans the legs.
-#
-# Calls that must share a leg form a *group*, which has a number from 0 on. Blocks contain nothing of this.
-
-
 class Census(Struct, frozen=True, array_like=True):
     """The transactions that lane 1 has left in one shard."""
 
     room: int
-    """The gas for which this shard's leg has room and time."""
+    """The gas capacity of this shard's leg, limited by its block and by time."""
     calls: int = 0
     """How many can run by sums."""
     demands: tuple[tuple[int, int, int], ...] = ()

@@ -31,7 +31,7 @@ class Certification(msgspec.Struct, frozen=True, array_like=True):
     trouble: str
     """Why a member's key of this cluster signs nothing; "" if all sign, or it has none."""
     attestations: tuple[bytes, ...]
-    """What a follower is shown that has all certificates but the last."""
+    """What a follower receives if it has all certificates but the last."""
     last_kept: int
     """The last block before `certified` whose certificate is stored."""
 
@@ -58,7 +58,7 @@ class ShareLandmarkSignatures(BusMessage, frozen=True):
 
 
 class ReadCertificate(BusMessage, frozen=True):
-    """Read the first stored certificate that vouches for a block; for block 0, the last one: Encoded, or Nothing."""
+    """Read the first stored certificate that covers a block; for block 0, the last one: Encoded, or Nothing."""
 
     block: int
 

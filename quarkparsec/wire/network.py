@@ -54,9 +54,9 @@ class NetworkStatus(BusMessage, frozen=True):
     highest: int = 0
     is_syncing: bool = False
     trouble: str = ""
-    """Why a follower doesn't get on, or why a producer doesn't sign."""
+    """Why a follower makes no progress, or why a producer doesn't sign."""
     has_evidence: bool = False
-    """Whether a follower has stopped because it has caught the producer in a lie."""
+    """Whether a follower has stopped because it has evidence against the producer."""
     tenure: TenureStatus | None = None
     """The highest tenure that the cluster has seen."""
     lost_from: int = 0
@@ -111,7 +111,7 @@ class Successions(BusMessage, frozen=True):
 
 
 class ReadLandmarks(BusMessage, frozen=True):
-    """Read a signed page of what a chain that begins after `pivot` needs (following/root_download.py): Encoded."""
+    """Read a signed page of what a chain that begins after `pivot` needs (network/root_download.py): Encoded."""
 
     pivot: int
     first: int
@@ -138,13 +138,13 @@ class ReadTenure(BusMessage, frozen=True):
 
 
 class TenureProof(BusMessage, frozen=True):
-    """Packed successions."""
+    """Packed signer changes."""
 
     successions: list[bytes]
 
 
 class ShowSuccession(BusMessage, frozen=True):
-    """Another cluster has this packed succession, which may lead to a higher tenure: Nothing."""
+    """Another cluster has this packed signer change, which may lead to a higher tenure: Nothing."""
 
     packed: bytes
 
@@ -183,7 +183,7 @@ class Appoint(BusMessage, frozen=True):
 
 
 class PauseFollowing(BusMessage, frozen=True):
-    """Pause a follower's imports and its members' signing, or let them go on: PauseStatus."""
+    """Pause a follower's imports and its members' signing, or resume them: PauseStatus."""
 
     is_paused: bool
 

@@ -1,5 +1,5 @@
 """What operators ask the master through the admin port: to change the rules, the number of shards, or which slave
-has which shard, to believe its clock, and to clear the pools.
+has which shard, to trust its clock, and to clear the pools.
 
 A split and a change of rules are answered once a root block has them. The other operations are answered at once, with
 the moves that they begin; ReadMoves reports their progress. An operation that is answered with Rejected has changed
@@ -54,7 +54,7 @@ class ReadClock(BusMessage, frozen=True):
 
 
 class ConfirmClock(BusMessage, frozen=True):
-    """Believe the master's wall clock: ClockStatus."""
+    """Trust the master's wall clock: ClockStatus."""
 
     seen_ms: int | None = None
     """The time that the operator has seen there, if that is to be checked."""
@@ -91,8 +91,12 @@ class SetAutopilot(BusMessage, frozen=True):
     copy_mb_per_s: int | None = None
 
     def applied_to(self, settings: AutopilotSettings) -> AutopilotSettings:
-        """The settings with this change."""
-        given = {name: it for name, it in msgspec.structs.asdict(self).items() if it is not None}
+        """Return the settings with this change."""
+        given = {
+            name: value
+            for name, value in msgspec.structs.asdict(self).items()
+            if value is not None
+        }
         return msgspec.structs.replace(settings, **given)
 
 

@@ -23,7 +23,7 @@ from quarkparsec.wire.overrides import NO_OVERRIDES, Overrides
 
 
 class BusMessage(msgspec.Struct, frozen=True, tag=True):
-    """The base of queries and answers."""
+    """The base of queries and answers. A query's docstring names the class of its answer after a colon."""
 
 
 class AtShard(BusMessage, frozen=True):
@@ -189,7 +189,7 @@ class ReadFilter(BusMessage, frozen=True, tag="ReadNote"):
 
 
 class FilterResponse(BusMessage, frozen=True, tag="NoteAnswer", rename={"stored": "note"}):
-    """The note, or None if the slave doesn't have it."""
+    """The filter, or None if the slave doesn't have it."""
 
     stored: StoredFilter | None
 
@@ -204,7 +204,7 @@ class WriteFilter(BusMessage, frozen=True, tag="WriteNote", rename={"stored": "n
 
 
 class Written(BusMessage, frozen=True):
-    """Whether the note was written. Otherwise, there is a newer one."""
+    """Whether the filter was written. Otherwise, there is a newer one."""
 
     is_newest: bool
 
@@ -213,7 +213,7 @@ class Written(BusMessage, frozen=True):
 
 
 class KeepPointers(BusMessage, frozen=True):
-    """Keep encoded pointers to transactions (gateway/pointers.py): Nothing."""
+    """Keep encoded pointers to transactions (jsonrpc/gateway/pointers.py): Nothing."""
 
     pointers: bytes
 

@@ -10,6 +10,18 @@
 A leader numbers its writes from 0 in a *stream*. A later leadership has a greater stream. Messages may be lost,
 repeated and delayed: a secondary only takes the write that comes next, and its reports tell the leader what to
 send again.
+
+A leader also replicates its txpools to the other slaves:
+
+    leader                                  any other slave
+      │ ◀── SyncWanted ──────────────────── │   "we have no session, or I have more to list"
+      │ ─── OpenSync ─────────────────────▶ │   "by this topology, I lead these shards"
+      │ ◀── Synced ──────────────────────── │   "of their transactions, I have these"
+      │ ─── SyncPools ────────────────────▶ │   "keep these, forget those, and send me the following"
+      │ ◀── Synced ──────────────────────── │
+
+A session covers all shards of one leader, and has one open request at a time. Any failure ends it. The times in a
+message are by its sender's clock, which showed `now_ms` then. `quarkparsec.replication.txpools` has the rule.
 """
 
 from __future__ import annotations
@@ -138,19 +150,6 @@ def unpack_batch(packed: bytes) -> WriteBatch:
         return _decoder.decode(packed)
 
 
-# The messages by which a leader keeps other slaves' copies of waiting transactions up to date.
-#
-#     leader                                  any other slave
-#       │ ◀── SyncWanted ──────────────────── │   "we have no session, or I have more to list"
-#       │ ─── OpenSync ─────────────────────▶ │   "by this topology, I lead these shards"
-#       │ ◀── Synced ──────────────────────── │   "of their transactions, I have these"
-#       │ ─── SyncPools ────────────────────▶ │   "keep these, forget those, and send me the following"
-#       │ ◀── Synced ──────────────────────── │
-#
-# A session covers all shards of one leader, and has one open request at a time. Any failure ends it. The times in a
-# message are by its sender's clock, which showed `now_ms` then. `quarkparsec.replication.txpools` has the rule.
-
-
 class TransactionCopy(Struct, frozen=True, array_like=True, gc=False):
     """A waiting transaction outside a pool. It isn't decoded until it enters one."""
 
@@ -201,7 +200,7 @@ class Synced(BusMessage, frozen=True):
     started_ms: int
     """When its process has started."""
     listed: list[Listed]
-    """Transactions that it has, and of which the leader hasn't heard in this session."""
+    """Transactions that it has, and that it hasn't listed to the leader in this session."""
     lists_more: bool
     wanted: list[TransactionCopy]
     bans: tuple[Ban, ...] = ()

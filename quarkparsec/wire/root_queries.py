@@ -59,7 +59,7 @@ class RemovedLogs(msgspec.Struct, frozen=True, array_like=True):
 
 
 def notification_bytes(log_data: bytes) -> int:
-    """About what a client gets for a log with this data and a few topics."""
+    """Return about what a client gets for a log with this data and a few topics."""
     return 650 + 2 * len(log_data)
 
 

@@ -94,7 +94,7 @@ class Session:
         versions: Versions = OUR_VERSIONS,
         also_accepted: Sequence[bytes] = (),
     ) -> None:
-        """This end proves `secret`. The peer may prove that, or one of `also_accepted`."""
+        """Start a handshake in which this end proves `secret`. The peer may prove that, or one of `also_accepted`."""
         invariant(len(secret) == SECRET_BYTES, "the secret has 32 bytes")
         invariant(len(nonce) == NONCE_BYTES, "the nonce has 32 bytes")
         self.phase = Phase.HELLO
@@ -190,7 +190,7 @@ def _encode_hello(me: Peer, genesis_hash: Hash32, nonce: bytes, ours: Versions) 
 
 
 def _decode_hello(hello: bytes, genesis_hash: Hash32, ours: Versions) -> tuple[Peer, Versions]:
-    """The peer and its versions. Raises HandshakeRefused."""
+    """Return the peer and its versions. Raises HandshakeRefused."""
     if hello.startswith(MAGIC + _FIRST_RELEASE.protocol.to_bytes(2, "big")):
         raise HandshakeRefused(ours.conflict(_FIRST_RELEASE))
     if len(hello) < _FIXED.size or not hello.startswith(MAGIC):

@@ -85,7 +85,7 @@ class Promise(Struct, frozen=True, tag=True, array_like=True):
     """What the leg adds to each key."""
     withdrawn: list[bytes]
     spread: list[Recipient]
-    """The contracts whose slots the leg seeks in their parts."""
+    """The contracts whose slots the leg seeks in their storage partitions."""
     wanted_codes: list[Recipient]
 
 

@@ -27,7 +27,7 @@ class CallFilter(msgspec.Struct, frozen=True):
     """Whether one of the two is enough."""
 
     def matches(self, sender: bytes, recipient: bytes | None) -> bool:
-        """Whether a call is wanted."""
+        """Return whether a call is wanted."""
         sides = ((sender, self.senders), (recipient, self.recipients))
         checks = [who in wanted for who, wanted in sides if wanted]
         return not checks or (any if self.is_union else all)(checks)
@@ -145,7 +145,7 @@ class ListStorage(AtKey, frozen=True):
 
     environment: PastBlock
     holders: bytes
-    """The contract, or what the addresses of a spread one's parts begin with."""
+    """The contract, or what the addresses of a spread one's storage partitions begin with."""
     start: bytes
     """The lowest hash."""
     count: int
@@ -158,7 +158,7 @@ class ReplayStorage(AtKey, frozen=True):
 
     environment: PastBlock
     holders: bytes
-    """The contract, or what the addresses of a spread one's parts begin with."""
+    """The contract, or what the addresses of a spread one's storage partitions begin with."""
     until: int | Cut
     """The position of the shard's first transaction that doesn't run, or the place of another shard's."""
     client: str

@@ -40,5 +40,5 @@ def test_another_signer_or_another_block_is_refused(unsigned, number, signer):
 
 def test_until_then_it_says_what_it_lacks(unsigned):
     genesis, master = unsigned
-    with pytest.raises(Unavailable, match="lacks the signature that vouches for block 3"):
+    with pytest.raises(Unavailable, match="lacks the signature that covers block 3"):
         SignedChain(genesis, master.disk, master.machine.role).roots(3, 1)

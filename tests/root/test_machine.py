@@ -319,7 +319,9 @@ def test_tips_that_differ_from_the_lanes_report_exclude_the_shard() -> None:
 def test_a_sweep_that_goes_back_excludes_the_shard() -> None:
     driven, home, _ = sealing()
     driven.give(driven.sealed(home, tips=3, sweep=SWEEP_BEGINS))
-    assert [each.reason for each in driven.excluded] == ["its sweep went back"]
+    assert [each.reason for each in driven.excluded] == [
+        "its garbage collection cursor moved backwards"
+    ]
 
 
 def test_a_shard_that_has_not_joined_is_only_invited() -> None:

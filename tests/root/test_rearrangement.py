@@ -177,7 +177,7 @@ def test_a_restart_forgets_a_split_that_was_only_requested() -> None:
 def test_a_split_is_refused_while_a_shard_is_absent() -> None:
     driven = joined()
     driven.give(LinkDown(OTHER))
-    with pytest.raises(Rejected, match=r"shards \[1\] are away"):
+    with pytest.raises(Rejected, match=r"shards \[1\] are unavailable"):
         reshard(driven)
 
 
@@ -340,7 +340,7 @@ def test_only_one_shard_can_be_held_and_it_must_be_present() -> None:
     with pytest.raises(Rejected, match="no shard 2"):
         hold(driven, ShardId(2))
     driven.give(LinkDown(HOME))
-    with pytest.raises(Rejected, match="away"):
+    with pytest.raises(Rejected, match="unavailable"):
         hold(driven, HOME)
     hold(driven)
     with pytest.raises(Rejected, match="shard 1 is being moved"):

@@ -59,11 +59,11 @@ def test_a_chain_of_revision_0_rises_with_the_first_epoch_after_the_upgrade():
 def test_an_older_chain_switches_with_the_first_epoch_after_the_upgrade():
     driven = of_an_older_release()
     assert (block(driven).rules, driven.store.get(FORMAT_ROW)) == (None, b"5")
-    with pytest.raises(Rejected, match="switching to true blocks"):
+    with pytest.raises(Rejected, match="upgrading its block format"):
         change(driven, MORE_GAS)
     open_orders(driven)
     driven.give(AllUpgraded())
-    with pytest.raises(Rejected, match="switching to true blocks"):
+    with pytest.raises(Rejected, match="upgrading its block format"):
         change(driven, MORE_GAS)
     assert block(driven).rules is None
     first = block(joined(driven.store)).rules
@@ -169,7 +169,7 @@ def test_a_block_with_another_outline_than_was_announced_excludes_its_shard():
     (order,) = open_orders(driven)
     driven.give(wire.LaneEnded(HOME, order.round, 1, b"", (), ()))
     driven.give(driven.sealed(order))
-    assert "hasn't the outline" in driven.excluded[-1].reason
+    assert "order metadata differs" in driven.excluded[-1].reason
 
 
 def test_only_the_shard_that_ran_out_of_time_counts_as_full():

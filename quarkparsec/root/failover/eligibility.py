@@ -1,6 +1,7 @@
 """Leader eligibility: which slaves can lead shards now, as they report every second.
 
-1. A leader's disk takes writes, and has room for new work. A disk that has stalled counts against its slave only if
+1. A leader's disk takes writes, and has free space for new work. A disk that has stalled counts against its slave
+only if
    other replicas have much faster ones (`stalls`). So nothing changes while all disks are slow.
 2. Leaders reach each other without packet loss, because they send each other messages in every epoch. Of two slaves
    with a bad link, the one with more bad links is left out.
@@ -56,16 +57,16 @@ class Eligibility:
         self._misses: Final[dict[str, Counter[str]]] = {}
         """For each slave, the weight of the reports in a row in which it couldn't reach each other one."""
         self._fit: frozenset[str] = frozenset()
-        """The slaves that keep rules 1 and 2."""
+        """The slaves that satisfy rules 1 and 2."""
         self._central: frozenset[str] = frozenset()
-        """The fit slaves that reach every slave."""
+        """The fit slaves that reach every slave. Invariant: _central <= _fit."""
         self._backoffs: Final[dict[str, tuple[int, int]]] = {}
         """When each slave last reported a bad disk, and its back-off from then on."""
 
     def hear(
         self, now_ms: int, slave: str, condition: Condition, *, is_lossy: bool = False
     ) -> None:
-        """A slave has reported. `is_lossy`: whether its link to the master loses packets."""
+        """Record the `condition` that `slave` reports. `is_lossy`: whether its link to the master loses packets."""
         if self._first_late_from_ms is None:
             self._first_late_from_ms = now_ms + SLOW_REPORTS * self._report_ms
         if now_ms > self._late_from_ms.get(slave, self._first_late_from_ms):
@@ -80,19 +81,19 @@ class Eligibility:
         if condition.disk.fault or condition.disk.waiting_ms >= STALL_MS:
             self._back_off(now_ms, slave)
         (self.lossy.add if is_lossy else self.lossy.discard)(slave)
-        self._compare()
+        self._recompute()
 
     def lose(self, slave: str) -> None:
-        """The connection to a slave was lost."""
+        """Forget the reports of `slave`, whose connection was lost."""
         self._conditions.pop(slave, None)
         self._misses.pop(slave, None)
         self.lossy.discard(slave)
         for misses in self._misses.values():
             del misses[slave]
-        self._compare()
+        self._recompute()
 
     def able(self, groups: Collection[ShardGroup]) -> frozenset[str]:
-        """The slaves that can lead these shards."""
+        """Return the slaves that are eligible to lead the shards in `groups`."""
         stalled = self._stalled(groups)
         fit, central = self._fit - stalled, self._central - stalled
         if central != fit and all(central & {*group.replicas} for group in groups):
@@ -115,15 +116,15 @@ class Eligibility:
         return max(latencies_ms[: len(group.replicas) // 2 + 1], default=0)
 
     def unreachable(self, slave: str) -> tuple[str, ...]:
-        """The slaves to which the link of a slave is broken, as it says itself."""
+        """Return the slaves to which `slave` has reported a broken link often enough."""
         misses = self._misses.get(slave, Counter())
         return tuple(
             sorted(other for other in misses if misses[other] >= BROKEN_REPORTS * SLOW_REPORTS)
         )
 
-    def are_linked(self, one: str, other: str) -> bool:
-        """Whether two slaves reach each other, as far as they have said."""
-        return other not in self.unreachable(one) and one not in self.unreachable(other)
+    def are_linked(self, slave: str, other: str) -> bool:
+        """Return whether two slaves reach each other, as far as they have reports."""
+        return other not in self.unreachable(slave) and slave not in self.unreachable(other)
 
     def _stalled(self, groups: Collection[ShardGroup]) -> set[str]:
         return {
@@ -144,15 +145,17 @@ class Eligibility:
         self._backoffs[slave] = now_ms, backoff_ms
 
     def _weight(self, now_ms: int, *ends: str) -> int:
+        """Return the weight of one report of a broken link between `ends`. It is lower while either end is slow."""
         are_prompt = all(
             self._slow_until_ms.get(end, 0) <= now_ms <= self._late_from_ms[end] for end in ends
         )
         return SLOW_REPORTS if are_prompt else 1
 
-    def _compare(self) -> None:
+    def _recompute(self) -> None:
+        """Recompute `_fit` and `_central`, removing the slave with the most bad links until the rest have none."""
         conditions = self._conditions
         broken = self._both_ways((name, self.unreachable(name)) for name in conditions)
-        lossy = self._both_ways((name, each.lossy) for name, each in conditions.items())
+        lossy = self._both_ways((name, condition.lossy) for name, condition in conditions.items())
         left = {
             name
             for name, condition in conditions.items()
@@ -168,10 +171,11 @@ class Eligibility:
         self._fit = frozenset(left)
         self._central = frozenset(name for name in left if not broken[name])
 
-    def _both_ways(self, said: Iterable[tuple[str, Collection[str]]]) -> dict[str, set[str]]:
-        """For each connected slave, the others that it names, or that name it."""
+    def _both_ways(self, reports: Iterable[tuple[str, Collection[str]]]) -> dict[str, set[str]]:
+        """Make the links in `reports` symmetric: return, for each connected slave, those that it names or that
+        name it."""
         found = {name: set[str]() for name in self._conditions}
-        for name, others in said:
+        for name, others in reports:
             for other in found.keys() & others:
                 found[name].add(other)
                 found[other].add(name)

@@ -1,9 +1,10 @@
-"""Leader transfer: a master that reaches too few slaves gives way to one that reaches more.
+"""Leader transfer: a master that reaches too few slaves yields to one that reaches more.
 
 A lease only shows that its master reaches etcd. It may reach no slave, and then it can't tell whether they are down
 or its own network is. Nor can the masters rely on reaching each other. So they compare their *reach* in etcd:
 
-1. A leading master that lacks a slave, or a good link to a quorum, shows its reach. A new one first gives the slaves
+1. A leading master that lacks a slave, or a good link to a quorum, publishes its reach. A new one first gives the
+slaves
    some time to connect.
 2. A standby that has reached more for a while names itself as the *transferee*, unless a better one has.
 3. If the leading master still reaches less, it lets its lease end. Then only the transferee may take over, until its
@@ -54,12 +55,12 @@ class Reach(NamedTuple):
     slaves: int
 
     def encode(self) -> bytes:
-        """The value for etcd."""
+        """Return the value for etcd."""
         return b"%d %d %d" % self
 
     @classmethod
     def decode(cls, value: bytes) -> Reach:
-        """The reverse of `encode`."""
+        """Return the reverse of `encode`."""
         return cls(*map(int, value.split()))
 
 
@@ -70,68 +71,73 @@ class Transferee(NamedTuple):
     reach: Reach
 
     def encode(self) -> bytes:
-        """The value for etcd."""
+        """Return the value for etcd."""
         return b"%b by %b" % (self.reach.encode(), self.name.encode())
 
     @classmethod
     def decode(cls, value: bytes) -> Transferee:
-        """The reverse of `encode`."""
+        """Return the reverse of `encode`."""
         reach, _, name = value.partition(b" by ")
         return cls(name.decode(), Reach.decode(reach))
 
 
 def reach_of(topology: Topology, connected: Set[str], lossy: Set[str] = frozenset()) -> Reach:
-    """The reach of a master that is connected to these slaves, of which some are behind lossy links."""
+    """Return the reach of a master with the `connected` slaves, of which the `lossy` ones are behind lossy links."""
 
     def quorums(slaves: Set[str]) -> int:
         groups = (group.replicas for group in topology.groups)
-        return sum(2 * sum(name in slaves for name in each) > len(each) for each in groups)
+        return sum(
+            2 * sum(name in slaves for name in replicas) > len(replicas) for replicas in groups
+        )
 
-    reached = {each.name for each in topology.slaves} & connected
+    reached = {slave.name for slave in topology.slaves} & connected
     return Reach(quorums(reached), quorums(reached - lossy), len(reached))
 
 
 def is_own_loss(topology: Topology, lossy: Set[str]) -> bool:
-    """Whether a master with lossy links to these slaves is itself on the bad host: they lead to most hosts."""
-    return 2 * len(_hosts_of(topology, lossy)) > len({each.host for each in topology.slaves}) > 1
+    """Return whether the packet loss is on the master's own host, because the `lossy` slaves are on most hosts."""
+    return 2 * len(_hosts_of(topology, lossy)) > len({slave.host for slave in topology.slaves}) > 1
 
 
 def hosts_to_avoid(topology: Topology, lossy: Set[str]) -> set[str]:
-    """The hosts on which etcd's own leader would slow every commit. None, if the master's own link is the bad one."""
+    """Return the hosts on which etcd's own leader would slow every commit. None, if the master's own link is the
+    bad one."""
     return set() if is_own_loss(topology, lossy) else _hosts_of(topology, lossy)
 
 
 def _hosts_of(topology: Topology, slaves: Set[str]) -> set[str]:
-    return {each.host for each in topology.slaves if each.name in slaves}
+    return {slave.host for slave in topology.slaves if slave.name in slaves}
 
 
 class LeaderTransfer:
-    """The part of one master, whether it leads or not."""
+    """One master's side of the protocol, whether it leads or not."""
 
     def __init__(self, name: str) -> None:
         self._name: Final = name
         self._began_ms = 0
         """When this master began to lead last."""
         self._better_since_ms: int | None = None
+        """Since when this standby has reached more than the leading master; None if it doesn't."""
         self._gave_way_ms: int | None = None
+        """When this master last yielded. Invariant: _gave_way_ms is None exactly if _doublings == 0."""
         self._doublings = 0
 
     # --- the leading master
 
     def begin(self, now_ms: int) -> None:
-        """This master leads from now on."""
+        """Record that this master has become the leader."""
         self._began_ms, self._better_since_ms = now_ms, None
         if self._gave_way_ms is not None and now_ms - self._gave_way_ms >= FORGOTTEN_MS:
             self._gave_way_ms, self._doublings = None, 0
 
     def shown(self, now_ms: int, topology: Topology, reach: Reach) -> Reach | None:
-        """What this master shows of its reach; None if it has no reason to (rule 1)."""
-        whole = reach_of(topology, {each.name for each in topology.slaves})
+        """Return the reach that this master publishes, or None if it has no reason to (rule 1)."""
+        whole = reach_of(topology, {slave.name for slave in topology.slaves})
         is_new = now_ms < self._began_ms + (CONNECTING_MS << self._doublings)
         return None if is_new or reach == whole else reach
 
     def gives_way(self, now_ms: int, reach: Reach | None, transferee: Transferee) -> bool:
-        """Whether this master, which shows `reach`, lets its lease end (rule 3)."""
+        """Return whether this master, which shows `reach`, lets its lease end (rule 3)."""
         if reach is None or transferee.reach <= reach:
             return False
         if transferee.name == self._name:  # it has taken over, and etcd still has its mark
@@ -145,7 +151,7 @@ class LeaderTransfer:
     def asks(
         self, now_ms: int, reach: Reach, leader: Reach | None, transferee: Transferee | None
     ) -> bool:
-        """Whether this standby names itself now. `leader`: what the leading master shows (rule 2)."""
+        """Return whether this standby names itself now. `leader`: what the leading master shows (rule 2)."""
         if leader is None or reach <= leader:
             self._better_since_ms = None
             return False
@@ -158,7 +164,7 @@ class LeaderTransfer:
         return transferee is None or transferee.reach < reach
 
     def may_take_over(self, transferee: Transferee | None) -> bool:
-        """Whether this standby may lead, now that nobody does (rule 3)."""
+        """Return whether this standby may lead, now that nobody does (rule 3)."""
         return transferee is None or transferee.name == self._name
 
     def _backs_off(self, now_ms: int) -> bool:

@@ -32,7 +32,7 @@ class LogState(NamedTuple):
     first: Position | None
     last: Position | None
     left_by: str
-    """The master that went on without the log; "" if none did."""
+    """The master that continued without the log; "" if none did."""
     reach: Reach | None = None
     """What the leading master shows (`leader_transfer`)."""
     transferee: Transferee | None = None
@@ -74,7 +74,8 @@ Step = Union[BeginLog, Lead, JoinLog, CatchUp, CopyChain, Wait]
 
 
 def next_step(mine: Position | None, chain: Reader, log: LogState, *, is_first: bool) -> Step:
-    """What a master does next. `chain` is its database, at `mine`. Raises Corrupt if an operator must decide."""
+    """Return what a master does next. `chain` is its database, at `mine`. Raises Corrupt if an operator must
+    decide."""
     if log.left_by:
         return _after_leaving(mine, chain, log, is_first=is_first)
     if log.first is None or log.last is None:
@@ -113,7 +114,8 @@ def _without_log(mine: Position | None, chain: Reader, *, is_first: bool) -> Ste
 
 
 def _after_leaving(mine: Position | None, chain: Reader, log: LogState, *, is_first: bool) -> Step:
-    """A single master went on without the log. Only that one may come back, and begins a new log."""
+    """Return the next step after a single master has left the log. Only that master may return, and it starts a
+    new log."""
     if mine is None and is_first and log.last is not None:
         return BeginLog(beginning(log.last.number + 1, chain))
     return Wait(f"{log.left_by} went on without the log; start it as the first master")

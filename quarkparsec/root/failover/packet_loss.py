@@ -1,4 +1,4 @@
-"""Packet loss: which peers of a process are behind a link that loses packets.
+"""Packet loss detection: which peers of a process are behind a lossy link.
 
 TCP hides a loss, but often waits 200 ms for it. An epoch has several round trips, so one such link among the leaders
 slows the whole chain. Losses are counted, not times: a busy machine is slow, too, and another leader wouldn't help.
@@ -13,14 +13,14 @@ LOSS_WINDOW_MS: Final = 15_000
 """Losses count for this long. An idle connection sends 30 packets meanwhile."""
 
 LOSSY_LOOKS: Final = 3
-"""A link is lossy once so many looks in the window have each found LOSSY_SHARE. One burst isn't enough."""
+"""A link is lossy once so many samples in the window have each found LOSSY_SHARE. One burst isn't enough."""
 
 LOSSY_SHARE: Final = 0.03
 """The share of lost packets that counts. Long links of the internet lose up to a third of that."""
 
 
 class Packets(NamedTuple):
-    """What a connection has sent since the last look."""
+    """What a connection has sent since the last sample."""
 
     sent: int = 0
     lost: int = 0
@@ -28,27 +28,27 @@ class Packets(NamedTuple):
 
 
 class PacketLoss:
-    """The losses towards each peer, from a look at its connection about once a second."""
+    """The losses towards each peer, from a sample at its connection about once a second."""
 
     def __init__(self) -> None:
         self.lossy: Final[set[str]] = set()
         """A peer stays here until a whole window has no losses that count, so that leaders don't change often."""
-        self._looks: Final = defaultdict[str, deque[tuple[int, Packets]]](deque)
+        self._samples: Final = defaultdict[str, deque[tuple[int, Packets]]](deque)
 
     def hear(self, now_ms: int, peer: str, packets: Packets) -> None:
-        """Take the result of a look."""
-        looks = self._looks[peer]
-        looks.append((now_ms, packets))
-        while looks[0][0] <= now_ms - LOSS_WINDOW_MS:
-            looks.popleft()
-        count = sum(each.lost > LOSSY_SHARE * each.sent for _, each in looks)
-        lost = sum(each.lost for _, each in looks)
+        """Add a sample of the connection to `peer`, and update `lossy`."""
+        samples = self._samples[peer]
+        samples.append((now_ms, packets))
+        while samples[0][0] <= now_ms - LOSS_WINDOW_MS:
+            samples.popleft()
+        count = sum(sample.lost > LOSSY_SHARE * sample.sent for _, sample in samples)
+        lost = sum(sample.lost for _, sample in samples)
         if not count or lost <= 0:
             self.lossy.discard(peer)
         elif min(count, lost) >= LOSSY_LOOKS:
             self.lossy.add(peer)
 
     def age(self, now_ms: int) -> None:
-        """Forget old losses, also of peers that aren't looked at any more."""
+        """Forget old losses, also of peers that aren't sampled any more."""
         for peer in sorted(self.lossy):
             self.hear(now_ms, peer, Packets())

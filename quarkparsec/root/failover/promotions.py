@@ -1,11 +1,12 @@
-"""Promotions: how the leading master gives shards other leaders: step(now, event) → effects.
+"""Leader election state machine: how the leading master gives shards other leaders. step(now, event) → effects.
 
-1. *Failover.* The replicas of a shard that is away, or whose leader is unable, are asked what they have, and the best
+1. *Failover.* The replicas of an absent shard, or of one whose leader is ineligible, are polled, and the best
    one is promoted (`shard_failover`). Each shard has its own inquiry, so none waits for another.
-2. A change closes all replicas of the shard, which makes slow slaves slower. So a leader on an able slave isn't
+2. A change closes all replicas of the shard, which makes slow slaves slower. So a leader on an eligible slave isn't
    replaced for answering late, but only once it is stuck (`failure_detector`). If it has stopped, it is replaced
    sooner, provided that the others are a quorum without it.
-3. *Leader transfer.* While all shards have been calm, the first replica of a group leads again, one shard at a time.
+3. *Leader transfer.* While all shards have been stable, the first replica of a group leads again, one shard at a
+time.
    The shard is held until that replica has applied as much. Moves come first, because only one shard can be held.
 
 The root machine checks each promotion against its head, so an outdated answer does no harm.
@@ -94,7 +95,7 @@ Effect = AskReplica | RootStepped | Resize | ReplicaPromoted | TransferFailed | 
 
 
 class LookAround(NamedTuple):
-    """The first event, and the answer to `WakeAt`."""
+    """The periodic tick: the first event, and the answer to `WakeAt`."""
 
     is_moving: bool = False
     """Whether a move is under way."""
@@ -118,22 +119,28 @@ Event = LookAround | ReplicaAnswered | Resized
 
 @dataclass(slots=True)
 class _Inquiry:
+    """One poll of a shard's replicas."""
+
     group: ShardGroup
     deposes: bool
-    """Whether the shard takes part in the epochs, with a leader that is unable."""
+    """Whether the shard still takes part in the epochs, but with an ineligible leader."""
     ends_ms: int
     silent: set[str]
+    """The slaves that haven't answered yet. Invariant: silent and replicas are disjoint."""
     replicas: dict[str, ReplicaState] = field(default_factory=dict)
 
 
 @dataclass(slots=True)
 class _Transfer:
+    """A leader transfer in progress, to `slave`, in the group's `term`."""
+
     shard_id: ShardId
     slave: str
     term: int
     question: AskReplica | None
     """The question that the replica hasn't answered yet."""
     held_until_ms: int | None = None
+    """The deadline of the shard's hold; None until the hold is requested."""
 
 
 class Promotions:
@@ -156,13 +163,13 @@ class Promotions:
         match event:
             case LookAround():
                 self._inquire()
-                self._tend_transfer(is_moving=event.is_moving)
+                self._advance_transfer(is_moving=event.is_moving)
                 pause_ms = FAILOVER_POLL_MS if self._transfer is None else TRANSFER_POLL_MS
                 self._effects.append(WakeAt(now_ms + pause_ms))
             case ReplicaAnswered() if self._transfer and event.question == self._transfer.question:
-                self._hear_transferee(self._transfer, event.state)
+                self._on_transferee_state(self._transfer, event.state)
             case ReplicaAnswered():
-                self._hear(*event)
+                self._on_replica_state(*event)
             case Resized(has_failed=True):
                 self._detector.disturb(now_ms)
             case Resized():
@@ -178,9 +185,11 @@ class Promotions:
         for shard_id, inquiry in list(self._inquiries.items()):
             if self._now_ms >= inquiry.ends_ms:
                 self._conclude(shard_id)
-        away = self._detector.tick(self._now_ms, shards)
-        unable = [each for each in with_unable_leaders(groups, able) if shards[each].joined]
-        for shard_id in (*away, *unable):
+        absent = self._detector.tick(self._now_ms, shards)
+        unable = [
+            shard_id for shard_id in with_unable_leaders(groups, able) if shards[shard_id].joined
+        ]
+        for shard_id in (*absent, *unable):
             group, deposes = groups[shard_id], shards[shard_id].joined
             if shard_id in self._inquiries or len(group.replicas) == 1:
                 continue
@@ -191,7 +200,8 @@ class Promotions:
             for slave in slaves:
                 self._ask(shard_id, slave)
 
-    def _hear(self, question: AskReplica, state: ReplicaState | None) -> None:
+    def _on_replica_state(self, question: AskReplica, state: ReplicaState | None) -> None:
+        """Record a replica's answer, and conclude the inquiry if it was the last one."""
         inquiry = self._inquiries.get(question.shard_id)
         is_timeout = state is None and self._now_ms >= question.at_ms + REPLICA_RESPONSE_MS
         if inquiry is None or inquiry.group.term != question.term or is_timeout:
@@ -226,7 +236,7 @@ class Promotions:
             self._effects.append(ReplicaPromoted(shard_id, slave, group.leader))
 
     def _spares_leader(self, inquiry: _Inquiry) -> bool:
-        """Whether a leader stays although it hasn't said what it has; rule 2."""
+        """Return whether the leader stays although it hasn't reported its state; rule 2."""
         group = inquiry.group
         if group.leader in inquiry.replicas or group.leader not in self._able:
             return False
@@ -235,7 +245,8 @@ class Promotions:
 
     # --- leader transfer
 
-    def _tend_transfer(self, *, is_moving: bool) -> None:
+    def _advance_transfer(self, *, is_moving: bool) -> None:
+        """Start, advance or cancel the leader transfer."""
         transfer, is_calm = self._transfer, self._detector.is_calm(self._now_ms)
         if transfer is None:
             if is_calm:
@@ -263,7 +274,7 @@ class Promotions:
         return _Transfer(*found, question.term, question)
 
     def _is_overtaken(self, transfer: _Transfer) -> bool:
-        """Whether a failover has ended the hold. The next one may be a move's."""
+        """Return whether a failover has ended the hold. The next one may be a move's."""
         term = self._root.topology.groups[transfer.shard_id].term
         return term != transfer.term or self._root.shards[transfer.shard_id].hold is Hold.MOVED
 
@@ -273,27 +284,31 @@ class Promotions:
             reason = "the leader transfer took too long" if is_late else shard.absence
             self._effects.append(TransferFailed(transfer.shard_id, transfer.slave, reason))
             self._try(self._root.release, transfer.shard_id)
-            self._put_off_transfer()
+            self._postpone_transfer()
         elif shard.is_held and transfer.question is None:
             transfer.question = self._ask(transfer.shard_id, transfer.slave)
 
-    def _hear_transferee(self, transfer: _Transfer, state: ReplicaState | None) -> None:
+    def _on_transferee_state(self, transfer: _Transfer, state: ReplicaState | None) -> None:
+        """Handle the target replica's `state`: postpone the transfer if it lags, or promote it once it has caught
+        up with the held shard."""
         shard_id, slave, transfer.question = transfer.shard_id, transfer.slave, None
         # A sealed block isn't enough: the replicas that have applied it couldn't follow.
-        is_level = state is not None and state.epoch >= (self._root.shards[shard_id].applied or 0)
+        is_caught_up = state is not None and state.epoch >= (
+            self._root.shards[shard_id].applied or 0
+        )
         if transfer.held_until_ms is None:
             if not is_close(state, self._root.head.number):  # it is being copied, or catches up
-                self._put_off_transfer()
-        elif is_level and self._try(self._root.lead, shard_id, slave, state):
+                self._postpone_transfer()
+        elif is_caught_up and self._try(self._root.lead, shard_id, slave, state):
             self._effects.append(ReplicaPromoted(shard_id, slave, ""))
             self._effects.append(WakeAt(self._now_ms + FAILOVER_POLL_MS))
             self._transfer = None
 
-    def _put_off_transfer(self) -> None:
+    def _postpone_transfer(self) -> None:
         self._transfer = None
         self._detector.disturb(self._now_ms)
 
-    # --- within
+    # --- internals
 
     @property
     def _able(self) -> frozenset[str]:
@@ -307,7 +322,7 @@ class Promotions:
         return question
 
     def _try(self, request: Callable[..., list[Any]], *arguments: Any) -> bool:
-        """Ask the root machine for something. Returns False if it refuses."""
+        """Call `request` on the root machine. Return False if it is rejected."""
         try:
             self._effects.append(RootStepped(request(self._now_ms, *arguments)))
         except Rejected:

@@ -1,4 +1,4 @@
-"""Shard failover: which replica leads a shard next.
+"""Shard failover: when a shard needs another leader (`FailureDetector`), and which replica leads next.
 
 A replica can lead if it has the block that the root chain's head names for the shard, applied or sealed. A majority
 has it, because otherwise the root chain wouldn't name it. Of those replicas, the best one leads:
@@ -27,7 +27,7 @@ CLOSE_EPOCHS: Final = 2
 """A replica that follows its leader is hardly ever further behind."""
 
 LEADER_GRACE_MS: Final = 300
-"""A leader may be away for this long: a connection that broke is back by then."""
+"""A leader may be absent for this long: a connection that broke is back by then."""
 
 LEADER_STUCK_MS: Final = 5_000
 """A leader that is connected, and hasn't joined after this time, is replaced if another replica is as good."""
@@ -36,7 +36,7 @@ SYNCS_TO_JOIN: Final = 16
 """The syncs in a row that a new leader needs at most: to save the topology, reopen its database, and write."""
 
 FIRST_LEADER_GRACE_MS: Final = 1_500
-"""How long a leader may be away after the start of the master, when all slaves connect."""
+"""How long a leader may be absent after the start of the master, when all slaves connect."""
 
 CALM_MS: Final = 3_000
 """Once all shards have taken part in the epochs for this long, the first replicas lead again."""
@@ -51,17 +51,17 @@ def next_leader(
     are_linked: Callable[[str, str], bool] = lambda *_: True,
     is_stuck: bool = False,
 ) -> str | None:
-    """The slave that should lead, or None if nothing is gained by a change.
+    """Return the slave that should lead, or None if nothing is gained by a change.
 
     `block_hash`: the shard's last block on the root chain. `replicas`: those that have answered, by slave.
     `is_stuck`: the leader has had enough time.
     """
-    progress = {name: (each.epoch, each.shard_count) for name, each in replicas.items()}
+    progress = {name: (replica.epoch, replica.shard_count) for name, replica in replicas.items()}
 
     def rank(name: str) -> tuple[bool, bool, tuple[int, int]]:
         own = progress[name]
         followers = sum(
-            each <= own and are_linked(name, other) for other, each in progress.items()
+            theirs <= own and are_linked(name, other) for other, theirs in progress.items()
         )
         return 2 * followers > len(group.replicas), name in able, own
 
@@ -73,17 +73,17 @@ def next_leader(
 
 
 def has_block(replica: ReplicaState | None, block_hash: Hash32) -> bool:
-    """Whether a replica has a block, applied or sealed."""
+    """Return whether a replica has a block, applied or sealed."""
     return replica is not None and block_hash in replica.blocks
 
 
 def is_close(replica: ReplicaState | None, head: Epoch) -> bool:
-    """Whether a replica will have the last block within moments, so that its shard needn't pause for long."""
+    """Return whether a replica will have the last block within moments, so that its shard needn't pause for long."""
     return replica is not None and replica.epoch + CLOSE_EPOCHS >= head
 
 
 def with_unable_leaders(groups: Sequence[ShardGroup], able: Container[str]) -> list[ShardId]:
-    """The shards whose leaders are unable, although another replica is able."""
+    """Return the shards whose leaders are unable, although another replica is able."""
     return [
         ShardId(shard_id)
         for shard_id, group in enumerate(groups)
@@ -94,7 +94,8 @@ def with_unable_leaders(groups: Sequence[ShardGroup], able: Container[str]) -> l
 def misplaced(
     groups: Sequence[ShardGroup], able: Container[str], start: int = 0
 ) -> tuple[ShardId, str] | None:
-    """The next shard from `start` on whose first replica is able but doesn't lead, with that replica's slave."""
+    """Return the first shard from `start` on, wrapping around, whose preferred replica is eligible but doesn't
+    lead, and that replica's slave."""
     numbered = list(enumerate(groups))
     for shard_id, group in numbered[start:] + numbered[:start]:
         if (first := group.replicas[0]) != group.leader and first in able:
@@ -102,32 +103,31 @@ def misplaced(
     return None
 
 
-# Failure detector: how long shards have been away, and when one of them needs another leader.
-#
-# A connection that broke is usually back at once, so a leader that is away has some time to return. If it doesn't
-# join for long, it counts as stuck: perhaps it can't reach its secondaries. When the master starts, all slaves have
-# to connect first, which takes longer.
-#
-# No fixed time suits every host, and leaders that are always a little too late would replace each other for ever. So
-# the time to join doubles with each promotion, until the shard has joined.
-
-
 class FailureDetector:
-    """The absences that one leading master has seen."""
+    """Measures how long shards have been absent, and decides when one needs another leader.
+
+    A broken connection usually recovers at once, so a leader gets a grace period. It is longer when the master
+    starts, because all slaves have to connect first. A leader that doesn't join for long counts as stuck: perhaps
+    it can't reach its secondaries.
+
+    No fixed timeout suits every host, and leaders that are always a little too late would replace each other for
+    ever. So the time to join doubles with each promotion, until the shard has joined.
+    """
 
     def __init__(self, now_ms: int, shards: Iterable[TrackedShard]) -> None:
         at_first_ms = now_ms + FIRST_LEADER_GRACE_MS - LEADER_GRACE_MS
         self._since = {shard.shard_id: at_first_ms for shard in shards}
-        """Since when each shard has been away."""
+        """Since when each shard has been absent."""
         self._could_join_ms: Final[dict[ShardId, int]] = {}
-        """When the leader of each shard that is away first had a quorum of open replicas."""
+        """When the leader of each shard that is absent first had a quorum of open replicas."""
         self._promotions: Final[dict[ShardId, int]] = {}
         """The leaders that each shard has got since it last took part."""
         self._calm_since_ms = now_ms
-        """Since when no shard has been away."""
+        """Since when no shard has been absent."""
 
     def tick(self, now_ms: int, shards: Iterable[TrackedShard]) -> list[ShardId]:
-        """Note which shards are away now. Returns those that have been away for long enough to get another leader."""
+        """Record which `shards` are absent. Return those whose grace period is over, so that they may get another
+        leader."""
         absent = {shard.shard_id: shard for shard in shards if not shard.joined}
         for shard_id in self._promotions.keys() - absent.keys():
             del self._promotions[shard_id]
@@ -140,7 +140,8 @@ class FailureDetector:
         return [shard_id for shard_id in away if now_ms >= self._since[shard_id] + LEADER_GRACE_MS]
 
     def is_stuck(self, now_ms: int, shard_id: ShardId, latency_ms: int = 0) -> bool:
-        """Whether the leader of a shard that is away has had enough time to join, if a sync takes `latency_ms`."""
+        """Return whether the leader of a shard that is absent has had enough time to join, if a sync takes
+        `latency_ms`."""
         since_ms = self._could_join_ms.get(shard_id, now_ms) + SYNCS_TO_JOIN * latency_ms
         doublings = min(self._promotions.get(shard_id, 0), DOUBLINGS_MAX)
         return now_ms >= since_ms + (LEADER_STUCK_MS << doublings)
@@ -150,15 +151,15 @@ class FailureDetector:
         self._could_join_ms.setdefault(shard_id, now_ms)
 
     def promote(self, now_ms: int, shard_id: ShardId) -> None:
-        """A shard has a new leader."""
+        """Record that the shard has a new leader, and restart its timers."""
         self._could_join_ms.pop(shard_id, None)
         self._promotions[shard_id] = self._promotions.get(shard_id, 0) + 1
         self._since[shard_id] = self._calm_since_ms = now_ms
 
     def is_calm(self, now_ms: int) -> bool:
-        """Whether all shards have been there for long enough that leaders can be changed without need."""
+        """Return whether all shards have been present for long enough to allow optional changes of leaders."""
         return now_ms - self._calm_since_ms >= CALM_MS
 
     def disturb(self, now_ms: int, pause_ms: int = CALM_MS) -> None:
-        """Something was changed without need, or that failed. The next change has to wait."""
+        """Postpone the next optional change by `pause_ms`, because one has just been made or has failed."""
         self._calm_since_ms = now_ms - CALM_MS + pause_ms

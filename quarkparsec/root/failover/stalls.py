@@ -4,7 +4,7 @@
 - Secondaries, standbys and etcd members have a position that must advance while they have work. `StallDetector`
   measures for how long a position hasn't.
 
-A slow disk is no faulty one. So a write is compared with the disk's previous write, and a leader's disk with the
+A slow disk isn't a faulty disk. So a write is compared with the disk's previous write, and a leader's disk with the
 disks that could take over (`is_outlier`).
 """
 
@@ -24,13 +24,13 @@ RECENT_MS: Final = 15_000
 """How long a slow probe is remembered. Disks that have hung together report their recovery seconds apart."""
 
 PAUSE_MS: Final = 3_000
-"""A longer time between two looks means that the process was paused, which says nothing about its disk."""
+"""A longer time between two checks means that the process was paused, which says nothing about its disk."""
 
 Key = TypeVar("Key", bound=Hashable)
 
 
 class DiskWatch:
-    """Judges the disk of one process."""
+    """Monitors the disk of one process."""
 
     def __init__(self, process: str, now_ms: int) -> None:
         self._process: Final = process
@@ -54,7 +54,7 @@ class DiskWatch:
         self._probe_began_ms, self._error = None, error
 
     def look(self, now_ms: int, write_began_ms: int | None = None) -> DiskState:
-        """Return the verdict. Call this at least once a second.
+        """Return the disk's state. Call this at least once a second.
 
         `write_began_ms` is the start of the oldest unfinished write to a database. Such a write may also be waiting
         for a compaction, so it gets STALL_MS more than a probe.
@@ -87,7 +87,7 @@ def hanging_disk(owner: str) -> str:
 
 
 def is_outlier(disk: DiskState, quorum_latency_ms: int) -> bool:
-    """Whether `disk` has stalled, while a majority of a shard's disks is more than twice as fast."""
+    """Return whether `disk` has stalled, while a majority of a shard's disks is more than twice as fast."""
     return disk.waiting_ms >= STALL_MS and disk.waiting_ms > 2 * quorum_latency_ms
 
 
@@ -97,7 +97,9 @@ class StallDetector(Generic[Key]):
     def __init__(self) -> None:
         self._looked_ms = 0
         self._furthest: dict[Key, int] = {}
+        """The highest position seen for each key that has work."""
         self._stalled_ms: dict[Key, int] = {}
+        """For each of those keys, the time since its highest position was reached."""
 
     def look(self, now_ms: int, positions: Mapping[Key, int | None], limit_ms: int) -> set[Key]:
         """Return the keys whose positions haven't advanced for `limit_ms`.

@@ -1,10 +1,11 @@
-"""A follower's epochs. They run like the producer's, but the plan and the shards' bodies come from a signed block.
+"""Block import: a follower's epochs. They run like the producer's, but the plan and the shards' bodies come from a
+signed block.
 
 So the master builds the root block itself, from what its own shards have executed, and commits it only if it is the
 signed one. Summaries, fees, the supply, the order and every root are right by construction.
 
 An invalid block is *refuted*: the master drops it and all after it, and stays where it is. A block that a shard
-fails to execute may be valid, so it waits until the shard is back, unless another shard finds a lie in it.
+fails to execute may be valid, so it waits until the shard is back, unless another shard finds it invalid.
 
 A block from the future of the follower's clock isn't invalid either. It waits until its time has come.
 
@@ -76,6 +77,8 @@ class Importer:
         self._ahead: tuple[SignedBlock, Previews] | None = None
         """The block after the one that was opened last."""
         self._range_count = 0
+        """The number of queued ranges. Invariant: it equals the number of blocks in `_queue` that have a
+        signature."""
         self._highest = 0
         """The last block that a source claims to have."""
         self.failure = ""
@@ -85,17 +88,17 @@ class Importer:
         self.early: RootBlock | None = None
         """The next block, while it waits for that reason."""
         self.holds: Callable[[RootBlock], bool] = lambda _: False
-        """Whether a block must wait for the members' word (`members.inherited`). The role sets this."""
+        """Whether a block must wait for the members (`members.attester.InheritedChanges`). The role sets this."""
         self.held: RootBlock | None = None
         """The next block, while it waits for that."""
 
     @property
     def is_stalled(self) -> bool:
-        """Whether the next block waits for something that may take years."""
+        """Whether the next block is `early` or `held`. Either can last indefinitely."""
         return bool(self.early or self.held)
 
     def tip(self, head: RootBlock) -> RootBlock:
-        """The block that the next block range must follow."""
+        """Return the block that the next block range must follow."""
         return self._queue[-1].root if self._queue else head
 
     @property
@@ -109,7 +112,7 @@ class Importer:
         return self._queue
 
     def is_last(self, block: RootBlock) -> bool:
-        """Whether no later block is known of."""
+        """Return whether no later block is known of."""
         return block.number >= max(self._highest, self.tip(block).number)
 
     def add(self, head: RootBlock, blocks: Sequence[SignedBlock], highest: int) -> None:
@@ -125,7 +128,7 @@ class Importer:
         self._range_count, self.failure, self.early, self.held = 0, "", None, None
 
     def empty_blocks(self, head: RootBlock) -> list[SignedBlock]:
-        """The next blocks that are valid, and neither have work nor change anything else."""
+        """Return the next blocks that are valid, and neither have work nor change anything else."""
         found: list[SignedBlock] = []
         for given in islice(self._queue, BLOCK_HASH_WINDOW):
             root, parent = given.root, found[-1].root if found else head
@@ -142,8 +145,8 @@ class Importer:
     def next_plan(
         self, head: RootBlock, shards: ShardTracker, round_: Round, *, is_upgraded: bool
     ) -> EpochPlan | None:
-        """The epoch of the next block; None if there is none, it must wait or is invalid, or needs an absent
-        shard. `is_upgraded`: whether all slaves know excerpts and previews."""
+        """Return the epoch of the next block, or None if there is none, it must wait or is invalid, or needs an
+        absent shard. `is_upgraded`: whether all slaves know excerpts and previews."""
         if not self._queue:
             return None
         root = self._queue[0].root
@@ -171,14 +174,15 @@ class Importer:
             self._effects.send(message)
 
     def _first_blocks(self, *, has_excerpts: bool) -> dict[ShardId, GivenBlock]:
-        """The shards' blocks of the next epoch. Raises InvalidInput."""
+        """Return the shards' blocks of the next epoch. Raises InvalidInput."""
         ahead, self._ahead = self._ahead, None
         if ahead and ahead[0] is self._queue[0]:
             return ahead[1].blocks
         return _shard_blocks(self._queue[0], has_excerpts=has_excerpts)
 
     def _with_previews(self, plan: EpochPlan, head: RootBlock) -> EpochPlan:
-        """If the block after the plan's is malformed, its own epoch refutes it."""
+        """Return `plan` with previews of the following block. If that block is malformed, its own epoch refutes
+        it."""
         following = self._queue[1]
         with suppress(InvalidInput):
             blocks = _shard_blocks(following, has_excerpts=True)
@@ -187,24 +191,25 @@ class Importer:
         return plan
 
     def _is_early(self, block: RootBlock, parent: RootBlock) -> bool:
-        """A block with its parent's time moves nothing into the future."""
+        """Return whether `block` is from the future. One with its parent's timestamp never is."""
         return block.header.timestamp > max(self.latest_s, parent.header.timestamp)
 
     def refute(self, reason: str, *, is_in_root: bool = False) -> None:
-        """The next block is invalid. Unless the root block alone shows that, the bodies may be to blame."""
-        end = next(index for index, each in enumerate(self._queue) if each.signature)
+        """Announce that the next block is invalid, and clear the queue. Unless `is_in_root`, the source may have
+        altered the bodies."""
+        end = next(index for index, signed in enumerate(self._queue) if signed.signature)
         blocks = tuple(islice(self._queue, end + 1))
         self._effects.announce(Refuted(blocks, reason, is_in_root or is_bound(blocks[0].root)))
         self.clear()
 
     def fail(self, down: Down) -> None:
-        """A shard has stopped in the middle of an epoch."""
+        """Record that a shard has stopped in the middle of an epoch."""
         if self._queue:
             number = self._queue[0].root.number
             self.failure = f"shard {down.shard_id} can't import block {number}: {down.reason}"
 
     def batch(self, last: RootBlock) -> WriteBatch:
-        """The rows of the next blocks up to `last`, with their signatures."""
+        """Return the rows of the next blocks up to `last`, with their signatures."""
         rows: WriteBatch = {}
         for given in islice(self._queue, last.number + 1 - self._queue[0].root.number):
             rows |= block_batch(given.root) | signature_batch(given.signature)
@@ -215,7 +220,7 @@ class Importer:
         self._effects.persist(copied_signatures([signature.encode()]), sync=True)
 
     def committed(self, head: RootBlock) -> None:
-        """The blocks up to `head` are durable."""
+        """Record that the blocks up to `head` are durable."""
         self.failure, self.early = "", None
         while self._queue and self._queue[0].root.number <= head.number:
             if self._queue.popleft().signature is not None:
@@ -223,7 +228,7 @@ class Importer:
 
 
 def root_fault(genesis: Genesis, block: RootBlock, parent: RootBlock) -> str:
-    """Why a root block is invalid, whatever its shards have done; "" if it isn't."""
+    """Return why the root `block` is invalid regardless of its shards' execution, or "" if it is valid."""
     found: list[str] = []
     try:
         check_successor(block, parent, genesis, found.append)
@@ -238,7 +243,7 @@ def given_plan(
     round_: Round,
     blocks: Mapping[ShardId, GivenBlock] | None = None,
 ) -> EpochPlan:
-    """The epoch that should give a block. By default, each shard gets all legs. Raises InvalidInput."""
+    """Return the epoch that should give a block. By default, each shard gets all legs. Raises InvalidInput."""
     root = given.root
     blocks = _shard_blocks(given, has_excerpts=False) if blocks is None else blocks
     tickets = dict.fromkeys(root.participants, _NO_TICKETS)
@@ -251,9 +256,9 @@ def _shard_blocks(given: SignedBlock, *, has_excerpts: bool) -> dict[ShardId, Gi
         shard_id: rlp.split_list(rlp.wrap_list(body))
         for shard_id, body in zip(root.participants, given.bodies, strict=True)
     }
-    if any(len(each) != 4 for each in fields.values()):
-        raise InvalidInput("the body of a shard block has four fields")
-    legs = {shard_id: each[1] for shard_id, each in fields.items()}
+    if any(len(parts) != 4 for parts in fields.values()):
+        raise InvalidInput("the body of a shard block must have four fields")
+    legs = {shard_id: parts[1] for shard_id, parts in fields.items()}
     is_whole = not has_excerpts or sum(map(len, legs.values())) <= WHOLE_LEGS_BYTES_MAX
     return {
         shard_id: GivenBlock(
@@ -263,23 +268,23 @@ def _shard_blocks(given: SignedBlock, *, has_excerpts: bool) -> dict[ShardId, Gi
     }
 
 
-def named_fault(now: AwaitingLane) -> str:
-    """The first lie that a shard has found; "" if none has. It counts even if other shards couldn't answer."""
+def named_fault(now: AwaitingLane) -> str | None:
+    """Return the first violation that a shard has found, or None. It counts even if other shards couldn't answer."""
     for shard_id, ended in sorted(now.ended.items()):
         if ended.fault:
             return f"shard {shard_id}: {ended.fault}"
-    return ""
+    return None
 
 
-def lane_fault(now: AwaitingLane, due: AwaitingSeals) -> str:
-    """Why the shards' blocks are invalid; "" if each is what its header says."""
+def lane_fault(now: AwaitingLane, due: AwaitingSeals) -> str | None:
+    """Return why the shards' blocks are invalid, or None if each matches its header and credits the fees in `due`."""
     if fault := named_fault(now):
         return fault
     for shard_id, ended in sorted(now.ended.items()):
         credited, wanted = from_amount(ended.credited), due.fees.get(shard_id, 0)
         if credited != wanted:
             return f"shard {shard_id}: the coinbase was credited {credited}, but {wanted} was due"
-    return ""
+    return None
 
 
 def result_fault(
@@ -289,7 +294,7 @@ def result_fault(
     fees: Wei,
     roots: ListRoots = EMPTY_LISTS,
 ) -> str:
-    """How a root block differs from the one that the execution of its shards' blocks gives; "" if it doesn't."""
+    """Return how `block` differs from the root block that its shards' execution gives, or "" if they are equal."""
     built = build_root_block(
         parent,
         plan_of(block, parent),
@@ -311,15 +316,13 @@ def result_fault(
     return next(differences(block.header, built.header), "the epoch gives another root block")
 
 
-# Pipelining in a follower that catches up: while the shards execute a block, they get the next one, and exchange
-# its excerpts.
-#
-# All of that depends only on the next block's bytes, and no epoch waits for it. If a shard doesn't answer, perhaps
-# because its legs are invalid, that block's own epoch has the barrier for excerpts, and names the fault.
-
-
 class Previews:
-    """The shards' blocks of the epoch after the one that is open."""
+    """The shards' blocks of the epoch after the open one, for pipelining in a follower that catches up.
+
+    While the shards execute a block, they get the next one, and exchange its excerpts. That depends only on the
+    next block's bytes, and no epoch waits for it. If a shard doesn't answer, perhaps because its legs are invalid,
+    that block's own epoch has the barrier for excerpts, and reports the error.
+    """
 
     def __init__(
         self, plan: EpochPlan, shard_count: int, blocks: dict[ShardId, GivenBlock]
@@ -356,7 +359,7 @@ class Previews:
 
 
 def _can_exchange(plan: EpochPlan, shard_count: int, blocks: dict[ShardId, GivenBlock]) -> bool:
-    """Whether the next block needs excerpts, and all its shards are at work now, and won't be split."""
+    """Return whether the next block needs excerpts, and all its shards are at work now, and won't be split."""
     return (
         lack_excerpts(blocks)
         and blocks.keys() <= plan.blocks.keys()

@@ -23,7 +23,7 @@ def relay(
     for source, own in sent:
         for receiver, excerpt in own.by_shard.items():
             relayed[receiver].setdefault(source, []).append(excerpt)
-        # Two shards that claim to have executed one ticket hear of each other, too.
+        # Two shards that claim to have executed one ticket get each other's excerpts, too.
         for ticket, excerpt in (*own.executed, *own.written):
             executor, leg = executors.get(ticket, (source, b""))
             if executor != source:

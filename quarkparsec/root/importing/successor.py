@@ -1,9 +1,9 @@
-"""Does a root block follow from its parent, and from what its shards reported?
+"""Root block validation: whether a block follows from its parent, and from what its shards reported.
 
 A root header is computed, not chosen. Its rules, base fee and seed come from the parent, and its state root, bloom
 and gas from the summaries. So a block is checked by computing its header again and comparing the fields. The money
-follows the equations of `quarkparsec.root.blocks`. A split is allowed only once all shards are swept. It doubles the
-summaries, which follow from those that the block would have had without it.
+follows the equations of `quarkparsec.root.blocks`. A split is allowed only once garbage collection is done. It
+doubles the summaries, which follow from those that the block would have had without it.
 
 Only the producer has seen which shards ran out of time. So a block's load must lie between what its gas and its
 demand allow.
@@ -49,7 +49,7 @@ from quarkparsec.wire.epoch import Round
 def check_successor(
     block: RootBlock, parent: RootBlock, genesis: Genesis, report: ReportFinding
 ) -> None:
-    """Report all in which a block doesn't follow from its parent. Raises InvalidInput for a malformed summary."""
+    """Report every way in which `block` doesn't follow from `parent`. Raises InvalidInput for a malformed summary."""
     if not is_successor(block, parent):
         report(
             f"a block with {block.shard_count} shards and these participants "
@@ -87,7 +87,7 @@ def check_successor(
 
 
 def stated_load(block: RootBlock) -> int | None:
-    """The load that a block's header states; None if it states none."""
+    """Return the load that a block's header states, or None if it states none."""
     record = record_of(block.header)
     return None if record is None else record.load
 
@@ -109,7 +109,8 @@ def _check_load(
 
 
 def _check_switch(plan: EpochPlan, parent: RootBlock, report: ReportFinding) -> None:
-    """A shard that stayed away would keep a reference that calls the contract plain."""
+    """Report a contract that becomes spread without all shards. An absent shard would keep a forwarding pointer
+    that calls it plain."""
     if plan.spreading and plan.spreading.switches and len(plan.participants) < parent.shard_count:
         report("a contract becomes spread, but not all shards take part")
 
@@ -123,26 +124,26 @@ def _check_halves(
 
 
 def plan_of(block: RootBlock, parent: RootBlock) -> EpochPlan:
-    """What the master must have decided when it opened the epoch."""
+    """Reconstruct the plan with which the producer opened the epoch of `block`."""
     epoch_round = Round(Epoch(parent.number + 1), 0, 0)
     plan = plan_epoch(parent, epoch_round, block.participants, {}, block.header.timestamp * 1_000)
     base_fee = block.header.base_fee
     if base_fee != plan.base_fee and has_open_demand(parent):
-        fees = (base_fee_after(replace(parent, demand=each)) for each in Demand)
+        fees = (base_fee_after(replace(parent, demand=demand)) for demand in Demand)
         plan = plan._replace(base_fee=base_fee) if base_fee in fees else plan
     return plan.under(block.rules, parent)._replace(spreading=step_of(block, parent))
 
 
 def has_open_demand(block: RootBlock) -> bool:
-    """Whether the next base fee may follow from any demand. Members certify only a block's hash, so they may have
-    been shown different demands unless the header states one."""
+    """Return whether the next base fee may follow from any demand. Members certify only a block's hash, so they
+    may have received different demands unless the header states one."""
     return bool(block.next_rules and block.next_rules.members) and record_of(block.header) is None
 
 
 def check_rules(
     block: RootBlock, parent: RootBlock, genesis: Genesis, report: ReportFinding
 ) -> None:
-    """Report all in which a block's rules and upcoming changes don't follow from its parent's.
+    """Report every way in which the rules and upcoming changes of `block` don't follow from those of `parent`.
 
     Any earlier block can stand in for the parent, if nothing has changed since. Raises InvalidInput.
     """
@@ -167,8 +168,8 @@ def check_rules(
         report("the block's rules aren't those that the blocks before it have recorded")
     if rules is not None:
         _check_upcoming(block, rules, report)
-        if fault := _approval_fault(block, parent, rules, genesis):
-            report(fault)
+        if error := _find_approval_error(block, parent, rules, genesis):
+            report(error)
 
 
 def _check_revision(rules: ChainRules, due: ChainRules, report: ReportFinding) -> None:
@@ -180,14 +181,17 @@ def _check_revision(rules: ChainRules, due: ChainRules, report: ReportFinding) -
         report(f"approvers need revision {APPROVERS} of the rules")
 
 
-def _approval_fault(
+def _find_approval_error(
     block: RootBlock, parent: RootBlock, rules: ChainRules, genesis: Genesis
-) -> str:
-    """Why the members haven't approved a block's upcoming changes; "" if they have, or needn't."""
+) -> str | None:
+    """Return why the members haven't approved the upcoming changes of `block`, or None if they have, or needn't."""
     if not rules.members:
-        if any(it.approval or it.signatures or it.expires is not None for it in block.upcoming):
+        if any(
+            change.approval or change.signatures or change.expires is not None
+            for change in block.upcoming
+        ):
             return "a chain without members records an approval"
-        return inheritance_fault(block.number, rules, block.upcoming)
+        return inheritance_fault(block.number, rules, block.upcoming) or None
     due = () if is_appointed(block) else still_upcoming(parent)
     try:
         if (wanted := approved_in(block.upcoming)) is not None:
@@ -198,7 +202,7 @@ def _approval_fault(
         return f"the members haven't approved the change of rules that the block records: {error}"
     if block.upcoming != due:
         return "the block changes the rules without the members' approval"
-    return ""
+    return None
 
 
 def _check_upcoming(block: RootBlock, rules: ChainRules, report: ReportFinding) -> None:
@@ -231,14 +235,14 @@ def _check_money(
     block: RootBlock, parent: RootBlock, genesis: Genesis, report: ReportFinding
 ) -> None:
     most = RESERVE if block.rules and block.rules.reserve_refills else 0
-    if not genesis.development and sum(each.minted for each in block.summaries) > most:
+    if not genesis.development and sum(summary.minted for summary in block.summaries) > most:
         report("money was minted, as only a development chain or a refill of the reserve may")
     for change in block.upcoming:
         if fault := refills_fault(
             genesis.supply, change.reserve_refills, block.revision, block.number
         ):
             report(fault)
-    supply = parent.supply + sum(each.minted - each.burned for each in block.summaries)
+    supply = parent.supply + sum(summary.minted - summary.burned for summary in block.summaries)
     if block.supply != supply:
         report(f"the supply is {block.supply}, but {supply} is left after what was burned")
     if fees_credited(block, parent) < 0:
@@ -246,13 +250,13 @@ def _check_money(
 
 
 def is_successor(block: RootBlock, parent: RootBlock) -> bool:
-    """Whether the shard counts allow `block` after `parent`: the same number, or twice as many."""
+    """Return whether the shard counts allow `block` after `parent`: the same number, or twice as many."""
     count = parent.shard_count
     is_count = block.shard_count in (count, 2 * count)
     return is_count and all(shard_id < count for shard_id in block.participants)
 
 
 def fees_credited(block: RootBlock, parent: RootBlock) -> Wei:
-    """What the coinbase must have been credited in the epoch."""
-    tips = sum(each.tips for each in block.summaries)
+    """Return what the coinbase must have been credited in the epoch."""
+    tips = sum(summary.tips for summary in block.summaries)
     return Wei(parent.fees_pending + tips - block.fees_pending)

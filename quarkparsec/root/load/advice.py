@@ -65,33 +65,34 @@ def report_load(
     *,
     spreads: bool = False,
 ) -> LoadReport:
-    """The busiest contracts of the last minute, and what limits them.
+    """Return the busiest contracts of the last minute, and what limits them.
 
     `away`: the shards that are down. `spreads`: whether the chain may spread an existing contract.
     """
     whole, busy = minute.whole(now_ms), minute.busiest(now_ms)
     whole.trim(ROWS_MAX, SLOTS_MAX * ROWS_MAX)
     if silent := [*map(topology.holder, away), *minute.cores.silent(topology)]:
-        reason = f"{silent[0]} is starting, is away or has stalled"
+        reason = f"{silent[0]} is starting, is unreachable or has stalled"
         return LoadReport(Limit.UNKNOWN, unknown(reason), whole.rows())
     if not whole.calls and not whole.payments:
         return LoadReport(Limit.NOTHING, f"{_WONT}: no transaction ran in the last minute.")
     limit, advice = _Analysis(busy, topology, spreads=spreads).verdict()
     if limit is Limit.GAS:
         advice += _how_to_get_gas(rules)
-    unused = [each.name for each in topology.slaves if each.name not in topology.holders]
+    unused = [slave.name for slave in topology.slaves if slave.name not in topology.holders]
     if unused and limit in (Limit.SLAVES, Limit.LENDER):
         limit, advice = Limit.PLACEMENT, f"{_WONT} yet: {unused[0]} leads no shard"
     return LoadReport(limit, f"{advice}.", whole.rows(), whole.payments, busy.span_ms)
 
 
 def unknown(reason: str) -> str:
-    """The advice of a node that has no measurements."""
+    """Return the advice of a node that has no measurements."""
     return f"This node can't say whether more slaves would help: {reason}."
 
 
 def _how_to_get_gas(rules: ChainRules) -> str:
-    """The end of a sentence about full blocks: the command that doubles the gas limit, as far as the fork allows."""
+    """Return the end of a sentence about full blocks: the command that doubles the gas limit, as far as the fork
+    allows."""
     raised = min(2 * rules.gas_limit, FEATURES[rules.fork].block_gas_max)
     if raised > rules.gas_limit:
         return f"; raise the gas limit with `quarkparsec change-rules --gas-limit {raised}`"
@@ -118,11 +119,11 @@ class _Analysis:
         """Whether one more slave would have a core."""
 
     def verdict(self) -> _Verdict:
-        """The limit, and a sentence without its full stop."""
+        """Return the limit, and a sentence without its full stop."""
         share = self._share(max(self._peak_us, *self._home_us.values()))
         if share >= (BORROWING_SHARE if self._is_pressed else BUSY_SHARE):
             return self._undivided() or self._lender() or self._divisible()
-        if reason := self._full_blocks():
+        if reason := self._describe_full_blocks():
             return Limit.GAS, f"{_WONT}, but more gas would: there is time to spare, and {reason}"
         if self._busy.payments <= self._busy.calls:
             percent = max(1, round(100 * self._share(self._peak_us)))
@@ -131,16 +132,16 @@ class _Analysis:
             return Limit.NOTHING, f"{_WONT}: the load is mostly payments, and there is time for it"
         return self._more("the load is mostly payments, and those of different senders divide")
 
-    def _full_blocks(self) -> str:
-        """Which blocks are full, if any. One full block is no limit: the next one takes the rest."""
+    def _describe_full_blocks(self) -> str | None:
+        """Return which blocks are full, if any. One full block is no limit: the next one takes the rest."""
         fills, full = self._busy.fills, FULL_SHARE * max(2, self._busy.epochs)
         if max(fills.values(), default=0) >= full:
             return f"the blocks of shard {max(fills, key=fills.__getitem__)} are full"
         # Payments aren't timed, so only the cores say whether there is time for more.
-        return "the blocks are full" if self._busy.fill >= full and not self._is_pressed else ""
+        return "the blocks are full" if self._busy.fill >= full and not self._is_pressed else None
 
     def _undivided(self) -> _Verdict | None:
-        """The verdict on calls that wouldn't fill twice as many slaves, wherever their state is."""
+        """Return the verdict on calls that wouldn't fill twice as many slaves, wherever their state is."""
         found = find_bottleneck(self._busy, 2 * self._slave_count)
         if found is None or found.limit is Limit.LENDER:
             return None
@@ -157,7 +158,7 @@ class _Analysis:
         lent_us = self._by_slave(self._busy.lent_us)[slave]
         if not self._is_uneven(home_us) or lent_us < LENT_SHARE * home_us:
             return None
-        name = contract_name(max(contracts, key=lambda it: contracts[it].away_us))
+        name = contract_name(max(contracts, key=lambda contract: contracts[contract].away_us))
         reason = (
             f"the calls of {name} run in other shards, but {slave} lends and seals all their state"
         )
@@ -188,14 +189,14 @@ class _Analysis:
         return self._more("the calls are spread evenly, and keep all slaves busy")
 
     def _more(self, reason: str) -> _Verdict:
-        """The verdict on a load that divides."""
+        """Return the verdict on a load that divides."""
         if not self._has_core:
             lack = "the slaves' hosts have no core to spare"
             return Limit.CORES, f"More slaves would help only with more cores: {lack}"
         return Limit.SLAVES, f"More slaves{self._needs()} would help: {reason}"
 
     def _needs(self) -> str:
-        """What a further slave lacks."""
+        """Return what a further slave lacks."""
         lacking = ["shards"] * (self._slave_count == self._topology.shard_count)
         lacking += ["cores"] * (not self._has_core)
         return f", with more {' and '.join(lacking)}," if lacking else ""

@@ -1,4 +1,5 @@
-"""Would a load divide among more slaves? Splits, spreading and `qp_getLoad` all ask here."""
+"""Scalability analysis: whether a load would divide among more slaves. Splits, spreading and `qp_getLoad` all use
+it."""
 
 from __future__ import annotations
 
@@ -71,12 +72,12 @@ def _unpredictable(load: Period) -> Bottleneck:
 
 
 def contract_name(contract: bytes) -> str:
-    """A tallied contract in words."""
+    """Return a tallied contract in words."""
     return "many small contracts" if contract == OTHER_CONTRACTS else data(contract)
 
 
 def slot_name(key: bytes, holder: bytes) -> str:
-    """A shared slot in words."""
+    """Return a shared slot in words."""
     account, slot = data(key[:RECIPIENT_BYTES]), Slot(key[RECIPIENT_BYTES:])
     if not slot:
         return f"the balance of {account}"

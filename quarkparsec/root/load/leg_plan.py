@@ -1,8 +1,9 @@
-"""Plans the legs of an epoch from its census alone: which shards execute, in which order, and whose calls.
+"""Plans the legs of an epoch from the shards' counts of pending calls (`Census`): which shards execute, in which
+order, and whose calls.
 
 1. *Choose* as many legs as the calls are worth, where most of them or their contracts are.
 2. *Place* each group in one leg: at home, unless that has its share already.
-3. *Admit* gas by descending tips, as far as there is room.
+3. *Admit* gas by descending tips, as far as there is capacity.
 4. *Deal* the calls without a group. They stay in their shard, and only a surplus moves.
 """
 
@@ -35,20 +36,22 @@ def plan_legs(
     rotation: int,
     calls_min: int = SUMMED_CALLS_MIN,
 ) -> dict[ShardId, LegPlan]:
-    """The plan for each shard that takes part from the start; empty if all calls take tickets."""
+    """Return the plan for each shard that takes part from the start, or empty if all calls take tickets."""
     calls = sum(shard.calls for shard in census.values())
     if not calls or calls < calls_min:
         return {}
     # A leg exchanges messages with every participant, and each costs about as much as a call.
-    rooms = _choose(census, participants, present, calls // max(2 * calls_min, len(participants)))
-    places = _place(census, rooms)
-    grouped, admitted = _admit(census, rooms, places)
-    free = _deal(admitted, rooms, sum(grouped.values(), _Gas()))
+    capacities = _choose(
+        census, participants, present, calls // max(2 * calls_min, len(participants))
+    )
+    places = _place(census, capacities)
+    grouped, admitted = _admit(census, capacities, places)
+    free = _deal(admitted, capacities, sum(grouped.values(), _Gas()))
     sources = {
         leg: [source for source in census if grouped[source][leg] or free[source][leg]]
-        for leg in rooms
+        for leg in capacities
     }
-    legs = _rotated([leg for leg in rooms if sources[leg]], rotation)
+    legs = _rotated([leg for leg in capacities if sources[leg]], rotation)
     legs.sort(key=lambda leg: leg == places.get(SEVERAL_GROUPS))
     owners = tuple(sorted({*participants, *legs})) if legs else ()
     others = sum(shard.ticket_senders for shard in census.values())
@@ -82,7 +85,8 @@ def _choose(
     present: Sequence[ShardId],
     count: int,
 ) -> _Gas:
-    """The legs with their rooms. A dormant shard is only woken if the others would be more than half full."""
+    """Choose the legs, and return the gas capacity of each. A dormant shard is only woken if the others would be
+    more than half full."""
     nearby, reserved, total = _Gas(), _Gas(), 0
     for source, shard in census.items():
         reserved.update(shard.reserved)
@@ -90,26 +94,26 @@ def _choose(
             total += gas
             nearby[shard.homes[group]] += gas
             nearby[source] += gas // 2 * (group == NO_GROUP)
-    usual, rooms = max(shard.room for shard in census.values()), _Gas()
+    usual, capacities = max(shard.room for shard in census.values()), _Gas()
     for shard_id in sorted(present, key=lambda shard: (-nearby[shard], shard not in participants)):
-        is_worthwhile = len(rooms) < count and (nearby[shard_id] or shard_id in participants)
-        if not is_worthwhile and rooms.total() >= 2 * total:
+        is_worthwhile = len(capacities) < count and (nearby[shard_id] or shard_id in participants)
+        if not is_worthwhile and capacities.total() >= 2 * total:
             break
         room = census[shard_id].room if shard_id in census else usual
-        rooms[shard_id] = max(room // 2, room - reserved[shard_id])
-    return rooms
+        capacities[shard_id] = max(room // 2, room - reserved[shard_id])
+    return capacities
 
 
-def _place(census: Mapping[ShardId, Census], rooms: _Gas) -> dict[int, ShardId]:
-    """The leg of each group. The largest groups choose first."""
+def _place(census: Mapping[ShardId, Census], capacities: _Gas) -> dict[int, ShardId]:
+    """Return the leg of each group. The largest groups choose first."""
     gases, homes = Counter[int](), dict[int, ShardId]()
     for shard in census.values():
         homes |= shard.homes
         for _, group, gas in shard.demands:
             gases[group] += gas
-    even = EVEN_RATIO * gases.total() / len(rooms)
+    even = EVEN_RATIO * gases.total() / len(capacities)
     del gases[NO_GROUP]
-    places, loads = dict[int, ShardId](), dict.fromkeys(+rooms or rooms, 0)
+    places, loads = dict[int, ShardId](), dict.fromkeys(+capacities or capacities, 0)
     for group, gas in gases.most_common():
         if (home := homes[group]) in loads and (not loads[home] or loads[home] + gas <= even):
             places[group] = home
@@ -122,15 +126,15 @@ def _place(census: Mapping[ShardId, Census], rooms: _Gas) -> dict[int, ShardId]:
 
 
 def _admit(
-    census: Mapping[ShardId, Census], rooms: _Gas, places: Mapping[int, ShardId]
+    census: Mapping[ShardId, Census], capacities: _Gas, places: Mapping[int, ShardId]
 ) -> tuple[Mapping[ShardId, _Gas], _Gas]:
-    """For each source, the gas of its groups that each leg takes, and that of its other calls."""
+    """Return, for each source, the gas of its groups that each leg takes, and that of its other calls."""
     by_tip = defaultdict[int, defaultdict[ShardId | None, _Gas]](lambda: defaultdict(_Gas))
     for source, shard in census.items():
         for tip_class, group, gas in shard.demands:
             by_tip[tip_class][places.get(group)][source] += gas
     grouped, free = defaultdict[ShardId, _Gas](_Gas), _Gas()
-    left, all_left = rooms.copy(), rooms.total()
+    left, all_left = capacities.copy(), capacities.total()
     for _, by_leg in sorted(by_tip.items(), reverse=True):
         fitting = {
             leg: max(0, min(wanted.total(), all_left if leg is None else left[leg]))
@@ -149,16 +153,16 @@ def _admit(
     return grouped, free
 
 
-def _deal(admitted: _Gas, rooms: _Gas, loads: _Gas) -> Mapping[ShardId, _Gas]:
-    """For each source, the gas of its calls without a group that each leg takes."""
-    even = ceil(EVEN_RATIO * (admitted.total() + loads.total()) / len(rooms))
+def _deal(admitted: _Gas, capacities: _Gas, loads: _Gas) -> Mapping[ShardId, _Gas]:
+    """Return, for each source, the gas of its calls without a group that each leg takes."""
+    even = ceil(EVEN_RATIO * (admitted.total() + loads.total()) / len(capacities))
     dealt, left = defaultdict[ShardId, _Gas](_Gas), admitted.copy()
-    own = [(source, source) for source in admitted if source in rooms]
-    for level in max([even, *loads.values()]), rooms.total():
-        for source, leg in [*own, *[(source, leg) for source in +left for leg in rooms]]:
+    own = [(source, source) for source in admitted if source in capacities]
+    for level in max([even, *loads.values()]), capacities.total():
+        for source, leg in [*own, *[(source, leg) for source in +left for leg in capacities]]:
             if (
                 left[source]
-                and (gas := min(left[source], min(level, rooms[leg]) - loads[leg])) > 0
+                and (gas := min(left[source], min(level, capacities[leg]) - loads[leg])) > 0
             ):
                 dealt[source][leg] += gas
                 left[source] -= gas

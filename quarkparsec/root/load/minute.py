@@ -1,4 +1,5 @@
-"""The last minute: a sliding window of the shards' tallies, in one bucket of bounded size for each second."""
+"""Load statistics: a sliding one-minute window of the shards' call counts, with one bounded bucket for each
+second, and the slaves' use of cores."""
 
 from __future__ import annotations
 
@@ -98,7 +99,7 @@ class Period:
 
     @property
     def calls(self) -> int:
-        return sum(each.calls for each in self.contracts.values())
+        return sum(sums.calls for sums in self.contracts.values())
 
     @property
     def payments(self) -> int:
@@ -110,7 +111,8 @@ class Period:
         return self.ran_us.total()
 
     def hottest_slot(self) -> tuple[bytes, int]:
-        """The slot whose calls took most time one after another, whichever contract they entered, and that time."""
+        """Return the slot whose calls took most time one after another, whichever contract they entered, and that
+        time."""
         return self.serial_us.most_common(1)[0] if self.serial_us.total() else (b"", 0)
 
     def count(self, shard_id: ShardId, tally: Tally) -> None:
@@ -161,32 +163,38 @@ class Period:
             slots_us[contract if contract in self.contracts else OTHER_CONTRACTS, slot] += time_us
         self.slots_us = Counter(dict(slots_us.most_common(slots_max)))
         self.serial_us = Counter(dict(self.serial_us.most_common(slots_max)))
-        self.holders = {it: self.holders[it] for _, it in self.slots_us if it in self.holders}
+        self.holders = {
+            slot: self.holders[slot] for _, slot in self.slots_us if slot in self.holders
+        }
 
     def rows(self) -> tuple[BusyContract, ...]:
-        """Each contract with its hottest slot: the busiest first, and the other contracts last."""
+        """Return each contract with its hottest slot: the busiest first, and the other contracts last."""
         hottest: dict[bytes, BusySlot] = {}
         for (contract, slot), time_us in self.slots_us.most_common():
             hottest.setdefault(contract, BusySlot(slot, self.holders.get(slot, b""), time_us))
         rows = []
         for contract in [*self._named(), *self.contracts.keys() & {OTHER_CONTRACTS}]:
             sums, hot = self.contracts[contract], hottest.get(contract)
-            shards = [ShardId(it) for it in sorted(self.ran_us) if sums.shards >> it & 1]
+            shards = [
+                ShardId(shard_id)
+                for shard_id in sorted(self.ran_us)
+                if sums.shards >> shard_id & 1
+            ]
             rows.append(BusyContract(contract, sums.calls, sums.time_us, tuple(shards), hot))
         return tuple(rows)
 
     def _named(self) -> list[bytes]:
         named = self.contracts.keys() - {OTHER_CONTRACTS}
-        return sorted(named, key=lambda it: (-self.contracts[it].time_us, it))
+        return sorted(named, key=lambda contract: (-self.contracts[contract].time_us, contract))
 
 
 class LastMinute:
-    """What one master has heard in the last minute."""
+    """The load that the shards have reported to this master in the last minute."""
 
     def __init__(self, min_epoch_ms: int) -> None:
         self.cores: Final = Cores()
         self._pause_ms: Final = max(BUCKET_MS, min_epoch_ms)
-        self._heard_ms: int | None = None
+        self._last_epoch_ms: int | None = None
         self._gas_limit = 0
         self._buckets: Final = deque[tuple[int, Period]](maxlen=WINDOW_MS // BUCKET_MS)
         """Each with the time of its first epoch."""
@@ -196,20 +204,20 @@ class LastMinute:
         if not self._buckets or now_ms >= self._buckets[-1][0] + BUCKET_MS:
             self._buckets.append((now_ms, Period()))
         bucket, longest_us = self._buckets[-1][1], 0
-        for shard_id, some in tallies.items():
+        for shard_id, shard_tallies in tallies.items():
             before_us = bucket.ran_us[shard_id]
-            for tally in some:
+            for tally in shard_tallies:
                 bucket.count(shard_id, tally)
             longest_us = max(longest_us, bucket.ran_us[shard_id] - before_us)
-        # An epoch has had the time since the last one, unless the chain has rested meanwhile.
+        # An epoch has had the time since the last one, unless the chain was idle meanwhile.
         span_ms = max(self._pause_ms, _EPOCH_PER_RUNS * longest_us // 1_000)
-        if self._heard_ms is not None:
-            span_ms = min(span_ms, now_ms - self._heard_ms)
+        if self._last_epoch_ms is not None:
+            span_ms = min(span_ms, now_ms - self._last_epoch_ms)
         bucket.span_ms += span_ms
         bucket.epochs += 1
         bucket.cores = [self.cores.sample]
         bucket.trim(CONTRACTS_MAX, SLOTS_MAX)
-        self._heard_ms = now_ms
+        self._last_epoch_ms = now_ms
 
     def add_storage(self, shard_id: ShardId, tally: StorageTally) -> None:
         """Count what a shard has changed in the epoch that was added last."""
@@ -220,7 +228,8 @@ class LastMinute:
         )
 
     def committed(self, transactions: int, fill: float = 0) -> None:
-        """The last epoch has become a block with so many calls and payments, which use this share of its gas."""
+        """Record that the last epoch's block has `transactions` calls and payments, which use the share `fill` of
+        its gas."""
         if self._buckets:
             self._buckets[-1][1].transactions += transactions
             self._buckets[-1][1].fill += fill
@@ -235,25 +244,25 @@ class LastMinute:
         self._gas_limit = gas_limit
 
     def whole(self, now_ms: int) -> Period:
-        """The sums of the minute."""
+        """Return the sums of the minute."""
         return _summed(self._recent(now_ms))
 
     def latest(self) -> Period:
-        """The sums of the last second with an epoch, which may have just begun, and of the two before it."""
+        """Return the sums of the last second with an epoch, which may have just begun, and of the two before it."""
         return _summed([period for _, period in self._buckets][-3:])
 
     def busiest(self, now_ms: int) -> Period:
-        """The sums of the minute's peak, and of all seconds that had at least half as much to do."""
+        """Return the sums of the minute's peak, and of all seconds that had at least half as much to do."""
         ranked = sorted(self._recent(now_ms), key=_intensity, reverse=True)
         busy = Period()
         while ranked and busy.span_ms < BURST_MS_MIN:
             busy.add(ranked.pop(0))
         busy.span_ms = max(busy.span_ms, BURST_MS_MIN)
         least = _intensity(busy) / 2
-        return _summed([busy, *(each for each in ranked if _intensity(each) >= least)])
+        return _summed([busy, *(period for period in ranked if _intensity(period) >= least)])
 
     def _recent(self, now_ms: int) -> list[Period]:
-        return [each for began_ms, each in self._buckets if began_ms > now_ms - WINDOW_MS]
+        return [period for began_ms, period in self._buckets if began_ms > now_ms - WINDOW_MS]
 
 
 def _intensity(period: Period) -> float:
@@ -262,12 +271,9 @@ def _intensity(period: Period) -> float:
 
 def _summed(periods: Iterable[Period]) -> Period:
     total = Period()
-    for each in periods:
-        total.add(each)
+    for period in periods:
+        total.add(period)
     return total
-
-
-# How many cores the slaves can have: those that they use, and the idle ones of their hosts.
 
 
 class CoreSample(NamedTuple):
@@ -281,32 +287,33 @@ class CoreSample(NamedTuple):
 
 
 class Cores:
-    """What the slaves have last reported. One that reports nothing counts as without a core."""
+    """The cores available to the slaves, by their last reports: those that they use, and the idle ones of their
+    hosts. A slave that hasn't reported counts as having none."""
 
     def __init__(self) -> None:
         self._uses: Final[dict[str, CoreUse]] = {}
         self.sample = CoreSample()
 
     def hear(self, slave: str, use: CoreUse, topology: Topology) -> None:
-        """A slave has reported."""
+        """Record that a slave has reported."""
         self._uses[slave] = use
-        for name in self._uses.keys() - {each.name for each in topology.slaves}:
+        for name in self._uses.keys() - {slave.name for slave in topology.slaves}:
             del self._uses[name]
-        used, total = [each.own for each in self._uses.values()], self.total(topology)
+        used, total = [reported.own for reported in self._uses.values()], self.total(topology)
         self.sample = CoreSample(max(used, default=0), total - sum(used), total)
 
     def used_by(self, slave: str) -> float:
-        """How much of a core a slave uses that has reported."""
+        """Return how much of a core a slave uses that has reported."""
         return self._uses[slave].own
 
     def silent(self, topology: Topology) -> list[str]:
-        """The slaves that lead shards, but haven't reported."""
+        """Return the slaves that lead shards, but haven't reported."""
         return sorted(set(topology.holders) - self._uses.keys())
 
     def total(self, topology: Topology) -> float:
-        """The cores that the slaves, and further ones on their hosts, could have."""
+        """Return the cores that the slaves, and further ones on their hosts, could have."""
         return sum(map(self._on_host, topology.hosts()))
 
     def _on_host(self, slaves: tuple[str, ...]) -> float:
-        uses = [self._uses[each] for each in slaves if each in self._uses]
-        return sum(each.own for each in uses) + min((each.idle for each in uses), default=0)
+        uses = [self._uses[slave] for slave in slaves if slave in self._uses]
+        return sum(use.own for use in uses) + min((use.idle for use in uses), default=0)

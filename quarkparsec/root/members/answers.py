@@ -24,30 +24,35 @@ def certification(
     *,
     has_news: bool = True,
 ) -> Certification | None:
-    """How far the members have certified the chain; None if it has none. Call this a few times a second.
+    """Return how far the members have certified the chain, or None if it has no members. Call this a few times a
+    second.
 
-    `has_news`: whether this cluster would hear of the others' signatures.
+    `has_news`: whether the other members' signatures can reach this cluster. If not, no member is reported as
+    missing.
     """
     certificates = certifier.certificates
     if not certificates.has_members:
         return None
     quorum, last_kept = certifier.quorum, certificates.last_kept
     members = certifier.progress(now_ms, accused)
-    missing = (Recipient(each.address) for each in members if each.is_missing)
+    missing = (Recipient(member.address) for member in members if member.is_missing)
     own = *filter(quorum.member, attester.keys), *filter(attester.has_begun, missing)
     trouble = next(filter(None, map(attester.obstacle, own)), "")
     return Certification(
         certificates.certified,
         quorum.threshold,
-        tuple([it if has_news else replace(it, is_missing=None) for it in members]),
+        tuple([member if has_news else replace(member, is_missing=None) for member in members]),
         trouble and trouble + _unsigned_boundary(certifier),
-        tuple([each.encode() for each in certifier.shown_after(certificates.certified)]),
+        tuple(
+            [attestation.encode() for attestation in certifier.shown_after(certificates.certified)]
+        ),
         last_kept,
     )
 
 
 def _unsigned_boundary(certifier: Certifier) -> str:
-    """Advice for a key that can't sign, if a boundary from before the last appointment waits for it; else ""."""
+    """Return advice for a key that can't sign, if a boundary from before the last appointment waits for it; else
+    ""."""
     authority, boundary = certifier.certificates.authority, certifier.certificates.next_boundary
     statement = certifier.statement(boundary) if boundary else None
     if statement is None or statement.number >= authority.tenure.appointment.block:
@@ -59,7 +64,8 @@ def _unsigned_boundary(certifier: Certifier) -> str:
 
 
 def quorum_changes(certificates: Certificates, chain: RootStore, skipped: int) -> QuorumChanges:
-    """Some of the changes from the first members to the present ones, after so many. Raises Corrupt."""
+    """Return a page of the changes from the first members to the current ones, omitting the first `skipped`.
+    Raises Corrupt."""
     changes = certificates.authority.changes[1 if certificates.authority.introduction else 0 :]
     found = []
     for number, _, is_boundary, _ in islice(changes, skipped, skipped + SUCCESSIONS_AT_ONCE):

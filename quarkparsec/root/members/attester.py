@@ -1,11 +1,11 @@
-"""Decides which blocks the keys of this cluster's own members sign. A key never signs two histories.
+"""Slashing protection: decides which blocks this cluster's member keys sign, so that none signs two histories.
 
 A member signs only committed blocks, which its shards have executed. Before it does, it stores the highest of them
 with the root chain, so a crash or a failover can't forget it. It signs only while its chain has that block: after a
 rewind, it can't sign another history.
 
 That row is in no backup, and a new database lacks it, too. Such a cluster can't know what the key has signed. So a
-key signs nothing until the operator has let it begin, and nothing while it is shown its own signature of a block that
+key signs nothing until the operator has enabled it, and nothing while it knows its own signature of a block that
 this chain lacks. In a copy of the database's files, the row may be old, so its keys wait for the operator, too.
 
 Not every copy can be noticed. So after each start, a follower first *recalls* its keys' last signatures from
@@ -42,7 +42,7 @@ GRACE_S: Final = 300
 
 
 class MaySign(NamedTuple):
-    """Keys may sign statements, because the master has stored that they do."""
+    """These keys may sign these statements, because the record that they do is durable."""
 
     statements: tuple[tuple[Recipient, Statement], ...]
 
@@ -56,49 +56,55 @@ class Attester:
         self.expiries: Final = Expiries(reader, certifier)
         self.inherited: Final = InheritedChanges(reader, certifier.certificates)
         self._first_state: int = RootStore(reader).oldest()
+        """The oldest kept block at startup, whose state came from elsewhere; 0 once the operator has accepted it."""
         self._certifier: Final = certifier
         self._effects: Final = effects
         with malformed_as(Corrupt, "the last blocks that the members have signed"):
             self._signed: Final = msgspec.msgpack.decode(
                 reader.get(ATTESTED_ROW) or b"\x80", type=dict[Recipient, Statement | None]
             )
-            """For each key that has begun, the highest block that it may have signed."""
+            """For each enabled key, the highest block that it may have signed. That is durable before the key
+            signs."""
             held = msgspec.msgpack.decode(
                 reader.get(HELD_KEYS_ROW) or b"\x92\0\x90", type=tuple[int, list[Recipient]]
             )
         self._held_term, self._held = held
-        """The last term in which a master has held the keys of a copy, and those that haven't begun again."""
+        """The last term in which a master has held the keys of a copy, and those that aren't enabled again yet."""
         self._has_answered: dict[str, bool | None] = {}
-        """By source, whether it has said what it has seen. None until its first request has ended."""
+        """By source, whether it has returned the attestations that it knows. None until its first request has
+        ended."""
         self._recalled: Final[dict[str, list[tuple[Recipient, Statement]]]] = {}
+        """By source, the statements that it reports this cluster's keys to have signed."""
         self._writing: Final[dict[int, MaySign]] = {}
+        """By write token, what to announce once that write is durable."""
 
     def has_begun(self, address: Recipient) -> bool:
-        """Whether this cluster has ever been let sign with a key."""
+        """Return whether the operator has ever enabled the key `address` in this database."""
         return address in self._signed
 
     def last_signed(self) -> dict[Recipient, Statement]:
-        """For each key that has signed here, the highest block."""
+        """Return, for each key that has signed here, the highest block."""
         return {address: last for address, last in self._signed.items() if last is not None}
 
     def obstacle(self, address: Recipient) -> str:
-        """Why a key doesn't sign the head; "" if it may."""
+        """Return why the key `address` may not sign the head, or "" if it may."""
         return self._obstacle_to_all(address) or self.inherited.obstacle(self._highest(address))
 
     def _obstacle_to_all(self, address: Recipient) -> str:
-        """Why a key signs no block at all, not even those before an inherited change."""
+        """Return why a key signs no block at all, not even those before an inherited change."""
         signed = self._highest(address)
         return (
-            self._obstacle_of_key(address)
-            or self._obstacle_of_state(signed)
+            self._key_refusal(address)
+            or self._state_refusal(signed)
             or self.expiries.obstacle(signed)
         )
 
     def _highest(self, address: Recipient) -> int:
         return last.number if (last := self._signed.get(address)) else 0
 
-    def _obstacle_of_state(self, signed: int) -> str:
-        """Only certified blocks are pruned, so a chain that begins later has its state from somebody's backup."""
+    def _state_refusal(self, signed: int) -> str:
+        """Return why a key that has signed up to block `signed` can't trust the initial state, or "". Only
+        certified blocks are pruned, so a chain that starts later has its state from somebody's backup."""
         stored = self._certifier.certificates
         if (
             not stored.has_members
@@ -107,19 +113,18 @@ class Attester:
         ):
             return ""
         return (
-            "no certificate vouches for the state with which this cluster has begun, so its backup may be forged. "
+            "no certificate covers this cluster's initial state, so its backup may be forged. "
             f"Follow a cluster that has one; or, if you trust the backup's maker, run {accepting(self._first_state)}"
         )
 
-    def _obstacle_of_key(self, address: Recipient) -> str:
+    def _key_refusal(self, address: Recipient) -> str:
+        """Return why the key `address` is missing, not enabled or in conflict with this chain, or ""."""
         if address not in self.keys:
-            return (
-                f"the key of {data(address)} is gone; `quarkparsec add-key member` brings it back"
-            )
+            return f"the key of {data(address)} is missing; restore it with `quarkparsec add-key member`"
         if address in self._held:
             return self._conflict(address) or (
                 f"{data(address)} signs nothing, because this data directory is a copy, and the key may have signed "
-                "more since that was made; `quarkparsec add-key member` lets it begin"
+                "more since that was made; `quarkparsec add-key member` enables it"
             )
         signed = self._signed.get(address)
         is_known = address in self._signed and (signed is None or self._certifier.has(signed))
@@ -127,11 +132,12 @@ class Attester:
             return conflict
         return (
             f"{data(address)} signs nothing, because this database doesn't know what it has signed before; "
-            "`quarkparsec add-key member` lets it begin"
+            "`quarkparsec add-key member` enables it"
         )
 
     def begin(self, address: Recipient, accepted: int = 0, held: RootBlock | None = None) -> None:
-        """Let a key sign: its operator says that this chain has all that it has signed. Raises Rejected.
+        """Enable the key `address`. The operator thereby confirms that this chain has every block that it has
+        signed. Raises Rejected.
 
         `accepted`: a block at which the members wait for the operator. It may be `held` before its import.
         """
@@ -146,39 +152,41 @@ class Attester:
         if address in self._held:
             self._held.remove(address)
             self._store_held()
-        if self._obstacle_of_key(address):  # it is new here, or its last block is pruned
+        if self._key_refusal(address):  # it is new here, or its last block is pruned
             self._signed[address] = None
         self._store()
 
     def _accept(self, number: int, held: RootBlock | None) -> None:
-        if is_first := number == self._first_state and bool(self._obstacle_of_state(0)):
+        if is_first := number == self._first_state and bool(self._state_refusal(0)):
             self._first_state = 0
         found = is_first, self.expiries.accept(number), self.inherited.accept(number, held)
         if not any(found) and number > self._certifier.certificates.certified:
             raise Rejected(f"this member doesn't wait at block {number}; see `quarkparsec status`")
 
     def hold_keys_of_copy(self, copied_term: int, term: int) -> None:
-        """This master's files were copied in `copied_term`. Let all keys wait for `begin`, unless a master has
-        done so since. `term` is the present one."""
+        """Disable all keys until `begin`, because this master's files were copied in `copied_term`. Do nothing if
+        a master has done so since. `term` is the current term."""
         if self._held_term <= copied_term:
             self._held_term, self._held = term, list(self._signed)
             self._store_held()
 
     def await_sources(self, urls: Iterable[str]) -> None:
-        """Sign no new block until each of these sources has been asked, and one has answered."""
+        """Sign no new block until each source in `urls` has been queried, and at least one has answered."""
         self._has_answered = {url: self._has_answered.get(url) for url in urls}
 
     def wants_to_recall(self, url: str) -> bool:
-        """Whether a source is still to be asked for the keys' last signatures."""
+        """Return whether a source is still to be asked for the keys' last signatures."""
         return not self._has_answered.get(url, True)
 
     def recall(self, url: str, shown: Iterable[tuple[Attestation, Recipient]] | None) -> None:
-        """A source has shown the last attestations that it knows; None if it has failed."""
+        """Record `shown`, the last attestations that the source `url` knows; None if the request has failed."""
         self._has_answered[url] = shown is not None
-        self._recalled[url] = [(by, it.statement) for it, by in shown or () if by in self.keys]
+        self._recalled[url] = [
+            (by, attestation.statement) for attestation, by in shown or () if by in self.keys
+        ]
 
     def wanted(self, *, produces: bool) -> list[tuple[Recipient, Statement]]:
-        """What the keys should sign now."""
+        """Return what the keys should sign now."""
         certifier = self._certifier
         ready, limit = self._ready()
         last = min(limit, self._last_to_sign(ready, produces=produces)) if ready else 0
@@ -201,7 +209,7 @@ class Attester:
         self._writing[self._store()] = MaySign(tuple(statements))
 
     def written(self, token: int) -> None:
-        """A write batch is durable."""
+        """Record that a write batch is durable."""
         if token in self._writing:
             self._effects.announce(self._writing.pop(token))
 
@@ -211,43 +219,56 @@ class Attester:
         return not answers or (any(answers) and None not in answers)
 
     def _is_covered(self, address: Recipient, statement: Statement) -> bool:
-        """Whether a key has vouched for this block already, so that signing it says nothing new."""
+        """Return whether the key `address` has already signed the block of `statement` or a descendant."""
         signed = self._signed.get(address)
         return signed is not None and statement.number <= signed.number
 
     def _ready(self) -> tuple[list[Recipient], int]:
-        """The keys that sign now, and the highest block that they may sign.
+        """Return the keys that sign now, and the highest block that they may sign.
 
         If all wait at an inherited change, they sign the blocks before it, as they would have if they had never been
-        away. That also makes it last that an earlier change was accepted.
+        offline. That also makes the acceptance of an earlier change permanent.
         """
-        able = [each for each in self.keys if not self._obstacle_to_all(each)]
-        ready = [each for each in able if not self.inherited.obstacle(self._highest(each))]
+        able = [address for address in self.keys if not self._obstacle_to_all(address)]
+        ready = [
+            address for address in able if not self.inherited.obstacle(self._highest(address))
+        ]
         if ready or not able:
             return ready, self._certifier.head
         signed = min(map(self._highest, able))
-        return able, min(it.number for it in self.inherited.due() if it.number > signed) - 1
+        return able, min(
+            block.number for block in self.inherited.due() if block.number > signed
+        ) - 1
 
     def _last_to_sign(self, ready: Collection[Recipient], *, produces: bool) -> int:
+        """Return the highest block that the keys in `ready` should sign."""
         certifier = self._certifier
         if certifier.certificates.missed is not None:  # its later blocks may be of another history
             return certifier.certificates.certified
         quorum = certifier.certificates.authority.quorum_of(certifier.due)
-        others = [each.address for each in quorum.members if each.address not in ready]
+        others = [member.address for member in quorum.members if member.address not in ready]
         if not produces or len(quorum.members) - len(others) >= quorum.threshold:
             return certifier.due
-        # A producer's last blocks are lost with it, unless another member has them. So would be its member's key.
-        signed = (each.number for each in map(certifier.last_of, others) if each is not None)
+        # A producer's last blocks are lost with it, unless another member has them. Its member's key would then be
+        # unusable.
+        signed = (
+            statement.number
+            for statement in map(certifier.last_of, others)
+            if statement is not None
+        )
         return min(certifier.due, max(signed, default=0))
 
     def _conflict(self, address: Recipient) -> str:
+        """Return why an earlier signature of the key `address` keeps it from signing on this chain, or ""."""
         certifier = self._certifier
         known = (
             self._signed.get(address),
             *certifier.strays(address),
             *certifier.ahead(address)[-1:],
         )
-        recalled = (it for some in self._recalled.values() for by, it in some if by == address)
+        recalled = (
+            signed for some in self._recalled.values() for by, signed in some if by == address
+        )
         for statement in filter(None, (*known, *recalled)):
             if certifier.contradicts(statement):
                 return (
@@ -268,18 +289,16 @@ class Attester:
         )
 
 
-# Inherited changes: those that a producer of revision 4 has scheduled beyond its first members' block.
-#
-# Nobody has approved them, but such a chain is valid, and may well be honest. So the members decide when one is due.
-# None signs the last block before it, or any later one, until its operator accepts the change, or the others have
-# certified that block.
-#
-# Other members could appoint a producer even while nothing is certified. So if the change sets the members or the
-# threshold, a follower doesn't import that block either, until it is accepted or certified.
-
-
 class InheritedChanges:
-    """The inherited changes of one root chain."""
+    """The rule changes that a producer of revision 4 has scheduled for after the block that introduces members.
+
+    Nobody has approved them, but such a chain is valid, and may well be honest. So the members decide when one is
+    due. None signs the last block before it, or any later one, until its operator accepts the change or the others
+    have certified that block.
+
+    Other members could appoint a producer even while nothing is certified. So if the change sets the members or
+    the threshold, a follower doesn't import that block either, until it is accepted or certified.
+    """
 
     def __init__(self, reader: Reader, certificates: Certificates) -> None:
         self._chain: Final = RootStore(reader)
@@ -287,11 +306,11 @@ class InheritedChanges:
         self._changes: dict[Epoch, RuleChange] | None = None
 
     def obstacle(self, signed: int) -> str:
-        """Why a key that has signed this block signs no later one; "" if it may."""
-        return next((self.objection(each) for each in self.due() if each.number > signed), "")
+        """Return why a key that has signed up to block `signed` may sign no further, or "" if it may."""
+        return next((self.objection(block) for block in self.due() if block.number > signed), "")
 
     def objection(self, block: RootBlock) -> str:
-        """What an operator is told about the last block before an inherited change."""
+        """Return the message for the operator about `block`, the last block before an inherited change."""
         return (
             f"{self.description(block)}. A member that wants the change runs {accepting(block.number)}; if too few "
             f"do, run `quarkparsec pause`, rewind to block {block.number - 1} if there are later ones, and appoint "
@@ -299,58 +318,59 @@ class InheritedChanges:
         )
 
     def description(self, block: RootBlock) -> str:
-        """The inherited change after a block, in words."""
+        """Return the inherited change after a block, in words."""
         return (
             f"block {block.number + 1} changes {' and '.join(self._rules_in(block))} as the producer has scheduled "
             "before the members came, without their approval"
         )
 
     def replaces_members(self, block: RootBlock) -> bool:
-        """Whether an inherited change sets the members or the threshold after this block."""
+        """Return whether an inherited change sets the members or the threshold after `block`."""
         return not {"members", "threshold"}.isdisjoint(self._rules_in(block))
 
     def accept(self, number: int, held: RootBlock | None) -> bool:
-        """The operator agrees to a block, which may be `held` before its import. Returns whether a change was due."""
-        if is_due := any(each and each.number == number for each in (*self.due(), held)):
+        """Record that the operator accepts block `number`, which may be `held` before its import. Return whether a
+        change was due there."""
+        if is_due := any(block and block.number == number for block in (*self.due(), held)):
             self._unaccepted().pop(Epoch(number), None)
         return is_due
 
     def due(self) -> list[RootBlock]:
-        """The last blocks before the changes that the chain has reached, and that are neither certified nor
+        """Return the last blocks before the changes that the chain has reached, and that are neither certified nor
         accepted."""
         certified = self._certificates.certified
-        blocks = (self._chain.block(each) for each in self._unaccepted() if certified < each)
-        return [each for each in blocks if each and self._rules_in(each)]
+        blocks = (self._chain.block(number) for number in self._unaccepted() if certified < number)
+        return [block for block in blocks if block and self._rules_in(block)]
 
     def _rules_in(self, block: RootBlock) -> list[str]:
-        """The rules that an inherited change sets after a block, unless the members have withdrawn it."""
+        """Return the names of the rules that an inherited change sets after `block`; none if the members have
+        withdrawn the change."""
         change = self._unaccepted().get(block.number)
         if change is None or not block.upcoming or block.upcoming[0].block != change.block:
             return []
         return [name for name in change.values if name in block.upcoming[0].values]
 
     def _unaccepted(self) -> dict[Epoch, RuleChange]:
-        """The changes, each by the last block before it."""
+        """Return the changes, each by the last block before it."""
         if self._changes is None and (first := self._certificates.authority.introduction):
             later = self._chain.require(first.number).upcoming[1:]
-            self._changes = {Epoch(each.block - 1): each for each in later}
+            self._changes = {Epoch(change.block - 1): change for change in later}
         return self._changes or {}
 
 
-# Checks the expiry of recorded proposals against a member's own clock.
-#
-# The producer chooses the timestamps, and may keep them in the past. So a valid block can record a proposal long
-# after its expiry. A member doesn't help to certify a block that may be one of those. It can't tell it from an honest
-# block that it was away for, so it goes on once the others have certified the block, or its operator accepts it.
-
-
 def accepting(number: int) -> str:
-    """What an operator runs to accept a block at which its member waits."""
+    """Return what an operator runs to accept a block at which its member waits."""
     return f"`quarkparsec add-key member` again with `--accept {number}`"
 
 
 class Expiries:
-    """The blocks of one leading master's chain that record a proposal with an expiry."""
+    """Checks the expiry of recorded proposals against the member's own clock.
+
+    The producer chooses the timestamps, and may keep them in the past. So a valid block can record a proposal long
+    after its expiry. A member doesn't help to certify a block that may be backdated. It can't tell that from an
+    honest block made while it was offline, so it continues once the others have certified the block or its
+    operator accepts it.
+    """
 
     def __init__(self, reader: Reader, certifier: Certifier) -> None:
         self.clock_s: int | None = None
@@ -358,10 +378,12 @@ class Expiries:
         self._chain: Final = RootStore(reader)
         self._certifier: Final = certifier
         self._searched = 0
+        """The head at the last `_search`."""
         self._expiries: Final[dict[int, int]] = {}
+        """By block number, the expiry time of the proposal that the block records. Accepted blocks are removed."""
 
     def obstacle(self, signed: int) -> str:
-        """Why a key that has signed this block signs no later one; "" if it may."""
+        """Return why a key that has signed up to block `signed` may sign no further, or "" if it may."""
         for number in self._late():
             if number > signed:
                 return (
@@ -372,12 +394,14 @@ class Expiries:
         return ""
 
     def accept(self, number: int) -> bool:
-        """The operator agrees to a block. Returns whether that was late."""
+        """Record that the operator accepts block `number`. Return whether its proposal had expired."""
         if is_late := number in self._late():
             del self._expiries[number]
         return is_late
 
     def _late(self) -> list[int]:
+        """Return the uncertified blocks whose proposals have expired, in order. Until the clock is read, all count
+        as expired."""
         self._search()
         return sorted(
             number
@@ -387,7 +411,8 @@ class Expiries:
         )
 
     def _search(self) -> None:
-        """New rules begin after each block that records a proposal, so only their last blocks are read."""
+        """Add the expiries in new blocks. New rules begin after each block that records a proposal, so only the
+        last block of each set of rules is read."""
         number: int = self._certifier.head
         while number > self._searched and (block := self._chain.block(Epoch(number))):
             if (change := approved_in(block.upcoming)) and change.expires:

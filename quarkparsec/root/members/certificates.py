@@ -1,11 +1,11 @@
 """The certificates that a root chain has stored.
 
-A *boundary* is the last block before other members. Their signatures count only once the former ones have certified
-it. Otherwise each of the two could certify a history of its own. An appointment needs none: the former members have
-signed the block from which it goes on.
+A *boundary* is the last block before a change of members. The new members' signatures count only once the former ones
+have certified it. Otherwise each of the two could certify a history of its own. An appointment needs none: the former
+members have signed the block from which it continues.
 
 A *checkpoint* is a block with a round number. Members sign no later block until it is certified, and its certificate
-is kept. So a certificate is near any old block, also one from a time in which the members were away.
+is kept. So a certificate is near any old block, also one from a time in which the members were offline.
 """
 
 from __future__ import annotations
@@ -38,12 +38,16 @@ class Certificates:
         self.authority = stored_authority(genesis, reader)
         """Who signs the committed blocks."""
         self.last, self.missed = _read(reader, CERTIFIED_ROW) or [None, None]
-        self._boundaries: Final = [each for each in _read(reader, BOUNDARIES_ROW) if each]
+        self._boundaries: Final = [
+            certificate for certificate in _read(reader, BOUNDARIES_ROW) if certificate
+        ]
+        """The certificates of all certified boundaries, in ascending order."""
 
     last: Certificate | None
     """The certificate of the highest block of this chain that has one."""
     missed: Certificate | None
-    """A later certificate, whose block this chain lacks: it is behind, or has another history."""
+    """A certificate whose block this chain lacks, because it is behind or has another history. Invariant: missed
+    is None or missed.number > certified."""
 
     @property
     def has_members(self) -> bool:
@@ -65,36 +69,42 @@ class Certificates:
 
     @property
     def last_prunable(self) -> int | None:
-        """The last block that may be pruned; None for any. Members that are away still need the later ones, and
+        """The last block that may be pruned; None for any. Offline members still need the later ones, and
         snap sync begins with the block before the certified one."""
         return self.certified - 2 if self.has_members else None
 
     @property
     def next_boundary(self) -> Epoch | None:
         """The first boundary without a certificate. No later block can have one."""
-        boundaries = (each.number for each in self.authority.changes if each.is_boundary)
-        return next((each for each in boundaries if each > self.certified), None)
+        boundaries = (change.number for change in self.authority.changes if change.is_boundary)
+        return next((number for number in boundaries if number > self.certified), None)
 
     def from_block(self, first: int) -> Certificate | None:
-        """The first stored certificate that vouches for a block."""
+        """Return the lowest stored certificate of block `first` or a later block, or None."""
         rows = self._reader.scan(CHECKPOINT + first.to_bytes(8, "big"), prefix_stop(CHECKPOINT))
         found = [*(_decode(row) for _, row in islice(rows, 1)), *self._boundaries, self.last]
-        later = (each for each in found if each is not None and each.number >= first)
-        return min(later, key=lambda each: each.number, default=None)
+        later = (
+            certificate
+            for certificate in found
+            if certificate is not None and certificate.number >= first
+        )
+        return min(later, key=lambda certificate: certificate.number, default=None)
 
     @property
     def last_kept(self) -> int:
         """The last block before the certified one whose certificate may be stored."""
         checkpoint = max(0, self.certified - 1) // CHECKPOINT_BLOCKS * CHECKPOINT_BLOCKS
-        boundaries = (each.number for each in self._boundaries if each.number < self.certified)
+        boundaries = (
+            boundary.number for boundary in self._boundaries if boundary.number < self.certified
+        )
         return max((checkpoint, *boundaries))
 
     def of_boundary(self, number: int) -> Certificate | None:
-        """The certificate of a boundary, if it has one."""
-        return next((each for each in self._boundaries if each.number == number), None)
+        """Return the certificate of a boundary, if it has one."""
+        return next((boundary for boundary in self._boundaries if boundary.number == number), None)
 
     def add(self, certificate: Certificate) -> WriteBatch:
-        """Take the certificate of a later block of this chain. Returns what to write."""
+        """Make `certificate`, of a later block of this chain, the last one. Return the rows to write."""
         batch: WriteBatch = {}
         if certificate.number == self.next_boundary:
             self._boundaries.append(certificate)
@@ -106,18 +116,18 @@ class Certificates:
         return batch | self.miss(None if is_reached else self.missed)
 
     def miss(self, certificate: Certificate | None) -> WriteBatch:
-        """Take the certificate of a block that this chain lacks. Returns what to write."""
+        """Set `missed` to `certificate`. Return the rows to write."""
         self.missed = certificate
         return {CERTIFIED_ROW: _encode(self.last, certificate)}
 
 
 def last_certificate(reader: Reader) -> Certificate | None:
-    """The certificate of a root chain's highest block that has one. Raises Corrupt."""
+    """Return the certificate of a root chain's highest block that has one. Raises Corrupt."""
     return next(iter(_read(reader, CERTIFIED_ROW)), None)
 
 
 def restored_certificates(genesis: Genesis, reader: Reader) -> WriteBatch:
-    """The write that drops a backup's certificate of a missed block, unless it holds. A false one would block the
+    """Return the write that drops a backup's `missed` certificate if it is invalid. A forged one would halt the
     chain."""
     stored = Certificates(genesis, reader)
     try:
@@ -129,13 +139,16 @@ def restored_certificates(genesis: Genesis, reader: Reader) -> WriteBatch:
 
 
 def checkpoint_rows(reader: Reader) -> dict[bytes, bytes]:
-    """The rows of the checkpoints' certificates, for another master. Of many, evenly spaced ones."""
+    """Return the rows of the checkpoints' certificates, for another master. Of too many, return an evenly spaced
+    sample."""
     rows = list(reader.scan(CHECKPOINT, prefix_stop(CHECKPOINT)))
     return dict(rows[:: len(rows) // COPIED_CHECKPOINTS_MAX + 1])
 
 
 def _encode(*certificates: Certificate | None) -> bytes:
-    return msgspec.msgpack.encode([each.encode() if each else b"" for each in certificates])
+    return msgspec.msgpack.encode(
+        [certificate.encode() if certificate else b"" for certificate in certificates]
+    )
 
 
 def _read(reader: Reader, key: bytes) -> list[Certificate | None]:
@@ -143,7 +156,7 @@ def _read(reader: Reader, key: bytes) -> list[Certificate | None]:
         found = msgspec.msgpack.decode(reader.get(key) or b"\x90", type=list[bytes])
     except MALFORMED as error:
         raise Corrupt(f"the stored certificates: {error}") from error
-    return [_decode(each) if each else None for each in found]
+    return [_decode(encoded) if encoded else None for encoded in found]
 
 
 def _decode(row: bytes) -> Certificate:

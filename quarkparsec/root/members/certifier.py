@@ -1,9 +1,9 @@
-"""Makes certificates of the members' attestations, and finds members that lag or lie.
+"""Certificate aggregation: combines the members' attestations, and detects members that lag or equivocate.
 
-Every cluster does that by itself, with the attestations that it is shown. Its chain must have each certified block:
+Every cluster does that by itself, with the attestations that it receives. Its chain must have each certified block:
 
 - it imports no blocks that contradict one, and admits no appointment that drops one (`allows`, `is_dropped_by`);
-- if it lacks one, it doesn't produce (`following.role`), and if it has another block there, that is lost.
+- if it lacks one, it doesn't produce (`signers.role`), and if it has another block there, that is orphaned.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ _CACHED_HASHES_MAX: Final = 256
 
 
 class Equivocated(NamedTuple):
-    """A member has signed two histories. This chain has neither block, or that of `later`."""
+    """A member has signed two histories. This chain lacks the block of `stray`, and may have that of `later`."""
 
     member: ChainMember
     stray: Attestation
@@ -54,17 +54,19 @@ class Certifier:
         """The last block that a follower's source claims to have."""
         self._hashes: Final[Cache[int, Hash32]] = Cache(_CACHED_HASHES_MAX)
         self._due: Final[deque[tuple[int, Epoch]]] = deque()
-        """What the members have had to sign lately, and since when."""
+        """Recent values of `due`, each with the time at which it was first seen, oldest first."""
         self._accused: Final[set[Recipient]] = set()
+        """The members for which `Equivocated` has been announced in this term."""
         last = reader.get(CERTIFIED_ROW)
         self._unsynced: WriteBatch = {} if last is None else {CERTIFIED_ROW: last}
+        """The certificate rows that `batch` repeats in the next block's synced write."""
         self.durably_certified: int | None = None
         """The last certified block that every master knows once the last `batch` is durable; None without members."""
 
     # --- this chain
 
     def statement(self, number: int) -> Statement | None:
-        """What members sign about a block of this chain; None if it is pruned or still to come."""
+        """Return the statement that members sign for block `number`, or None if that is pruned or beyond the head."""
         block_hash = self._hashes.get(number)
         if block_hash is None:
             block_hash = self._chain.hash_of(number) if number <= self.head else None
@@ -76,11 +78,11 @@ class Certifier:
         )
 
     def has(self, statement: Statement) -> bool:
-        """Whether a statement is about a block of this chain."""
+        """Return whether a statement is about a block of this chain."""
         return self.statement(statement.number) == statement
 
     def contradicts(self, statement: Statement) -> bool:
-        """Whether this chain has another block in the place of a statement's."""
+        """Return whether this chain's statement at the height of `statement` is a different one."""
         return self.statement(statement.number) not in (None, statement)
 
     @property
@@ -89,7 +91,9 @@ class Certifier:
         certificates = self.certificates
         last = min(self.head, certificates.next_boundary or self.head)
         # The keys that an appointment has replaced may be unable to certify their last checkpoints.
-        appointed = (it.number for it in certificates.authority.changes if not it.is_boundary)
+        appointed = (
+            change.number for change in certificates.authority.changes if not change.is_boundary
+        )
         after = max(self.wanted_after, max(appointed, default=0) - 1)
         return Epoch(min(last, (after // CHECKPOINT_BLOCKS + 1) * CHECKPOINT_BLOCKS))
 
@@ -102,26 +106,27 @@ class Certifier:
 
     @property
     def lost_from(self) -> int:
-        """A block of this chain in whose place the members have certified another; 0 if there is none."""
+        """The height of a block of this chain at which the members have certified a different block; 0 if there is
+        none."""
         missed = self.certificates.missed
         return missed.number if missed and self.contradicts(missed.statement) else 0
 
     def allows(self, blocks: Sequence[SignedBlock]) -> bool:
-        """Whether the blocks after the head can lead to every block that is known to be certified."""
+        """Return whether the blocks after the head can lead to every block that is known to be certified."""
         if (missed := self.certificates.missed) is None:
             return True
-        others = (each.root for each in blocks if each.root.hash != missed.statement.block_hash)
-        return not self.lost_from and all(each.number != missed.number for each in others)
+        others = (block.root for block in blocks if block.root.hash != missed.statement.block_hash)
+        return not self.lost_from and all(root.number != missed.number for root in others)
 
     def is_dropped_by(self, block: RootBlock) -> bool:
-        """Whether a block that this chain lacks would take the place of a certified one."""
+        """Return whether `block`, which this chain lacks, would replace a certified block."""
         if not self.certificates.has_members or block.number > self.certificates.certified + 1:
             return False
         last = self.statement(self.certificates.certified)
         return last is not None and block.header.parent_hash != last.block_hash
 
     def batch(self) -> WriteBatch:
-        """What to write with a new block: the certificates since the last one.
+        """Return the rows to write with a new block: the certificates since the previous block.
 
         Standbys only get synced writes. Without these, one could call a block finalized whose state is deleted.
         """
@@ -136,13 +141,14 @@ class Certifier:
         return self.durably_certified and self.durably_certified - 1
 
     def committed(self, head: RootBlock) -> None:
-        """The chain has got more blocks. Only the last one can be a succession."""
+        """Advance to the new `head`. Of the blocks committed together, only the last can change the signers."""
         self.head = head.number
         self.certificates.authority = self.certificates.authority.after_valid(head)
-        self.look_for_missed()
+        self.retry_missed()
 
-    def look_for_missed(self) -> None:
-        """Take the certificate of a block that has arrived since. A crash may come between the two writes."""
+    def retry_missed(self) -> None:
+        """Retry the stored certificate whose block was missing. A crash may separate the writes of the block and
+        the certificate."""
         if self.certificates.missed is not None:
             self._take_certificate(self.certificates.missed)
 
@@ -151,8 +157,8 @@ class Certifier:
     def take(
         self, attestations: Iterable[tuple[Attestation, Recipient]], *, is_for_sources: bool
     ) -> None:
-        """Count attestations, each with its signer. Those of others than members are ignored."""
-        quorums = {each.since: each for each in self.certificates.authority.quorums}
+        """Count `attestations`, each paired with its signer. Ignore signers that aren't members."""
+        quorums = {quorum.since: quorum for quorum in self.certificates.authority.quorums}
         for attestation, signer in attestations:
             statement = attestation.statement
             quorum = quorums.get(statement.since, Quorum())
@@ -166,21 +172,26 @@ class Certifier:
                 self._take_certificate(Certificate(statement, tuple(signatures.values())))
 
     def last_of(self, member: Recipient) -> Statement | None:
-        """The highest block of this chain that a member is known to have signed."""
-        reached = (each for each in self.pool.of(member) if each.number <= self.head)
-        fitting = (each for each in reached if not self.contradicts(each))
-        return max(fitting, key=lambda each: each.number, default=None)
+        """Return the highest block of this chain that a member is known to have signed."""
+        reached = (
+            statement for statement in self.pool.of(member) if statement.number <= self.head
+        )
+        fitting = (statement for statement in reached if not self.contradicts(statement))
+        return max(fitting, key=lambda statement: statement.number, default=None)
 
     def ahead(self, member: Recipient) -> list[Statement]:
-        """What a member has signed after the head, in order. Such a block may be made up."""
-        return sorted(each for each in self.pool.of(member) if each.number > self.head)
+        """Return the statements of `member` beyond the head, in order. Their blocks may not exist."""
+        return sorted(
+            statement for statement in self.pool.of(member) if statement.number > self.head
+        )
 
     def strays(self, member: Recipient) -> list[Statement]:
-        """The blocks of other histories that a member has signed."""
+        """Return the statements of `member` that conflict with this chain, in order."""
         return sorted(filter(self.contradicts, self.pool.of(member)))
 
     def shown_after(self, after: int) -> list[Attestation]:
-        """What a cluster is shown that wants a certificate after this block: that one, if there is any.
+        """Return the attestations for a cluster that wants a certificate after block `after`: those of the first
+        such certificate, if one is stored.
 
         Unless later ones are stored, it also gets the last attestation of each member.
         """
@@ -190,7 +201,7 @@ class Certifier:
         return list(dict.fromkeys([*(last.attestations if last else ()), *self.latest()]))
 
     def latest(self) -> list[Attestation]:
-        """Each member's last attestation: of this chain, of a later block, and of another history."""
+        """Return each member's last attestation: of this chain, of a later block, and of another history."""
         return [
             Attestation(statement, self.pool.of(address)[statement].signature)
             for address, _ in self.quorum.members
@@ -203,6 +214,7 @@ class Certifier:
         ]
 
     def _take_certificate(self, certificate: Certificate) -> None:
+        """Store `certificate` if it advances the certified block, or as `missed` if this chain lacks its block."""
         certificates, statement = self.certificates, certificate.statement
         certified, boundary = certificates.certified, certificates.next_boundary
         if statement.number <= certified or self.lost_from:
@@ -219,7 +231,8 @@ class Certifier:
             self._write(certificates.miss(certificate))
 
     def _write(self, batch: WriteBatch) -> None:
-        """Every other cluster can show a lost certificate again. So only a rare one may hold up the next block."""
+        """Persist `batch`. Sync only a boundary's certificate: that delays the next block, and other clusters can
+        resend lost certificates."""
         self._unsynced |= batch
         self._effects.persist(batch, sync=BOUNDARIES_ROW in batch)
 
@@ -235,28 +248,32 @@ class Certifier:
                 self.pool.drop(member, statement)
 
     def _look_for_lie(self, member: ChainMember) -> None:
+        """Announce `Equivocated`, at most once, if the pool has two conflicting attestations of `member`."""
         held = self.pool.of(member.address)
         for stray in () if member.address in self._accused else self.strays(member.address):
             conflicts = (
-                each
-                for each in held
-                if each.number >= stray.number
-                and each.block_hash != stray.block_hash
-                and (each.number == stray.number or self.has(each))
+                statement
+                for statement in held
+                if statement.number >= stray.number
+                and statement.block_hash != stray.block_hash
+                and (statement.number == stray.number or self.has(statement))
             )
-            later = min(conflicts, key=lambda each: each.number, default=None)
+            later = min(conflicts, key=lambda statement: statement.number, default=None)
             if later is not None and not self._has_block(stray):
                 self._accused.add(member.address)
-                pair = (Attestation(each, held[each].signature) for each in (stray, later))
+                pair = (
+                    Attestation(statement, held[statement].signature)
+                    for statement in (stray, later)
+                )
                 self._effects.announce(Equivocated(member, *pair))
                 return
 
     def _has_block(self, statement: Statement) -> bool:
-        """Whether this chain has the block of a statement, whichever members that names."""
+        """Return whether this chain has the block of a statement, whichever members that names."""
         own = self.statement(statement.number)
         return own is not None and own.block_hash == statement.block_hash
 
-    # --- who is there
+    # --- members' progress
 
     @property
     def quorum(self) -> Quorum:
@@ -266,12 +283,12 @@ class Certifier:
         )
 
     def check_can_change_members(self, now_ms: int) -> None:
-        """Raise Rejected if the present members couldn't certify the last block before others."""
+        """Raise Rejected if the current members couldn't certify the boundary before a change of members."""
         if (boundary := self.certificates.next_boundary) is not None:
             raise Rejected(
                 f"block {boundary}, the last one before the previous change of the members, has no certificate yet"
             )
-        absent = [each.label for each in self.progress(now_ms) if each.is_missing]
+        absent = [member.label for member in self.progress(now_ms) if member.is_missing]
         if len(self.quorum.members) - len(absent) < self.quorum.threshold:
             raise Rejected(
                 f"the present members must certify the last block before the change, but too many are missing: "
@@ -280,7 +297,8 @@ class Certifier:
             )
 
     def progress(self, now_ms: int, accused: Collection[Recipient] = ()) -> list[MemberProgress]:
-        """How far each member is. Call this a few times a second. `accused`: those against whom there is evidence."""
+        """Return how far each member has signed. Call this a few times a second. `accused`: the members against
+        whom there is evidence."""
         due = self._due
         if not due or due[-1][1] != self.due:
             due.append((now_ms, self.due))
@@ -292,7 +310,9 @@ class Certifier:
             last = self.last_of(address)
             signed = last.number if last else 0
             is_missing: bool | None = signed < overdue and overdue >= quorum.since
-            if is_missing and any(each.number <= self.source_head for each in self.ahead(address)):
+            if is_missing and any(
+                statement.number <= self.source_head for statement in self.ahead(address)
+            ):
                 is_missing = None  # this cluster can tell once it has that block
             is_astray = bool(self.strays(address))
             found.append(

@@ -1,4 +1,4 @@
-"""Landmark certificates: the members' word on what a pruned chain keeps of its root blocks.
+"""Landmark certificates: the members' signatures of what a pruned chain keeps of its root blocks.
 
 A block's hash covers all earlier blocks, but only those blocks can show that. Without them, nothing ties the
 landmarks and the hashes that contracts can read to a certified block, or shows that no landmark is left out. So at
@@ -35,7 +35,7 @@ from quarkparsec.types import Demand, Epoch, Hash32, Recipient
 from quarkparsec.versions import FORMAT_ROW, TRUE_BLOCKS_FORMAT
 
 LANDMARK_SCAN_MAX: Final = 8_192
-"""Root blocks that are looked at in one go. That takes 10 ms, or a second if they aren't true blocks."""
+"""The most root blocks in one step of a scan. That takes 10 ms, or a second for blocks from before data format 6."""
 
 Signed = tuple[Attestation, Recipient]
 """One member's signature of a LandmarkStatement, and its signer."""
@@ -52,13 +52,14 @@ class LandmarkStatement(Statement):
 
 
 class LandmarkScan(NamedTuple):
-    """The hash of all landmarks before a block."""
+    """A running hash, `landmarks`, of all landmarks before block `stop`."""
 
     stop: int = 0
     landmarks: bytes = bytes(32)
 
     def towards(self, chain: RootStore, last: int) -> LandmarkScan:
-        """This scan, some blocks nearer to the end of block `last`. Raises Corrupt, InvalidInput."""
+        """Return this scan advanced by up to LANDMARK_SCAN_MAX blocks, but not beyond block `last`. Restart if it
+        is already beyond. Raises Corrupt, InvalidInput."""
         stop, found = self if self.stop <= last + 1 else LandmarkScan()
         rows = chain.rows(stop, last + 1)
         for number, row in islice(rows, LANDMARK_SCAN_MAX):
@@ -67,7 +68,8 @@ class LandmarkScan(NamedTuple):
         return LandmarkScan(next(rows, (last + 1,))[0], found)
 
     def digest(self, chain: RootStore) -> Hash32:
-        """The hash of all that a chain keeps which is pruned up to the last scanned block. Raises Corrupt."""
+        """Return the digest of all that `chain` would keep if it were pruned up to the last scanned block. Raises
+        Corrupt."""
         last = self.stop - 1
         base = chain.base_of(last)
         blocks = map(chain.require, (last if base is None else base, last))
@@ -90,20 +92,22 @@ class LandmarkCertifier:
         )
         """How far this cluster's members have hashed the landmarks."""
         self._is_linked = reader.get(LINKED_ROW) is not None
+        """Whether LINKED_ROW is written, which keeps pruning from deleting uncertified root blocks."""
         self._held: Final[dict[Recipient, Attestation]] = {}
         """The last signature of each member."""
         self._asked = 0
         """The block for which the producer wants its first certificate."""
 
     def batch(self) -> WriteBatch:
-        """What to write with a new block, so that pruning leaves the root blocks that no certificate covers."""
+        """Return what to write with a new block, so that pruning leaves the root blocks that no certificate
+        covers."""
         if self._is_linked or not (self._certificates.has_members and self._is_upgraded):
             return {}
         self._is_linked = True
         return linked_batch(self._chain.oldest(), b"")
 
     def wanted(self, *, produces: bool) -> int:
-        """The block up to which the landmarks are to be certified next; 0 if there is none.
+        """Return the block up to which the landmarks are to be certified next, or 0 if there is none.
 
         That is the last certified checkpoint. A producer without any certificate may have pruned that one, and the
         next one may be far away, so it chooses the block.
@@ -124,37 +128,42 @@ class LandmarkCertifier:
         return number if number > self._certified else 0
 
     def signers(self, number: int, keys: Iterable[Recipient]) -> list[Recipient]:
-        """Which of this cluster's keys should sign the landmarks up to a wanted block."""
+        """Return which of this cluster's keys should sign the landmarks up to a wanted block."""
         if number < max(1, self._chain.first_linked()):
             return []
         members = filter(self._certificates.authority.quorum_of(number).member, keys)
-        return [each for each in members if self._last_of(each) < number]
+        return [member for member in members if self._last_of(member) < number]
 
     def statement(self, number: int, digest: Hash32) -> LandmarkStatement:
-        """What the members sign about the landmarks up to a block."""
+        """Return what the members sign about the landmarks up to a block."""
         since = self._certificates.authority.quorum_of(number).since
         return LandmarkStatement(since, Epoch(number), digest)
 
     def keep(self, scan: LandmarkScan) -> None:
-        """Store a scan, so that the next one needn't read the whole chain."""
+        """Store `scan`, so that the next scan needn't read the whole chain."""
         self.scan = scan
         if self._is_upgraded:
             row = scan.landmarks + scan.stop.to_bytes(8, "big")
             self._effects.persist({SCANNED_ROW: row}, sync=False)
 
     def shown(self) -> list[bytes]:
-        """The encoded signatures that other clusters get: those of the certificate, and later ones."""
+        """Return the encoded signatures that other clusters get: those of the certificate, and later ones."""
         certified = self.certificate.attestations if self.certificate else []
-        later = (it for it in self._held.values() if it.statement.number > self._certified)
-        return [each.encode() for each in (*certified, *later)]
+        later = (
+            attestation
+            for attestation in self._held.values()
+            if attestation.statement.number > self._certified
+        )
+        return [attestation.encode() for attestation in (*certified, *later)]
 
     def take(self, signed: Iterable[Signed], asked: int = 0) -> None:
-        """Count signatures. Those of others than members are ignored. `asked`: the block that a source wants."""
+        """Count the signatures in `signed`, ignoring those of non-members. `asked`: the block for which a source
+        wants a certificate."""
         authority, certified = self._certificates.authority, self._certificates.certified
         if self._asked < asked <= certified:
             self._asked = asked
         found: dict[Statement, dict[Recipient, bytes]] = {}
-        for attestation, signer in (*((it, by) for by, it in self._held.items()), *signed):
+        for attestation, signer in (*((held, by) for by, held in self._held.items()), *signed):
             since, number, _ = statement = attestation.statement
             quorum = authority.quorum_of(number)
             if since == quorum.since and quorum.member(signer) and number <= certified:
@@ -164,7 +173,9 @@ class LandmarkCertifier:
         for statement, signatures in found.items():
             if len(signatures) >= authority.quorum_of(statement.number).threshold:
                 self._store(
-                    Certificate(statement, tuple([signatures[it] for it in sorted(signatures)]))
+                    Certificate(
+                        statement, tuple([signatures[member] for member in sorted(signatures)])
+                    )
                 )
 
     def _store(self, certificate: Certificate) -> None:
@@ -183,34 +194,42 @@ class LandmarkCertifier:
 
     @property
     def _is_upgraded(self) -> bool:
-        """A master before release 0.10.0 would prune its copy of the chain, whatever the rows say."""
+        """Whether the data format excludes masters before release 0.10.0, which would prune their copies
+        regardless of the rows."""
         return int(self._reader.get(FORMAT_ROW) or 0) >= TRUE_BLOCKS_FORMAT + CERTIFIED_LANDMARKS
 
 
 def can_link_all(genesis: Genesis, chain: RootStore) -> bool:
-    """Whether a chain can prove its landmarks without a certificate, by all its root blocks."""
+    """Return whether a chain can prove its landmarks without a certificate, by all its root blocks."""
     return not (chain.first_linked() or genesis.first_block)
 
 
 def stored_certificate(chain: RootStore) -> Certificate | None:
-    """A chain's last certificate of landmarks. Raises InvalidInput."""
+    """Return a chain's last certificate of landmarks. Raises InvalidInput."""
     return read_certificate(encoded) if (encoded := chain.landmark_certificate()) else None
 
 
 def read_certificate(encoded: bytes) -> Certificate:
-    """A certificate of landmarks, or one signature, as it has travelled. Raises InvalidInput."""
+    """Decode a certificate of landmarks, or a single signature in that format. Raises InvalidInput."""
     statement, signatures = Certificate.decode(encoded)
     return Certificate(LandmarkStatement(*statement), signatures)
 
 
 def landmark_signers(genesis_hash: Hash32, encoded: Iterable[bytes]) -> list[Signed]:
-    """Signatures of landmarks as they have travelled, each with its signer. Raises InvalidInput."""
-    found = (read_certificate(each).attestations[0] for each in encoded)
-    return [(it, signer_of_text(it.statement.text(genesis_hash), it.signature)) for it in found]
+    """Decode signatures of landmarks, and return each with its signer. Raises InvalidInput."""
+    found = (read_certificate(row).attestations[0] for row in encoded)
+    return [
+        (
+            attestation,
+            signer_of_text(attestation.statement.text(genesis_hash), attestation.signature),
+        )
+        for attestation in found
+    ]
 
 
 def _whole_hash(block: RootBlock) -> Hash32:
-    """Clusters may differ in a demand that the header doesn't state, so that is left out."""
+    """Hash the whole encoding of `block`, except for a demand that its header doesn't state: clusters may differ
+    in that."""
     return keccak(
         (block if record_of(block.header) else replace(block, demand=Demand.MET)).encode()
     )

@@ -1,4 +1,4 @@
-"""The attestations that a master has in memory, a few for each member.
+"""Attestation pool: the attestations that a master keeps in memory, a few for each member.
 
 Members sign at their own pace, so their last blocks may differ, while a certificate needs one block. So with its last
 block, a member also signs that block's *roundings*: 13, 12 and 8 for block 13. Two members that are a few blocks
@@ -14,11 +14,13 @@ from quarkparsec.chain.members.attestations import Attestation, Statement
 from quarkparsec.types import Epoch, Recipient
 
 KEPT_PER_MEMBER_MAX: Final = 32
-"""Enough for the roundings between two checkpoints, and for some seconds of blocks. A liar only evicts its own."""
+"""Enough for the roundings between two checkpoints, and for some seconds of blocks. A faulty member evicts only its
+own."""
 
 
 def roundings(number: int, after: int) -> list[Epoch]:
-    """A block's number and what it gives with its lowest bits cleared, as long as that is above `after`."""
+    """Return `number`, and each result of clearing its lowest set bit repeatedly, as long as that is above
+    `after`."""
     found = [Epoch(number)]
     while (number := number & (number - 1)) > after:
         found.append(Epoch(number))
@@ -38,13 +40,14 @@ class AttestationPool:
 
     def __init__(self) -> None:
         self._held: Final[dict[Recipient, dict[Statement, Held]]] = {}
+        """The attestations by member. Invariant: len(_held[member]) <= KEPT_PER_MEMBER_MAX."""
 
     def of(self, member: Recipient) -> dict[Statement, Held]:
-        """What a member has signed."""
+        """Return the attestations of `member`, by statement."""
         return self._held.get(member, {})
 
     def __iter__(self) -> Iterator[tuple[Recipient, Attestation, bool]]:
-        """Each attestation with its member, and whether it is for the sources."""
+        """Yield each attestation with its member, and whether it is for the sources."""
         for member, held in self._held.items():
             for statement, (signature, is_for_sources) in held.items():
                 yield member, Attestation(statement, signature), is_for_sources
@@ -52,21 +55,26 @@ class AttestationPool:
     def add(
         self, member: Recipient, attestation: Attestation, *, is_for_sources: bool, head: int = 0
     ) -> bool:
-        """Add an attestation. Returns whether it is new. Later ones don't evict the last one up to `head`."""
+        """Add `attestation`, and return whether it is new. Attestations beyond `head` never evict the last one up
+        to `head`."""
         held = self._held.setdefault(member, {})
         if attestation.statement in held:
             return False
         held[attestation.statement] = Held(attestation.signature, is_for_sources)
         if len(held) > KEPT_PER_MEMBER_MAX:
-            useful = roundings(max(each.number for each in held), 0)
-            useful += sorted(each.number for each in held if each.number <= head)[-1:]
-            del held[min(held, key=lambda each: (each.number in useful, each.number))]
+            useful = roundings(max(statement.number for statement in held), 0)
+            useful += sorted(statement.number for statement in held if statement.number <= head)[
+                -1:
+            ]
+            del held[
+                min(held, key=lambda statement: (statement.number in useful, statement.number))
+            ]
         return True
 
     def signatures(self, statement: Statement) -> dict[Recipient, bytes]:
-        """The signatures of a statement, in the order of their members."""
-        members = (each for each in sorted(self._held) if statement in self._held[each])
-        return {each: self._held[each][statement].signature for each in members}
+        """Return the signatures of a statement, in the order of their members."""
+        members = (member for member in sorted(self._held) if statement in self._held[member])
+        return {member: self._held[member][statement].signature for member in members}
 
     def drop(self, member: Recipient, statement: Statement) -> None:
         """Forget an attestation."""

@@ -1,7 +1,8 @@
-"""A follower's anchor: a block that its operator knows to be the chain's.
+"""Trusted checkpoint: a follower's *anchor* is a block that its operator knows to be on the chain.
 
 The genesis file also fits histories that only retired keys have signed. If it names no members, the first producer's
-key is enough for one. So until its chain has the anchor, a follower shows no blocks, signs none, and can't take over.
+key is enough for one. So until its chain has the anchor, a follower serves no blocks, signs none, and can't take
+over.
 
 The operator names only a hash. The block is stored once a source has sent it, because all sources may prune it.
 """
@@ -26,12 +27,12 @@ LATE_MEMBERS: Final = (
 
 
 class Anchor:
-    """The anchor of one leading master."""
+    """Tracks whether the leading master's chain contains the operator's anchor."""
 
     def __init__(
         self, wanted: Hash32 | None, reader: Reader, tenures: Tenures, effects: Effects[Any]
     ) -> None:
-        """Raises Corrupt."""
+        """Load the anchor with the hash `wanted`, if it is stored. Raises Corrupt."""
         self._missing = wanted
         self._chain: Final = RootStore(reader)
         self._tenures: Final = tenures
@@ -39,7 +40,9 @@ class Anchor:
         with malformed_as(Corrupt, "the anchor"):
             stored = RootBlock.decode(row) if (row := reader.get(ANCHOR_ROW)) else None
         self._block = stored if stored and stored.hash == wanted else None
+        """The anchor block, once it is known. Invariant: _block is None or _block.hash == wanted."""
         self._unsaved: WriteBatch = {}
+        """The anchor's row, if the block was found in the chain and still has to be stored separately."""
         if wanted and not self._block and (own := self._chain.block_by_hash(wanted)):
             self._block, self._unsaved = own, anchor_batch(own)
 
@@ -56,19 +59,19 @@ class Anchor:
 
     @property
     def is_contradicted(self) -> bool:
-        """Whether the chain has gone past the anchor's place without it."""
+        """Whether the chain has reached the anchor's height without containing the anchor."""
         return bool(
             self.missing and self._block and self._block.number <= self._chain.head_number()
         )
 
     def take(self, block: RootBlock) -> None:
-        """A source has sent the block with the missing hash."""
+        """Store `block`, which a source has sent and which has the missing hash."""
         if self._block is None:
             self._block = block
             self._effects.persist(anchor_batch(block), sync=True)
 
     def allows(self, block: RootBlock) -> bool:
-        """Whether a block that the chain is to import can lead to the anchor."""
+        """Return whether importing `block` is consistent with the anchor."""
         anchor = self._block
         is_other = (
             anchor is not None and block.number == anchor.number and block.hash != anchor.hash
@@ -76,20 +79,21 @@ class Anchor:
         return not (is_other or self.is_contradicted)
 
     def batch(self) -> WriteBatch:
-        """What to write with a new block, which may prune the anchor."""
+        """Return the rows to write with a new block. That block may cause the anchor to be pruned from the chain."""
         rows, self._unsaved = self._unsaved, {}
         return rows
 
 
 def has_anchor(chain: RootStore, authority: Authority, anchor: RootBlock) -> bool:
-    """Whether a checked chain has a trusted block. If even its hash is pruned, the keys that it names decide."""
+    """Return whether the validated `chain` contains `anchor`. If even its hash is pruned, compare the signers that
+    it names with `authority`."""
     return (
         anchor.number <= chain.head_number()
         and chain.hash_of(anchor.number) in (None, anchor.hash)
-        and authority.goes_on_from(anchor)
+        and authority.descends_from(anchor)
     )
 
 
 def anchor_batch(anchor: RootBlock) -> WriteBatch:
-    """The write that stores an anchor."""
+    """Return the write that stores an anchor."""
     return {ANCHOR_ROW: anchor.encode()}

@@ -1,10 +1,10 @@
-"""Who may sign which block: the producers, the owners and the members of a chain, as one immutable value.
+"""Signer authority: the producers, owners and members who may sign each block, as one immutable value.
 
-It begins with the genesis file or with a trusted block, and advances by *successions*: the root blocks that change
-those keys. Whoever hasn't executed a succession needs its proof:
+It starts from the genesis file or from a trusted block, and advances by *signer changes* (`succession` in names):
+the root blocks that change those keys. A client that hasn't executed a signer change needs its proof:
 
-    succession                     without members               with members
-    the last block before others   the producer's signature      the members' certificate
+    signer change                  without members               with members
+    the old signers' last block    the producer's signature      the members' certificate
     an appointed producer's first  the owner's appointment       their appointment, which proves only its own text
 
 A producer's time in office is a *tenure*, with a number like a term of Raft. The first is 0.0. A handover or a new
@@ -44,7 +44,8 @@ NO_PRODUCER: Final = (
 
 
 class Appointment(NamedTuple):
-    """What the owner or the members have signed. The greater tuple counts, so clusters agree even on a tie."""
+    """The content of an appointment that the owner or the members have signed. The greater tuple wins, so clusters
+    agree even if two appointments have the same number."""
 
     number: int = 0
     block: int = 0
@@ -53,7 +54,7 @@ class Appointment(NamedTuple):
 
     @classmethod
     def of(cls, block: RootBlock) -> Appointment:
-        """The appointment with which a block begins; the lowest of all if there is none."""
+        """Return the appointment that `block` starts with, or the lowest possible one if it has none."""
         rules = block.rules
         if rules is None or not is_appointed(block):
             return cls()
@@ -62,23 +63,26 @@ class Appointment(NamedTuple):
 
 
 class Tenure(NamedTuple):
-    """Who signs after one succession."""
+    """The signers that are in office after one signer change."""
 
     producer: Recipient | None
     owner: Recipient | None
     quorum: Quorum
     last_hash: Hash32
-    """The hash of that succession, or else of what is trusted. Clusters compare their tenures by it."""
+    """The hash of the signer change's block, or else of the genesis file or the trusted block. Clusters compare
+    their tenures by this hash."""
     last: Epoch = Epoch(0)
     """The number of the block with `last_hash`."""
     since: Epoch = Epoch(0)
     """The producer's first block."""
     appointment: Appointment = Appointment()
+    """The last appointment up to this tenure; the lowest possible one if there was none."""
     handovers: int = 0
+    """How often the producer's key has changed since `appointment`."""
 
     @property
     def number(self) -> str:
-        """Appointments and handovers, such as "1.2"."""
+        """The tenure's number as "appointments.handovers", such as "1.2"."""
         return f"{self.appointment.number}.{self.handovers}"
 
     def __str__(self) -> str:
@@ -86,7 +90,8 @@ class Tenure(NamedTuple):
 
 
 class QuorumChange(NamedTuple):
-    """The block that proves other members: a boundary, or the first block of an appointment."""
+    """A change of the members. Block `number` proves it: the old members' last block (a boundary), or the first
+    block of an appointment."""
 
     number: Epoch
     quorum: Quorum
@@ -97,14 +102,15 @@ class QuorumChange(NamedTuple):
 
 @dataclass(frozen=True)
 class Authority:
-    """Who may sign the blocks of one history, as far as its successions are known."""
+    """Who may sign the blocks of one history, as far as its signer changes are known."""
 
     genesis: Genesis
     tenures: tuple[Tenure, ...]
+    """All known tenures, oldest first. Never empty, and tenures[i].last <= tenures[i + 1].last."""
 
     @classmethod
     def first(cls, genesis: Genesis, trusted: Recipient | None = None) -> Authority:
-        """The authority of the genesis file. `trusted` produces if the file names nobody."""
+        """Return the authority that `genesis` defines. `trusted` is the producer if the file names none."""
         producer = genesis.producer or trusted
         return cls(genesis, (Tenure(producer, genesis.owner, genesis.rules.quorum, genesis.hash),))
 
@@ -112,7 +118,7 @@ class Authority:
     def at(
         cls, genesis: Genesis, anchor: RootBlock, trusted: Recipient | None = None
     ) -> Authority:
-        """The authority over the blocks after a trusted one."""
+        """Return the authority over the blocks after the trusted block `anchor`."""
         rules, number = rules_after(genesis, anchor), anchor.number
         keys = rules.producer or trusted, rules.owner, rules.quorum
         return cls(genesis, (Tenure(*keys, anchor.hash, number, Epoch(number + 1)),))
@@ -126,7 +132,7 @@ class Authority:
 
     @property
     def has_members(self) -> bool:
-        """Whether the chain has members after its last known succession."""
+        """Whether the chain has members after its last known signer change."""
         return bool(self.tenure.quorum.members)
 
     @cached_property
@@ -143,53 +149,68 @@ class Authority:
 
     @cached_property
     def quorums(self) -> list[Quorum]:
-        """The members that the chain has had, in order. The first may be none."""
-        return [self.tenures[0].quorum, *(each.quorum for each in self.changes)]
+        """Every set of members that the chain has had, in order. The first set may be empty."""
+        return [self.tenures[0].quorum, *(change.quorum for change in self.changes)]
 
     @property
     def introduction(self) -> QuorumChange | None:
-        """The block that has named the first members, if the chain has got them while it ran."""
+        """The change that named the first members; None unless the chain started without members and got some
+        later."""
         return self.changes[0] if self.changes and not self.quorums[0].members else None
 
     def quorum_of(self, number: int) -> Quorum:
-        """The members of a block; of a future one, as far as they are known."""
-        return next((it for it in reversed(self.quorums) if it.since <= number), Quorum())
+        """Return the members and threshold for block `number`. For a future block, return the last known ones."""
+        return next(
+            (quorum for quorum in reversed(self.quorums) if quorum.since <= number), Quorum()
+        )
 
     def producer_of(self, number: int) -> Recipient | None:
-        """The producer of a block. A chain's first producer also signs the blocks from before it."""
-        return next((it.producer for it in reversed(self.tenures) if it.since <= number), None)
+        """Return the producer of block `number`. A chain's first producer also signs the blocks from before its
+        tenure."""
+        return next(
+            (tenure.producer for tenure in reversed(self.tenures) if tenure.since <= number), None
+        )
 
     def end_of_signers(self, number: int) -> tuple[int, bytes] | None:
-        """The number and the hash of the last block of a block's members, or else producer; None if they go on."""
-        ends = [(each.quorum.since - 1, each.parent_hash) for each in self.changes]
+        """Return the number and hash of the last block that the signers of block `number` may sign, or None if
+        they are still active. The signers are the block's members or, if it has none, its producer."""
+        ends = [(change.quorum.since - 1, change.parent_hash) for change in self.changes]
         if not self.quorum_of(number).members:
             ends += [
-                (it.since - 1, it.last_hash if it.since > it.last else it.appointment.parent_hash)
-                for before, it in pairwise(self.tenures)
-                if it.since != before.since
+                (
+                    tenure.since - 1,
+                    tenure.last_hash
+                    if tenure.since > tenure.last
+                    else tenure.appointment.parent_hash,
+                )
+                for before, tenure in pairwise(self.tenures)
+                if tenure.since != before.since
             ]
-        return min((each for each in ends if each[0] >= number), default=None)
+        return min((end for end in ends if end[0] >= number), default=None)
 
-    def goes_on_from(self, anchor: RootBlock) -> bool:
-        """Whether the later blocks have their authority from the members that a trusted block names, or else from its
-        producer and owner."""
+    def descends_from(self, anchor: RootBlock) -> bool:
+        """Return whether the authority over the blocks after `anchor` derives from the members that `anchor` names
+        or, without members, from its producer and owner."""
         then, rules = self._before(anchor.number + 1)[-1], rules_after(self.genesis, anchor)
         if rules.members or then.quorum.members:
             return then.quorum == rules.quorum
-        return rules.producer is None or then[:2] == (rules.producer, rules.owner)
+        return rules.producer is None or (then.producer, then.owner) == (
+            rules.producer,
+            rules.owner,
+        )
 
     def has_had(self, producer: Recipient) -> bool:
-        """Whether a key is the producer's, or has been."""
-        return any(each.producer == producer for each in self.tenures)
+        """Return whether `producer` is the current producer or a former one."""
+        return any(tenure.producer == producer for tenure in self.tenures)
 
     def is_retired(self, producer: Recipient) -> bool:
-        """Whether a key has been the producer's, and is no longer."""
+        """Return whether `producer` is a former producer, and not the current one."""
         return producer != self.tenure.producer and self.has_had(producer)
 
     # --- checks, which raise InvalidInput
 
     def check_producer(self, number: int, signer: Recipient) -> None:
-        """Check that `signer` is the producer of a block."""
+        """Raise InvalidInput unless `signer` is the producer of block `number`."""
         if signer != (producer := self.producer_of(number)):
             due = (
                 f"the producer is {data(producer)}"
@@ -199,13 +220,13 @@ class Authority:
             raise InvalidInput(f"block {number} is signed by {data(signer)}, but {due}")
 
     def check_certificate(self, certificate: Certificate) -> None:
-        """Check that a threshold of its block's members has signed a certificate."""
+        """Raise InvalidInput unless a threshold of the certified block's members has signed `certificate`."""
         certificate.check(self.genesis.hash, self.quorum_of(certificate.number))
 
     def check_is_current(self, highest: Tenure) -> None:
-        """Check that this history has the highest tenure. Otherwise, blocks that no members have certified may be
-        lost."""
-        ours, theirs = ((each.appointment, each.last) for each in (self.tenure, highest))
+        """Raise InvalidInput if this history has no members and lacks the tenure `highest`, because its last
+        blocks may then be orphaned."""
+        ours, theirs = ((tenure.appointment, tenure.last) for tenure in (self.tenure, highest))
         if ours <= theirs and self.tenure.last_hash != highest.last_hash and not self.has_members:
             later = (
                 f"the chain has members from block {highest.quorum.since} on"
@@ -217,9 +238,10 @@ class Authority:
     def appointment_fault(
         self, rules: ChainRules, parent_hash: Hash32, *, after_boundary: bool = False
     ) -> str:
-        """Why rules don't begin with a valid appointment; "" if they do.
+        """Return why `rules` don't start with a valid appointment, or "" if they do.
 
-        It may drop successions. Then the members of its own time sign it, but of the owners only the last one.
+        An appointment may go back before known signer changes. It must then be signed by the members in office at
+        its own block or, without members, by the latest owner.
         """
         if not (earlier := self._before(rules.since)):
             return "the appointment drops the block that is trusted"
@@ -232,28 +254,29 @@ class Authority:
             after_boundary=after_boundary,
         )
 
-    # --- successions
+    # --- signer changes
 
     def after(self, block: RootBlock, proof: BlockSignature | Certificate | None) -> Authority:
-        """The authority after a succession with its proof. The members' appointment needs no further one. Raises
-        InvalidInput."""
+        """Verify the signer change `block` against `proof`, and return the authority after it. An appointment by
+        the members needs no proof. Raises InvalidInput."""
         if block.rules is None or not is_succession(block):
             raise InvalidInput(
                 f"block {block.number} changes neither the producer nor the members"
             )
         if isinstance(proof, Certificate):
-            return self._certified(block, block.rules, proof).after_valid(block)
+            return self._require_certificate(block, block.rules, proof).after_valid(block)
         if not is_appointed(block):
             if self.has_members:
                 raise InvalidInput(f"block {block.number} changes who signs without a certificate")
             if block.number <= self.tenure.last:
                 raise InvalidInput(f"block {block.number} isn't the next change of the producer")
-            return self._signed(block, proof)._handed_over(block)
+            return self._require_signature(block, proof)._handed_over(block)
         return self._after_appointment(block, block.rules, proof)
 
     def _after_appointment(
         self, block: RootBlock, rules: ChainRules, proof: BlockSignature | None
     ) -> Authority:
+        """Verify the appointment in `block`, and return the authority after it. Raises InvalidInput."""
         if fault := self.appointment_fault(rules, block.header.parent_hash):
             # A cluster that is behind may be unable to import a boundary until it knows of the next producer.
             if proof is None or self.appointment_fault(
@@ -265,58 +288,69 @@ class Authority:
         if Appointment.of(block) <= self.tenure.appointment:
             raise InvalidInput(f"a later appointment is known than that of block {block.number}")
         appointed = self._appointed(block, rules)
-        if self.has_members:  # the rest of the block is only the appointed key's word
-            return appointed if proof is None else appointed._signed(block, proof)
-        return appointed._signed(block, proof)._handed_over(block)
+        if self.has_members:  # the rest of the block is signed only by the appointed key
+            return appointed if proof is None else appointed._require_signature(block, proof)
+        return appointed._require_signature(block, proof)._handed_over(block)
 
     def after_valid(self, block: RootBlock) -> Authority:
-        """The authority after the next block of a chain whose blocks have been checked in full."""
+        """Return the authority after `block`, the next block of a fully validated chain. No proof is checked."""
         if block.rules is None or not is_succession(block):
             return self
         is_new = is_appointed(block) and Appointment.of(block) != self.tenure.appointment
         return (self._appointed(block, block.rules) if is_new else self)._handed_over(block)
 
     def _before(self, number: int) -> tuple[Tenure, ...]:
-        return tuple([each for each in self.tenures if each.last < number])
+        """Return the tenures whose signer changes precede block `number`."""
+        return tuple([tenure for tenure in self.tenures if tenure.last < number])
 
-    def _certified(
+    def _require_certificate(
         self, block: RootBlock, rules: ChainRules, certificate: Certificate
     ) -> Authority:
-        """This authority, if its last members have certified the block. Raises InvalidInput."""
+        """Return this authority, after checking that its current members have certified `block`. Raises
+        InvalidInput."""
         certificate.check(self.genesis.hash, self.tenure.quorum)
-        if certificate.statement[1:] != (block.number, block.hash):
+        if (certificate.number, certificate.statement.block_hash) != (block.number, block.hash):
             raise InvalidInput(f"block {block.number} comes with the certificate of another block")
         if block.number < self.tenure.last or rules.quorum != self.tenure.quorum:
             raise InvalidInput(f"block {block.number} isn't the next change of the members")
         return self
 
-    def _signed(self, block: RootBlock, signature: BlockSignature | None) -> Authority:
-        """This authority, if the block has its producer's signature. Raises InvalidInput."""
-        if signature is None or signature[:2] != (block.number, block.hash):
+    def _require_signature(self, block: RootBlock, signature: BlockSignature | None) -> Authority:
+        """Return this authority, after checking that `signature` is the producer's signature of `block`. Raises
+        InvalidInput."""
+        if signature is None or (signature.number, signature.block_hash) != (
+            block.number,
+            block.hash,
+        ):
             raise InvalidInput(f"block {block.number} lacks its producer's signature")
         self.check_producer(block.number, signature.signer(self.genesis))
         return self
 
     def _appointed(self, block: RootBlock, rules: ChainRules) -> Authority:
-        """The authority with what the text of a block's appointment says."""
+        """Return the authority after the appointment in `block`, using only the fields that the signed appointment
+        covers."""
         earlier, number = self._before(block.number), block.number
         quorum = earlier[-1].quorum
-        if quorum.members and rules.quorum[:2] != quorum[:2]:
+        if quorum.members and (rules.members, rules.threshold) != (
+            quorum.members,
+            quorum.threshold,
+        ):
             quorum = rules.quorum._replace(since=number)
         keys = rules.producer, self.tenure.owner, quorum
         tenure = Tenure(*keys, block.hash, number, number, Appointment.of(block))
         return Authority(self.genesis, (*earlier, tenure))
 
     def _handed_over(self, block: RootBlock) -> Authority:
-        """The authority with the keys of a block's next rules."""
+        """Return the authority with the producer, owner and members that the rules after `block` name."""
         tenure, rules = self.tenure, rules_after(self.genesis, block)
-        keys = rules.producer, rules.owner, rules.quorum
-        if (*keys, block.hash) == tenure[:4]:
+        later = tenure._replace(
+            producer=rules.producer, owner=rules.owner, quorum=rules.quorum, last_hash=block.hash
+        )
+        if later == tenure:
             return self
         if block.producer not in (None, rules.producer):
-            tenure = tenure._replace(since=Epoch(block.number + 1), handovers=tenure.handovers + 1)
-        later = Tenure(*keys, block.hash, block.number, *tenure[5:])
-        return Authority(self.genesis, (*self.tenures, later))
+            later = later._replace(since=Epoch(block.number + 1), handovers=tenure.handovers + 1)
+        return Authority(self.genesis, (*self.tenures, later._replace(last=block.number)))
 
 
 def check_trust(genesis: Genesis, trusted: Recipient | None) -> None:

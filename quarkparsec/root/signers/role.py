@@ -1,17 +1,17 @@
-"""Whether a cluster produces the chain's blocks or follows them, and when it may sign.
+"""Role state machine: whether a cluster produces the chain's blocks or follows them, and when it may sign.
 
     producer ── a block names a producer whose key it lacks ──> follower
     follower ── a block names a producer whose key it has, the owner appoints it, or its operator resumes ──> producer
 
-The role is a row of the root chain, written with the block that changes it. A producer that is shown a higher tenure
-follows from that moment on (`tenures`), and so does one that is shown the certificate of a block that it lacks.
+The role is a row of the root chain, written with the block that changes it. A producer that receives a higher tenure
+follows from that moment on (`tenures`), and so does one that receives the certificate of a block that it lacks.
 
 A key must never sign two histories. So a follower takes over by itself only if it was already following when the
 handover was made, and knows of no later block. Otherwise it may be reading its own past. For the same reason, a
-restored producer signs nothing until its operator resumes, and neither does one that is shown its own signature on a
+restored producer signs nothing until its operator resumes, and neither does one that receives its own signature on a
 block that it doesn't have. A retired key's signature stops nothing: it may have been replaced because it was stolen.
 
-A producer without the key still makes blocks, which nobody can follow. One later signature vouches for them all.
+A producer without the key still makes blocks, which nobody can follow. One later signature covers them all.
 """
 
 from __future__ import annotations
@@ -63,10 +63,10 @@ RESUME: Final = "`quarkparsec handover --resume`"
 
 
 class NetworkSettings(NamedTuple):
-    """What a master is told when it starts."""
+    """The network settings with which a master starts."""
 
     sources: tuple[str, ...]
-    """The URLs that it is to follow."""
+    """The URLs of the clusters to follow."""
     keys: Keys
     anchor: Hash32 | None = None
     """The hash of a block that its chain must have."""
@@ -87,28 +87,29 @@ class StoredRole(msgspec.Struct, frozen=True):
     signing_refusal: str = msgspec.field(default="", name="doubt")
     """Why the cluster signs nothing; "" if it may sign."""
     left: tuple[str, ...] = ()
-    """The configured sources when it last took over. An operator who names another one wants it to follow."""
+    """The sources that were configured when the cluster last became the producer. Configuring any other source
+    makes it a follower again."""
     is_paused: bool = False
     """Whether the operator has paused the follower."""
 
     def is_follower(self, settings: NetworkSettings) -> bool:
-        """Whether a master that starts with these settings follows."""
-        is_told = not set(settings.sources) <= set(self.left)
-        return bool(settings.sources) if self.follows is None else self.follows or is_told
+        """Return whether a master that starts with `settings` is a follower."""
+        has_new_source = not set(settings.sources) <= set(self.left)
+        return bool(settings.sources) if self.follows is None else self.follows or has_new_source
 
     def batch(self) -> WriteBatch:
-        """The write batch that stores this role."""
+        """Return the write batch that stores this role."""
         return {ROLE_ROW: msgspec.json.encode(self)}
 
     @classmethod
     def read(cls, reader: Reader) -> StoredRole:
-        """The role in a root chain. Raises Corrupt."""
+        """Return the role in a root chain. Raises Corrupt."""
         with malformed_as(Corrupt, "the role of the cluster"):
             return read_typed_json(reader.get(ROLE_ROW) or b"{}", cls)
 
 
 def without_urls(key: bytes, row: bytes) -> bytes:
-    """A row of the root chain as a backup has it. URLs may have secrets. Raises Corrupt."""
+    """Return `row` as a backup stores it: without source URLs, which may contain secrets. Raises Corrupt."""
     if key != ROLE_ROW:
         return row
     role = StoredRole.read(MemoryStore({key: row}))
@@ -116,7 +117,8 @@ def without_urls(key: bytes, row: bytes) -> bytes:
 
 
 def restored_batch(genesis: Genesis, reader: Reader, *, follows: bool = False) -> WriteBatch:
-    """The role of a root chain from a backup. A follower stays one. `follows`: the new cluster was made as one."""
+    """Return the rows that set the role of a root chain restored from a backup. A follower stays a follower, and a
+    producer stops signing. `follows`: the new cluster was created as a follower."""
     role, head = StoredRole.read(reader), RootStore(reader).head()
     rows = restored_certificates(genesis, reader)
     if role.follows:
@@ -132,7 +134,7 @@ def restored_batch(genesis: Genesis, reader: Reader, *, follows: bool = False) -
 
 
 class Role:
-    """The role of one leading master. Its writes are in order with the blocks, so a change counts at once."""
+    """The leading master's role. Its writes are ordered with those of blocks, so a change takes effect at once."""
 
     def __init__(
         self,
@@ -158,18 +160,20 @@ class Role:
         self._effects: Final = effects
         self._stored = StoredRole.read(reader)
         self._has_resumed = False
+        """Whether the operator has resumed signing in this term. If so, `witness` doesn't stop it again."""
         self._pause_write: int | None = None
-        """The write of the last `pause`, until it is durable."""
+        """The token of the last `pause`'s write, until that is durable."""
         self._proven: Final[dict[Epoch, RootBlock]] = {}
-        """The certified blocks in the places of appointments that were ahead, and of lost or held blocks."""
+        """Certified blocks by number, at the heights of pending appointments, orphaned blocks and held blocks."""
         self._witnessed = 0
-        """The highest block on which a follower has shown the signature of this chain's producer."""
+        """The highest block for which a follower has sent the current producer's signature; 0 after each signer
+        change."""
         if self._stored.follows is False and self._stored.is_follower(settings):
             self._stored = replace(self._stored, follows=True, since_s=0, sources=())
 
     @property
     def follows(self) -> bool:
-        """Whether the next block comes from elsewhere."""
+        """Whether this cluster imports the next block instead of producing it."""
         stored = bool(self.tenures.ahead) or self._stored.follows
         return self.appointed is None and (bool(self._configured) if stored is None else stored)
 
@@ -199,7 +203,7 @@ class Role:
         return self._pause_write is None and not (self.is_paused and self._importer.range_count)
 
     def pause(self, is_paused: bool) -> None:
-        """Pause this follower, or let it go on. Raises Rejected.
+        """Pause or resume this follower. Raises Rejected.
 
         The ranges that wait are still imported, because only their last blocks have the producer's signature.
         """
@@ -210,8 +214,8 @@ class Role:
             self._pause_write = self._effects.persist(self._stored.batch(), sync=True)
 
     def to_attest(self) -> list[tuple[Recipient, Statement]]:
-        """What the keys of this cluster's members should sign now. While an appointment is ahead, the last blocks
-        may be a deposed key's own."""
+        """Return the statements that this cluster's member keys should sign now. There are none while an
+        appointment is pending, because a deposed key may have produced the last blocks."""
         return (
             []
             if self.is_paused or self.tenures.ahead or self.lacks_anchor
@@ -219,7 +223,7 @@ class Role:
         )
 
     def written(self, token: int) -> None:
-        """A write batch is durable."""
+        """Record that the write batch `token` is durable."""
         self.attester.written(token)
         if token == self._pause_write:
             self._pause_write = None
@@ -230,14 +234,14 @@ class Role:
             raise Rejected("this cluster follows the chain; only its producer can change it")
 
     def note_time(self, clock_ms: int) -> None:
-        """The wall clock has been read."""
+        """Record a reading of the wall clock."""
         self.attester.expiries.clock_s = clock_ms // 1_000
         if self.follows and not self._stored.since_s:
             self._store(since_s=max(1, clock_ms // 1_000))
 
     def batch(self, parent: RootBlock, block: RootBlock) -> WriteBatch:
-        """What to write with a new block."""
-        before, after = (rules_after(self._genesis, each).producer for each in (parent, block))
+        """Update the role for `block`, the child of `parent`. Return the rows to write with the block."""
+        before, after = (rules_after(self._genesis, root).producer for root in (parent, block))
         old, followed, self.appointed = self._stored, self.follows, None
         rows = self.tenures.follow(block) | self.landmarks.batch() | self.anchor.batch()
         if followed:
@@ -262,8 +266,8 @@ class Role:
         return rows if self._stored == old else rows | self._stored.batch()
 
     def learn(self, succession: SignedBlock) -> bool:
-        """Admit a succession if it leads to a higher tenure, and follow from now on. Returns whether it does."""
-        is_higher = not self._is_void(succession.root) and self.tenures.learn([succession])
+        """If `succession` leads to a higher tenure, admit it and become a follower. Return whether it does."""
+        is_higher = not self._is_superseded(succession.root) and self.tenures.learn([succession])
         if is_higher:
             self.appointed, self._stored = None, replace(self._stored, follows=True)
             self._effects.persist(self.tenures.batch() | self._stored.batch(), sync=True)
@@ -272,11 +276,12 @@ class Role:
     def hear(
         self, attestations: Iterable[tuple[Attestation, Recipient]], is_for_sources: bool
     ) -> bool:
-        """Count attestations, each with its signer. Returns whether they certify a block that this chain lacks."""
+        """Count `attestations`, each paired with its signer. Return whether they newly certify a block that this
+        chain lacks; a producer then becomes a follower."""
         certifier = self.certifier
         before = certifier.certificates.missed
         certifier.take(attestations, is_for_sources=is_for_sources)
-        self._drop_void()
+        self._drop_superseded()
         if certifier.certificates.missed in (None, before):
             return False
         if not self.follows:
@@ -286,55 +291,69 @@ class Role:
 
     @property
     def unproven(self) -> Epoch | None:
-        """The block of the last appointment that is ahead, if the members may have certified another one there."""
+        """The height of the last pending appointment, while it is unknown which block the members have certified
+        there; else None."""
         if not (self.tenures.ahead and self.tenures.authority.has_members):
             return None
         number = self.tenures.ahead[-1].root.number
         return None if number in self._proven else number
 
     def take_proven(self, block: RootBlock) -> None:
-        """The members have certified this block, or a later one of its history."""
+        """Record that the members have certified `block` or one of its descendants."""
         held = self._importer.held
-        if block.number in (self.unproven, held and held.number) or self._has_other(block):
+        if block.number in (self.unproven, held and held.number) or self._has_conflicting_block(
+            block
+        ):
             self._proven[block.number] = block
-            self._drop_void()
+            self._drop_superseded()
         if held and not self.allows(self._importer.waiting):
             self._importer.clear()
 
     def holds(self, block: RootBlock) -> bool:
-        """Whether the next block must wait until the members have certified it, or the operator accepts it."""
+        """Return whether the import of `block` must wait until the members certify it or the operator accepts it."""
         return block.number not in self._proven and self.attester.inherited.replaces_members(block)
 
     @property
     def disproved(self) -> int:
-        """A block of this chain in whose place the members have certified another; 0 if none is known."""
-        lost = (each.number for each in self._proven.values() if self._has_other(each))
+        """The height of a block of this chain at which the members have certified a different block; 0 if none is
+        known."""
+        lost = (
+            block.number for block in self._proven.values() if self._has_conflicting_block(block)
+        )
         return self.certifier.lost_from or min(lost, default=0)
 
     def allows(self, blocks: Sequence[SignedBlock]) -> bool:
-        """Whether the blocks after the head can lead to the anchor, and to all that is certified."""
-        fits = all(self._proven.get(it.number, it).hash == it.hash for it, _, _ in blocks)
-        fits = fits and all(self.anchor.allows(it) for it, _, _ in blocks)
+        """Return whether `blocks`, which follow the head, are consistent with the anchor and every certified
+        block."""
+        fits = all(self._proven.get(root.number, root).hash == root.hash for root, _, _ in blocks)
+        fits = fits and all(self.anchor.allows(root) for root, _, _ in blocks)
         return fits and not self.disproved and self.certifier.allows(blocks)
 
-    def _has_other(self, block: RootBlock) -> bool:
+    def _has_conflicting_block(self, block: RootBlock) -> bool:
+        """Return whether this chain has a different block at the height of `block`."""
         return self._chain.hash_of(block.number) not in (None, block.hash)
 
-    def _is_void(self, succession: RootBlock) -> bool:
-        """Whether the members have certified a history without a succession."""
+    def _is_superseded(self, succession: RootBlock) -> bool:
+        """Return whether the members have certified a history that excludes `succession`."""
         proven = self._proven.get(succession.number, succession)
         return not is_same_succession(succession, proven) or self.certifier.is_dropped_by(
             succession
         )
 
-    def _drop_void(self) -> None:
-        kept = [each for each in self.tenures.ahead if not self._is_void(each.root)]
+    def _drop_superseded(self) -> None:
+        """Discard the pending signer changes that a certified history excludes."""
+        kept = [
+            succession
+            for succession in self.tenures.ahead
+            if not self._is_superseded(succession.root)
+        ]
         if len(kept) < len(self.tenures.ahead):
             self.tenures.replace_ahead(kept)
             self._effects.persist(self.tenures.batch(), sync=True)
 
     def leads_on(self, head: RootBlock, blocks: Sequence[SignedBlock]) -> bool:
-        """Whether the blocks after `head` can lead to the highest tenure, and to all that is certified."""
+        """Return whether those of `blocks` after `head` are consistent with the highest tenure and every certified
+        block."""
         later = [block for block in blocks if block.root.number > head.number]
         if self.tenures.has_outranked_appointment(later):
             return False
@@ -344,7 +363,8 @@ class Role:
         return self.tenures.leads_on(head, later) and self.allows(later)
 
     def witness(self, head: RootBlock, shown: BlockSignature) -> None:
-        """A follower has shown a signature on a block that this chain lacks. Raises InvalidInput."""
+        """Handle `shown`, a follower's signature of a block that this chain may lack. Stop signing if this
+        cluster's own key made it. Raises InvalidInput."""
         signer = shown.signer(self._genesis)
         if signer == self.tenures.own.producer:
             self._witnessed = max(self._witnessed, shown.number)
@@ -360,10 +380,12 @@ class Role:
             )
 
     def _is_in_use(self, key: Recipient) -> bool:
-        """Whether a key of this cluster is the producer's, or a newer one, which may have been in blocks that it
-        lacks."""
+        """Return whether `key` is this cluster's key for the current tenure, or a newer one, which blocks that
+        this chain lacks may have named."""
         keys, authority = list(self.keys), self.tenures.authority
-        first = next((at for at, each in enumerate(keys) if each == authority.tenure.producer), 0)
+        first = next(
+            (at for at, address in enumerate(keys) if address == authority.tenure.producer), 0
+        )
         return key in keys[first:] and not authority.is_retired(key)
 
     # --- operators' requests
@@ -377,7 +399,8 @@ class Role:
             )
 
     def check_hands_over(self, head: RootBlock, successor: Recipient) -> None:
-        """Raise Rejected unless a successor could learn of a handover."""
+        """Raise Rejected unless this cluster can sign a handover to `successor`, a key that it doesn't hold
+        itself."""
         self.check_produces()
         if rules_after(self._genesis, head).producer not in self.keys or self.signing_refusal:
             raise Rejected(
@@ -389,7 +412,7 @@ class Role:
             )
 
     def expect_source(self, url: str) -> None:
-        """Follow this URL first, once a handover is complete."""
+        """Make `url` the first source to follow once a handover is complete."""
         self._store(sources=(url,))
 
     def resume(self, head: RootBlock) -> None:
@@ -398,19 +421,19 @@ class Role:
         if producer is None:
             raise Rejected("this chain has no producer")
         if self.tenures.ahead:
-            raise Rejected(f"the chain has gone on without this cluster: {self.tenures.highest}")
+            raise Rejected(f"the chain has a later producer: {self.tenures.highest}")
         self._check_has_certified(head)
         if producer not in self.keys:
             raise Rejected(f"this cluster lacks the key of the producer, {data(producer)}")
         if not (self.follows or self.signing_refusal):
-            raise Rejected("this cluster produces and signs already")
+            raise Rejected("this cluster is already producing and signing blocks")
         self._check_is_idle()
         self._store(follows=False, signing_refusal="", left=self._configured, is_paused=False)
         self._has_resumed = True
 
     def appointment(self, head: RootBlock, quorum: Quorum | None = None) -> str:
-        """What the owner or the members must sign to appoint this cluster. `quorum`: the members from then on, if
-        they are to change. Raises Rejected."""
+        """Return the text that the owner or the members must sign to appoint this cluster. `quorum`: the new
+        members, if they are to change. Raises Rejected."""
         if not self.follows:
             raise Rejected("this cluster produces already")
         rules = rules_after(self._genesis, head)
@@ -433,7 +456,11 @@ class Role:
         after = rules.appointed(Epoch(head.number + 1), self.candidate, b"", quorum)
         if rules.members and (fault := after.fault()):
             raise Rejected(fault)
-        others = None if after.quorum[:2] == rules.quorum[:2] else after.quorum
+        others = (
+            None
+            if (after.members, after.threshold) == (rules.members, rules.threshold)
+            else after.quorum
+        )
         number = self._appointment_after(head)
         self._check_outranks_known(Appointment(number, after.since, head.hash, self.candidate))
         return appointment_text(
@@ -448,12 +475,12 @@ class Role:
                 f"this cluster lacks the blocks of a later producer: {self.tenures.highest}. "
                 f"Appoint a cluster that has them, {advice}"
             )
-        if any(each.hops == 0 for each in sources):
+        if any(source.hops == 0 for source in sources):
             raise Rejected(
                 "the producer still answers, and may be giving receipts. Stop it first, or run "
                 f"`quarkparsec handover URL` there, which loses none; {advice}"
             )
-        claimed = max([self._importer.tip(head).number, *(each.head for each in sources)])
+        claimed = max([self._importer.tip(head).number, *(source.head for source in sources)])
         if (last := max(claimed, self._witnessed)) > head.number:
             first = head.number + 1
             blocks = f"block {last}" if first == last else f"blocks {first} to {last}"
@@ -464,7 +491,8 @@ class Role:
             )
 
     def appoint(self, head: RootBlock, signature: bytes, quorum: Quorum | None = None) -> None:
-        """Produce the next block, as the owner's signature allows, or the members' in a row. Raises Rejected."""
+        """Become the producer of the next block. `signature` is the owner's, or the members' signatures
+        concatenated. Raises Rejected."""
         text, number = self.appointment(head, quorum), Epoch(head.number + 1)
         before = head.next_rules or self._genesis.rules.made_true(number)
         producer = self.candidate or Recipient(b"")
@@ -498,7 +526,7 @@ class Role:
         if appointment > known:
             return
         advice = "Appoint a cluster that has that block"
-        if appointment[:3] == known[:3]:
+        if appointment._replace(producer=known.producer) == known:
             advice += f", or give this one a key whose address is above {data(known.producer)}"
         raise Rejected(
             f"the appointment of block {known.block} has the highest number, {known.number}, "
@@ -506,11 +534,12 @@ class Role:
         )
 
     def _lacks_certified(self, head: RootBlock) -> bool:
-        """Whether a chain that ends with this block lacks one that is certified."""
+        """Return whether a chain that ends with `head` lacks a certified block."""
         missed = self.certifier.certificates.missed
         return missed is not None and missed.statement.block_hash != head.hash
 
     def _check_has_certified(self, head: RootBlock) -> None:
+        """Raise Rejected if the chain up to `head` lacks the anchor or a certified block."""
         if self.lacks_anchor:
             raise Rejected("this cluster lacks the block of its --anchor")
         missed = self.certifier.certificates.missed
@@ -528,15 +557,18 @@ class Role:
             )
 
     def _check_is_vouched_for(self, head: RootBlock) -> None:
-        """Others take the blocks before an owner's appointment only with their own producer's signature.
+        """Raise Rejected unless the producer's signature of `head` is stored.
 
-        It comes with the last block of a range, so it is missing after an interrupted import or a rewind.
+        Other clusters import the blocks before an owner's appointment only with that signature. It comes with the
+        last block of a range, so it is missing after an interrupted import or a rewind.
         """
         numbers = range(head.number, max(-1, head.number - RANGE_UNSIGNED_MAX - 1), -1)
-        last = next((each for each in numbers if not each or self._chain.signature(each)), None)
+        last = next(
+            (number for number in numbers if not number or self._chain.signature(number)), None
+        )
         if last == head.number:
             return
-        reason = f"no source has sent the signature that vouches for block {head.number}"
+        reason = f"no source has sent the signature that covers block {head.number}"
         is_own = rules_after(self._genesis, head).producer in self.keys
         if last is None or last < self._chain.oldest() or is_own:
             raise Rejected(reason)

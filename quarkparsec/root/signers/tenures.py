@@ -1,11 +1,11 @@
 """The tenure of a cluster's own chain, and the highest one that the cluster has seen (`authority`).
 
-The *proof* of a tenure is a list of signed successions. A cluster admits one only from the keys of the highest tenure
-that it knows. So a former key proves nothing. Its own chain has most of the proof. The successions that it has only
-been shown are *ahead*, and have a row of their own until the chain reaches them. On a chain with members, only their
-appointments can be ahead.
+The *proof* of a tenure is a list of signer changes with their signatures. A cluster admits one only from the keys of
+the highest tenure that it knows. So a former key proves nothing. Its own chain has most of the proof. The changes
+that it has only received are *ahead*, and have a row of their own until the chain reaches them. On a chain with
+members, only their appointments can be ahead.
 
-A chain that contradicts one of those has *lost* blocks: they are in no history that goes on.
+A chain that contradicts one of those has *orphaned* blocks: no continuing history includes them.
 """
 
 from __future__ import annotations
@@ -36,11 +36,13 @@ class Tenures:
     """The tenure of a root chain, and the highest one that its cluster has seen."""
 
     def __init__(self, genesis: Genesis, reader: Reader, last: int | None = None) -> None:
-        """`last`: pretend that the chain ends with this block. Raises Corrupt."""
+        """Load the tenures of the chain in `reader`. With `last`, ignore the blocks after that one. Raises
+        Corrupt."""
         self.authority = self._highest = stored_authority(genesis, reader, last)
         """Who signs the blocks of the own chain."""
         self.ahead: tuple[SignedBlock, ...] = ()
-        """The successions that lead from `own` to `highest`."""
+        """The signer changes that lead from `own` to `highest`. Invariant: _highest == reduce(admitting, ahead,
+        authority)."""
         self.learn(_read_ahead(reader))
 
     @property
@@ -50,19 +52,19 @@ class Tenures:
 
     @property
     def highest(self) -> Tenure:
-        """The tenure after the successions that are ahead."""
+        """The tenure after the signer changes in `ahead`."""
         return self._highest.tenure
 
     def learn(self, successions: Iterable[SignedBlock]) -> bool:
-        """Admit those of some successions that lead higher. Returns whether any does."""
+        """Admit those of `successions` that lead to a higher tenure. Return whether any does."""
         before = self._highest
-        for each in successions:
-            if (after := admitting(self._highest, each)) is not self._highest:
-                self._highest, self.ahead = after, (*self.ahead, each)
+        for succession in successions:
+            if (after := admitting(self._highest, succession)) is not self._highest:
+                self._highest, self.ahead = after, (*self.ahead, succession)
         return self._highest is not before
 
     def follow(self, block: RootBlock) -> WriteBatch:
-        """The chain has got another block. Returns what to write with it."""
+        """Advance to `block`, the chain's new head. Return the rows to write with it."""
         if not is_succession(block):
             return {}
         ahead, self.authority = self.ahead, self.authority.after_valid(block)
@@ -70,18 +72,21 @@ class Tenures:
         return self.batch() if ahead else {}
 
     def replace_ahead(self, successions: Iterable[SignedBlock]) -> None:
-        """Know nothing but the own chain and these successions."""
+        """Replace `ahead` with those of `successions` that are still admissible."""
         self._highest, self.ahead = self.authority, ()
         self.learn(successions)
 
     def batch(self) -> WriteBatch:
-        """The write that stores what is ahead."""
-        pairs = [(root.encode(), each.encode()) for root, _, each in self.ahead if each]
+        """Return the write batch that stores `ahead`."""
+        pairs = [
+            (root.encode(), signature.encode()) for root, _, signature in self.ahead if signature
+        ]
         return {TENURE_ROW: msgspec.msgpack.encode(pairs) if pairs else None}
 
     def lost_from(self, head: RootBlock) -> int:
-        """The first block of this chain that is known to be lost; 0 if none is. Earlier ones may be lost, too."""
-        numbers = (_contradicted(each.root, head) for each in self.ahead)
+        """Return the first block up to `head` that is known to be orphaned, or 0 if none is. Earlier blocks may be
+        orphaned, too."""
+        numbers = (_contradicted(succession.root, head) for succession in self.ahead)
         return min(filter(None, numbers), default=0)
 
     def has_outranked_appointment(self, blocks: Sequence[SignedBlock]) -> bool:
@@ -94,11 +99,13 @@ class Tenures:
         return appointments != sorted(appointments)
 
     def leads_on(self, head: RootBlock, blocks: Sequence[SignedBlock]) -> bool:
-        """Whether the blocks after `head` can lead to the highest tenure."""
-        # An appointment may go on from any block, so the successions before the last one needn't be on the way.
-        appointments = [index for index, each in enumerate(self.ahead) if is_appointed(each.root)]
+        """Return whether the blocks after `head` can lead to the highest tenure."""
+        # An appointment may go on from any block, so the signer changes before the last one needn't be on the way.
+        appointments = [
+            index for index, succession in enumerate(self.ahead) if is_appointed(succession.root)
+        ]
         for succession, _, _ in self.ahead[max(appointments, default=0) :]:
-            for block in (head, *(each.root for each in blocks)):
+            for block in (head, *(signed.root for signed in blocks)):
                 if is_same_succession(succession, block):
                     break
                 if _contradicted(succession, block):
@@ -107,7 +114,7 @@ class Tenures:
 
 
 def admitting(authority: Authority, succession: SignedBlock) -> Authority:
-    """The authority after a signed succession; the same one if that proves nothing."""
+    """Return the authority after `succession`, or `authority` itself if the signer change is unsigned or invalid."""
     with suppress(InvalidInput):
         if succession.signature is not None:
             return authority.after(succession.root, succession.signature)
@@ -115,14 +122,16 @@ def admitting(authority: Authority, succession: SignedBlock) -> Authority:
 
 
 def is_same_succession(succession: RootBlock, block: RootBlock) -> bool:
-    """Whether a block does what a succession does. An appointed key can sign several first blocks."""
+    """Return whether `block` makes the same signer change as `succession`. An appointed key can sign several first
+    blocks."""
     if is_appointed(succession):
         return Appointment.of(block) == Appointment.of(succession)
     return block.hash == succession.hash
 
 
 def _contradicted(succession: RootBlock, head: RootBlock) -> int:
-    """Which block of a chain that lacks a succession stands in its way; 0 if none does yet."""
+    """Return the number of the block that conflicts with `succession`, in a chain that ends with `head` and lacks
+    that change; 0 if there is no conflict yet."""
     if head.number >= succession.number:
         return succession.number
     is_other_parent = succession.header.parent_hash != head.hash
@@ -130,19 +139,22 @@ def _contradicted(succession: RootBlock, head: RootBlock) -> int:
 
 
 def stored_authority(genesis: Genesis, reader: Reader, last: int | None = None) -> Authority:
-    """Who signs the blocks of a root chain, or those up to `last`. Raises Corrupt."""
-    own = (each for each in successions_of(genesis, reader) if last is None or each.number <= last)
+    """Return the authority of the stored root chain, or of its blocks up to `last`. Raises Corrupt."""
+    own = (
+        block for block in successions_of(genesis, reader) if last is None or block.number <= last
+    )
     return reduce(Authority.after_valid, own, Authority.first(genesis))
 
 
 def successions_of(genesis: Genesis, reader: Reader) -> Iterator[RootBlock]:
-    """The blocks of a root chain that change the producer, the owner or the members. Raises Corrupt."""
+    """Yield the blocks of a root chain that change the producer, the owner or the members. Raises Corrupt."""
     chain, directory = RootStore(reader), Directory(reader, genesis)
     yield from map(chain.require, directory.successions(Epoch(0)))
     yield from filter(is_succession, directory.missing(chain))
 
 
 def _read_ahead(reader: Reader) -> list[SignedBlock]:
+    """Return the stored signer changes that the chain hasn't reached. Raises Corrupt."""
     try:
         row = reader.get(TENURE_ROW) or b"\x90"
         return [

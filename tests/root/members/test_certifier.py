@@ -104,7 +104,7 @@ def test_a_member_whose_key_is_gone_says_so():
     run.nodes["M0"].member_keys = {}
     assert missing_at(run, "M0", 2 * MISSING_AFTER_MS) == ["M0"]
     role = run.nodes["M0"].machine.role
-    assert "is gone" in certification(run.now_ms, role.certifier, role.attester).trouble
+    assert "is missing" in certification(run.now_ms, role.certifier, role.attester).trouble
 
 
 def show_made_up(run, name, member, number):
