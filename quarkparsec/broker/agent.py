@@ -11,7 +11,7 @@
 - *Fetching*: a ticket that has locked whole shards interrupts its execution to ask for copies, any number of times.
 - *Committing*: the other shards get back what they lent, and release their locks.
 
-Until a ticket is committed, it can begin any number of *attempts*, each with locks of its own. A shard that hears of
+Until a ticket is committed, it can begin any number of *attempts*, each with locks of its own. A shard that learns of
 a new attempt gives up the locks of the older one by itself, so only shards that aren't needed any more are told.
 Answers to earlier attempts are ignored, and messages without an answer are repeated.
 
@@ -31,7 +31,7 @@ from quarkparsec.wire.lanes import CallWrites, Needs, Outgoing
 
 
 class AgentStage(Enum):
-    """How far an agent's ticket is."""
+    """The phase of two-phase commit that an agent's ticket is in."""
 
     LOCKING = auto()
     PREPARING = auto()
@@ -53,36 +53,40 @@ class Agent:
     def __init__(self, ticket: int) -> None:
         self.ticket: Final = ticket
         self.attempt = 0
+        """The current attempt's number. It only grows, and answers with another number are ignored."""
         self.stage = AgentStage.FINISHED
         self.locks: Mapping[ShardId, Needs] = {}
         """The locks of this attempt, by shard."""
         self.copies: dict[ShardId, tuple[EntryCopy, ...]] = {}
-        """What they cover, or what the last fetch has brought."""
+        """Copies of the locked entries, or the result of the last fetch, by lender."""
         self.position = 0
-        """The highest one that the prepared shards have committed."""
+        """The maximum of the serial positions that the prepared shards have reported in this attempt."""
         self.wounds = 0
+        """How often the ticket was wounded, over all attempts."""
         self.deadline_ms: int | None = None
         """When the agent releases its locks unless the ticket is decided."""
         self.asked_ms = 0
         """When the messages that this stage waits for were first sent."""
-        self.said_ms = 0
+        self.sent_ms = 0
         """When the last message that needs an answer was sent."""
-        self._wanted: Mapping[ShardId, Needs] | None = None
+        self._next_locks: Mapping[ShardId, Needs] | None = None
         """The locks of the next attempt; None if there will be none."""
         self._awaited: dict[ShardId, lanes.LaneItem] = {}
-        """The messages without an answer."""
+        """The unanswered request to each shard. Invariant: empty ⇔ stage ∈ {EXECUTING, FINISHED}, unless a fetch
+        names no shard."""
         self._fetches = 0
+        """The number of the latest fetch. Answers to earlier fetches are ignored."""
         self._now_ms = 0
 
     # --- orders
 
     def lock(self, now_ms: int, locks: Mapping[ShardId, Needs]) -> list[Outgoing]:
-        """Begin an attempt with these locks, in place of any that it holds."""
-        self._now_ms, self._wanted = now_ms, locks
+        """Begin an attempt to acquire `locks`, which replace any locks that the ticket holds."""
+        self._now_ms, self._next_locks = now_ms, locks
         return self._roll_back(self.locks.keys() - locks.keys())
 
     def fetch(self, now_ms: int, needs: Mapping[ShardId, Needs]) -> list[Outgoing]:
-        """Ask for copies in shards that it has locked as a whole."""
+        """Request copies of `needs` from shards that the ticket has locked as a whole."""
         self._now_ms, self.copies = now_ms, {}
         self._fetches += 1
         asked = {
@@ -92,16 +96,16 @@ class Agent:
         return self._await(AgentStage.FETCHING, asked)
 
     def release(self, now_ms: int) -> list[Outgoing]:
-        """Give all locks back without a change."""
-        self._now_ms, self._wanted = now_ms, None
+        """Release all locks without writing anything, and end the ticket."""
+        self._now_ms, self._next_locks = now_ms, None
         return self._roll_back(self.locks)
 
     def commit(
         self, now_ms: int, position: int, writes: Mapping[ShardId, Sequence[CallWrites]]
     ) -> list[Outgoing]:
-        """Give each shard back what the batch has changed. `position`: that of its last transaction."""
-        self._now_ms, self._wanted = now_ms, None
-        # Whoever changes what the batch has only read must come after it, too. So each shard hears the last position.
+        """Send each locked shard its `writes`. `position` is the serial position of the batch's last transaction."""
+        self._now_ms, self._next_locks = now_ms, None
+        # Whoever changes what the batch has only read must come after it, too. So each shard gets the last position.
         last = CallWrites(position, self.ticket, ())
         commits = {
             shard: lanes.CommitTicket(
@@ -126,15 +130,15 @@ class Agent:
         return bool(self._awaited)
 
     def awaits(self, shard_id: ShardId) -> bool:
-        """Whether a shard still has to answer in this stage."""
+        """Return whether a shard still has to answer in this stage."""
         return shard_id in self._awaited
 
     def repeat(self, now_ms: int) -> list[Outgoing]:
-        """The messages without an answer."""
-        self.said_ms = now_ms
+        """Return the unanswered requests, to be sent again."""
+        self.sent_ms = now_ms
         return sorted(self._awaited.items())
 
-    def hear(self, now_ms: int, source: ShardId, item: Any) -> list[Outgoing]:
+    def receive(self, now_ms: int, source: ShardId, item: Any) -> list[Outgoing]:
         """Handle the answer of one shard."""
         self._now_ms = now_ms
         transition = self.transitions.get((self.stage, type(item)))
@@ -144,34 +148,34 @@ class Agent:
 
     # --- an attempt
 
-    def _begin(self, locks: Mapping[ShardId, Needs]) -> list[Outgoing]:
+    def _begin_attempt(self, locks: Mapping[ShardId, Needs]) -> list[Outgoing]:
         self.attempt += 1
         self.locks, self.copies, self.position = locks, {}, 0
         if not locks:
             return self._execute()
-        asked = {it: lanes.TryLock(self.ticket, self.attempt, locks[it]) for it in locks}
-        said = self._await(AgentStage.LOCKING, asked)
+        asked = {shard: lanes.TryLock(self.ticket, self.attempt, locks[shard]) for shard in locks}
+        outgoing = self._await(AgentStage.LOCKING, asked)
         if len(locks) == 1:
             # It waits for no other shard, so it may be prepared as soon as it has its locks. That saves a round trip.
-            said += [(shard, lanes.Prepare(self.ticket, self.attempt)) for shard in locks]
-        return said
+            outgoing += [(shard, lanes.Prepare(self.ticket, self.attempt)) for shard in locks]
+        return outgoing
 
     def _locked(self, source: ShardId, item: lanes.Locked) -> list[Outgoing]:
         self.copies[source] = item.copies
-        if not self._is_last(source):
+        if not self._record_answer(source):
             return []
         prepare = lanes.Prepare(self.ticket, self.attempt)
         return self._await(AgentStage.PREPARING, dict.fromkeys(self.locks, prepare))
 
     def _prepared(self, source: ShardId, item: lanes.Prepared) -> list[Outgoing]:
         self.position = max(self.position, item.position)
-        return self._execute() if self._is_last(source) else []
+        return self._execute() if self._record_answer(source) else []
 
     def _fetched(self, source: ShardId, item: lanes.Fetched) -> list[Outgoing]:
         if item.number != self._fetches:
             return []
         self.copies[source] = item.copies
-        return self._execute() if self._is_last(source) else []
+        return self._execute() if self._record_answer(source) else []
 
     def _execute(self) -> list[Outgoing]:
         return self._await(AgentStage.EXECUTING, {})
@@ -183,24 +187,33 @@ class Agent:
     def _roll_back(self, shards: Iterable[ShardId]) -> list[Outgoing]:
         """Release the locks in these shards; then begin the next attempt, or finish."""
         rollbacks = dict.fromkeys(shards, lanes.Rollback(self.ticket, self.attempt))
-        return self._await(AgentStage.ROLLING_BACK, rollbacks) if rollbacks else self._go_on()
+        return (
+            self._await(AgentStage.ROLLING_BACK, rollbacks)
+            if rollbacks
+            else self._begin_next_or_finish()
+        )
 
     def _acknowledged(self, source: ShardId, _: object) -> list[Outgoing]:
-        return self._go_on() if self._is_last(source) else []
+        return self._begin_next_or_finish() if self._record_answer(source) else []
 
-    def _go_on(self) -> list[Outgoing]:
-        return self._finish() if self._wanted is None else self._begin(self._wanted)
+    def _begin_next_or_finish(self) -> list[Outgoing]:
+        return (
+            self._finish() if self._next_locks is None else self._begin_attempt(self._next_locks)
+        )
 
     def _finish(self) -> list[Outgoing]:
         self.locks, self.copies = {}, {}
         return self._await(AgentStage.FINISHED, {})
 
-    def _await(self, stage: AgentStage, said: Mapping[ShardId, lanes.LaneItem]) -> list[Outgoing]:
-        self.stage, self._awaited, self.asked_ms = stage, dict(said), self._now_ms
+    def _await(
+        self, stage: AgentStage, outgoing: Mapping[ShardId, lanes.LaneItem]
+    ) -> list[Outgoing]:
+        """Enter `stage`, and return the requests whose answers end it."""
+        self.stage, self._awaited, self.asked_ms = stage, dict(outgoing), self._now_ms
         return self.repeat(self._now_ms)
 
-    def _is_last(self, source: ShardId) -> bool:
-        """Whether the answer of `source` was the last one that this stage waits for."""
+    def _record_answer(self, source: ShardId) -> bool:
+        """Mark `source` as answered, and return whether all shards have answered in this stage."""
         self._awaited.pop(source, None)
         return not self._awaited
 

@@ -37,9 +37,9 @@ class TicketEnding(Enum):
     NEEDS_DRY_RUN = auto()
     """Counts nothing. The metric keeps the label for those who query it."""
     NEEDS_TURN = auto()
-    """The transaction waits for a turn."""
+    """The transaction waits for an escalation."""
     DROPPED = auto()
-    """The transaction has needed something new in every turn, or this node can't run it."""
+    """The transaction has needed something new in every escalation, or this node can't run it."""
 
 
 @dataclass(slots=True)
@@ -64,61 +64,66 @@ class Broker:
         self._agents: Final[dict[int, Agent]] = {}
 
     def oldest_number(self) -> int | None:
-        """Take a number for a ticket that competes for locks; None if all are used."""
+        """Take the oldest unused number, for a ticket that competes for locks. Return None if all are used."""
         taken, self._numbers = self._numbers[:1], self._numbers[1:]
         return taken[0] if taken else None
 
     def youngest_number(self) -> int | None:
-        """Take one that only names a call in blocks. So a busy shard's batches don't get younger faster."""
+        """Take the youngest unused number, which only identifies a leg in blocks. That leaves the older numbers,
+        which win conflicts, to a busy shard's batches.
+        """
         taken, self._numbers = self._numbers[-1:], self._numbers[:-1]
         return taken[0] if taken else None
 
     @property
     def is_idle(self) -> bool:
         """Whether no ticket holds locks or asks for any."""
-        return not self._live()
+        return not self._live_agents()
 
     def lock(
         self, now_ms: int, agent: Agent, locks: Mapping[ShardId, Needs], deadline_ms: int | None
     ) -> list[Outgoing]:
-        """Begin an attempt of a ticket, and lead it from now on."""
+        """Begin an attempt of `agent` to acquire `locks`, and track the agent until it finishes."""
         self._agents[agent.ticket], agent.deadline_ms = agent, deadline_ms
         return agent.lock(now_ms, locks)
 
-    def hear(self, now_ms: int, source: ShardId, item: Any) -> list[Outgoing]:
+    def receive(self, now_ms: int, source: ShardId, item: Any) -> list[Outgoing]:
         """Handle a shard's answer."""
         agent = self._agents.get(item.ticket)
         if agent is None:
             return []
         wounds, stage, asked_ms = agent.wounds, agent.stage, agent.asked_ms
         was_awaited = agent.awaits(source)
-        said = agent.hear(now_ms, source, item)
+        outgoing = agent.receive(now_ms, source, item)
         self._counts.retries += agent.wounds - wounds
         if was_awaited and (agent.stage is not stage or not agent.awaits(source)):
             self.answers += 1
             # A Prepare may have left together with the TryLock, and a wound is no answer.
             if not isinstance(item, Prepared | Wounded):
                 self._round_trips.note(now_ms, source, now_ms - asked_ms)
-        return said
+        return outgoing
 
     def wake_ms(self, now_ms: int) -> int | None:
-        """When to wake the broker at the latest; None if no ticket waits for an answer."""
-        agents = self._live()
-        due = [agent.said_ms + RESEND_MS for agent in agents if agent.awaits_answers]
+        """Return when to wake the broker at the latest; None if no ticket waits for an answer."""
+        agents = self._live_agents()
+        due = [agent.sent_ms + RESEND_MS for agent in agents if agent.awaits_answers]
         due += [agent.release_ms for agent in agents if agent.release_ms is not None]
         return max(now_ms + 1, min(due)) if due else None
 
     def wake(self, now_ms: int) -> list[Outgoing]:
         """Wake the agents that have run out of time, or have waited too long for an answer."""
-        said: list[Outgoing] = []
-        for agent in self._live():
+        outgoing: list[Outgoing] = []
+        for agent in self._live_agents():
             if agent.release_ms is not None and now_ms >= agent.release_ms:
-                said += agent.release(now_ms)
-            elif now_ms - agent.said_ms >= RESEND_MS:
-                said += agent.repeat(now_ms)
-        return said
+                outgoing += agent.release(now_ms)
+            elif now_ms - agent.sent_ms >= RESEND_MS:
+                outgoing += agent.repeat(now_ms)
+        return outgoing
 
-    def _live(self) -> list[Agent]:
-        for agent in [each for each in self._agents.values() if each.stage is AgentStage.FINISHED]:
+    def _live_agents(self) -> list[Agent]:
+        """Forget the finished agents, and return the others."""
+        for agent in [
+            agent for agent in self._agents.values() if agent.stage is AgentStage.FINISHED
+        ]:
             del self._agents[agent.ticket]
         return [*self._agents.values()]

@@ -79,7 +79,7 @@ class _Request:
 
 
 @dataclass(slots=True)
-class _Place:
+class _QueueEntry:
     """A ticket in the queue of a key."""
 
     lock_type: LockType
@@ -94,9 +94,14 @@ class _Ticket:
     attempt: int
     state: TicketState = TicketState.ABSENT
     held: dict[bytes, LockType] = field(default_factory=dict)
-    places: dict[bytes, _Place] = field(default_factory=dict)
+    """The granted locks. Invariant: held[key] = table._locks[key].holders[number], and empty unless BEGUN or
+    PREPARED."""
+    places: dict[bytes, _QueueEntry] = field(default_factory=dict)
+    """The queues that the ticket waits in. Invariant: key ∈ places ⇔ number ∈ table._locks[key].queue."""
     requests: dict[Needs, _Request] = field(default_factory=dict)
+    """The unanswered TryLocks. Invariant: empty if the ticket is PREPARED (rule 4)."""
     wound: Wounded | None = None
+    """The reply that reported the wound, kept to answer repeated commands."""
 
 
 class _Lock(Struct, gc=False):
@@ -107,13 +112,13 @@ class _Lock(Struct, gc=False):
     """Tickets, the oldest first."""
 
     def admits(self, ticket: int, lock_type: LockType) -> bool:
-        """Whether the head of the queue may have the lock now."""
+        """Return whether the head of the queue may have the lock now."""
         if lock_type is LockType.WRITE:
             return not self.holders or (len(self.holders) == 1 and ticket in self.holders)
         return len(self.holders) != 1 or LockType.WRITE not in self.holders.values()
 
-    def against(self, ticket: int, lock_type: LockType) -> Iterator[int]:
-        """The holders that `ticket` can't share a lock of this type with."""
+    def conflicting(self, ticket: int, lock_type: LockType) -> Iterator[int]:
+        """Return the holders that `ticket` can't share a lock of this type with."""
         for holder, held in self.holders.items():
             if holder != ticket and LockType.WRITE in (held, lock_type):
                 yield holder
@@ -126,15 +131,19 @@ class LockTable:
         self.position = 0
         """The highest position of the lane's serial order that has been committed in this shard."""
         self._locks: Final[dict[bytes, _Lock]] = {}
+        """Invariant between commands: key ∈ _locks ⇔ a ticket holds the key or waits for it."""
         self._tickets: Final[dict[int, _Ticket]] = {}
-        self._changed: Final[dict[bytes, None]] = {}
+        """The latest attempt of each ticket. Ended tickets stay, so that late commands are recognized."""
+        self._dirty_keys: Final[dict[bytes, None]] = {}
         """Keys whose queue may advance, in order and without repetition."""
         self._replies: list[Reply] = []
 
     # --- commands and queries
 
     def apply(self, command: TicketCommand) -> tuple[Reply, ...]:
-        """Do what the table of states says. Every command is allowed at any time."""
+        """Apply `command` as `TRANSITIONS` says, and return all resulting replies. Any command may come at any
+        time.
+        """
         ticket = self._tickets.get(command.ticket)
         if ticket is None:
             ticket = _Ticket(command.ticket, command.attempt)
@@ -145,10 +154,10 @@ class LockTable:
         return self._take_replies()
 
     def foresee(self, ticket: int, accessed: Mapping[bytes, LockType]) -> Verdict:
-        """What `judge` would answer now. Changes nothing."""
+        """Return what `judge` would answer now. Changes nothing."""
         if not self._locks:
             return Verdict.PROCEED
-        in_the_way = [holder for holder, _ in self._holders_against(ticket, accessed)]
+        in_the_way = [holder for holder, _ in self._conflicting_holders(ticket, accessed)]
         if any(holder.number < ticket for holder in in_the_way):
             return Verdict.RETRY
         if any(holder.state is TicketState.PREPARED for holder in in_the_way):
@@ -158,11 +167,13 @@ class LockTable:
     def judge(
         self, ticket: int, accessed: Mapping[bytes, LockType]
     ) -> tuple[Verdict, tuple[Reply, ...]]:
-        """Whether `ticket` may commit what it accessed here. Only PROCEED acts: it wounds the tickets in the way."""
+        """Decide whether `ticket` may commit a run that has `accessed` these keys, and return the verdict with any
+        replies. Only PROCEED changes the table: it wounds the conflicting holders.
+        """
         verdict = self.foresee(ticket, accessed)
         if verdict is not Verdict.PROCEED:
             return verdict, ()
-        for holder, key in list(self._holders_against(ticket, accessed)):
+        for holder, key in list(self._conflicting_holders(ticket, accessed)):
             self._wound(holder, ticket, key)
         return verdict, self._take_replies()
 
@@ -175,12 +186,12 @@ class LockTable:
         self.position += 1
 
     def holders(self, key: bytes) -> Mapping[int, LockType]:
-        """The tickets that hold a key, and the types of their locks."""
+        """Return the tickets that hold a key, and the types of their locks."""
         lock = self._locks.get(key)
         return {} if lock is None else dict(lock.holders)
 
     def waiters(self, key: bytes) -> Mapping[int, LockType]:
-        """The tickets that wait for a key, the oldest first, and the types of lock that they want."""
+        """Return the tickets that wait for a key, the oldest first, and the types of lock that they want."""
         lock = self._locks.get(key)
         queue = [] if lock is None else lock.queue
         return {number: self._tickets[number].places[key].lock_type for number in queue}
@@ -191,17 +202,17 @@ class LockTable:
         return not self._locks
 
     def is_free(self, key: bytes) -> bool:
-        """Whether no ticket holds a key or waits for it."""
+        """Return whether no ticket holds a key or waits for it."""
         return key not in self._locks
 
     def tickets(self) -> Mapping[int, TicketState]:
-        """All tickets that are known here."""
+        """Return all tickets that are known here."""
         return {number: ticket.state for number, ticket in self._tickets.items()}
 
     # --- tickets
 
     def _supersede(self, ticket: _Ticket, command: TicketCommand, attempt: int) -> None:
-        """A newer attempt ends the older one."""
+        """End the ticket's current attempt, and apply `command` to the newer `attempt`."""
         if ticket.state is TicketState.COMMITTED:
             self._replies.append(CommandRefused(ticket.number, attempt, Reason.COMMITTED))
             return
@@ -223,7 +234,7 @@ class LockTable:
             self._respond(ticket, transition.answer)
 
     def _is_barred(self, ticket: _Ticket, command: TicketCommand, transition: Transition) -> bool:
-        """Whether the condition in `transition.unless` is met."""
+        """Return whether the condition in `transition.unless` is met."""
         if transition.unless is Reason.LOCK_QUEUED:
             return bool(ticket.places)
         if transition.unless is Reason.PREPARED and isinstance(command, TryLock):
@@ -231,6 +242,7 @@ class LockTable:
         return False
 
     def _move(self, ticket: _Ticket, to: TicketState) -> None:
+        """Put `ticket` in state `to`, and release its locks unless that state holds any."""
         if to is ticket.state:
             return
         if to not in (TicketState.BEGUN, TicketState.PREPARED):
@@ -256,7 +268,9 @@ class LockTable:
     # --- locks
 
     def _lock(self, ticket: _Ticket, needs: Needs) -> None:
-        """Ask for all these locks. The answer comes when the last of them is granted."""
+        """Request the locks in `needs`, and wound younger conflicting holders. Reply once the last lock is
+        granted.
+        """
         if needs in ticket.requests:
             return
         wanted = {}
@@ -275,24 +289,24 @@ class LockTable:
         ticket.requests[needs] = request
         for key, lock_type in wanted.items():
             self._enqueue(ticket, key, lock_type, request)
-        for holder, key in list(self._holders_against(ticket.number, wanted)):
+        for holder, key in list(self._conflicting_holders(ticket.number, wanted)):
             if holder.number > ticket.number:
                 self._wound(holder, ticket.number, key)
 
     def _enqueue(
         self, ticket: _Ticket, key: bytes, lock_type: LockType, request: _Request
     ) -> None:
-        self._changed[key] = None
+        self._dirty_keys[key] = None
         place = ticket.places.get(key)
         if place is None:
-            ticket.places[key] = _Place(lock_type, [request])
+            ticket.places[key] = _QueueEntry(lock_type, [request])
             insort(self._locks[key].queue, ticket.number)
         else:
             place.lock_type = max(place.lock_type, lock_type)
             place.requests.append(request)
 
     def _wound(self, victim: _Ticket, by: int, key: bytes) -> None:
-        """Take everything from `victim`, unless that has happened already or it can't be wounded."""
+        """Release all locks of `victim` in favour of ticket `by`, unless it is prepared or already wounded."""
         if victim.state is TicketState.BEGUN:
             invariant(by < victim.number, "lock rule 3: only an older ticket wounds")
             victim.wound = Wounded(victim.number, victim.attempt, by, key)
@@ -304,28 +318,28 @@ class LockTable:
         for key in ticket.held:
             lock = self._locks[key]
             del lock.holders[ticket.number]
-            if lock.queue or key in self._changed:
-                self._changed[key] = None
+            if lock.queue or key in self._dirty_keys:
+                self._dirty_keys[key] = None
             elif not lock.holders:
                 del self._locks[key]
         for key in ticket.places:
             queue = self._locks[key].queue
             del queue[bisect_left(queue, ticket.number)]
-            self._changed[key] = None
+            self._dirty_keys[key] = None
         ticket.held.clear()
         ticket.places.clear()
         ticket.requests.clear()
 
-    def _holders_against(
+    def _conflicting_holders(
         self, ticket: int, keys: Mapping[bytes, LockType]
     ) -> Iterator[tuple[_Ticket, bytes]]:
-        """The tickets whose locks on these keys `ticket` can't share."""
+        """Return the tickets whose locks on these keys `ticket` can't share."""
         for key, lock_type in keys.items():
             if key in self._locks:
-                for holder in self._locks[key].against(ticket, lock_type):
+                for holder in self._locks[key].conflicting(ticket, lock_type):
                     yield self._tickets[holder], key
 
-    def _pump(self, key: bytes) -> None:
+    def _advance_queue(self, key: bytes) -> None:
         """Admit the head of the queue as long as possible, and forget a key that no ticket wants."""
         lock = self._locks[key]
         while lock.queue:
@@ -340,7 +354,7 @@ class LockTable:
     def _grant(self, lock: _Lock, ticket: _Ticket, key: bytes) -> None:
         place = ticket.places.pop(key)
         invariant(
-            next(lock.against(ticket.number, place.lock_type), None) is None,
+            next(lock.conflicting(ticket.number, place.lock_type), None) is None,
             "lock rule 1: a writer has its key alone",
         )
         invariant(
@@ -356,15 +370,15 @@ class LockTable:
 
     def _take_replies(self) -> tuple[Reply, ...]:
         """Advance the queues after all wounds, then return all replies."""
-        for key in self._changed:
-            self._pump(key)
-        self._changed.clear()
+        for key in self._dirty_keys:
+            self._advance_queue(key)
+        self._dirty_keys.clear()
         taken, self._replies = self._replies, []
         return tuple(taken)
 
 
 def _not_held(ticket: _Ticket, needs: Needs) -> dict[bytes, LockType]:
-    """The locks that the ticket lacks, each at its strongest."""
+    """Return the locks that the ticket lacks, each at its strongest."""
     wanted: dict[bytes, LockType] = {}
     for need in needs:
         if ticket.held.get(need.key, -1) < need.lock_type:

@@ -23,17 +23,19 @@ class RoundTrips:
 
     def __init__(self) -> None:
         self._times_ms: Final = defaultdict[ShardId, deque[int]](lambda: deque(maxlen=SAMPLES))
-        self._heard_ms: Final[dict[ShardId, int]] = {}
+        self._last_answer_ms: Final[dict[ShardId, int]] = {}
 
     def note(self, now_ms: int, shard_id: ShardId, took_ms: int) -> None:
-        """A shard has answered."""
+        """Record that `shard_id` has answered a request after `took_ms`."""
         self._times_ms[shard_id].append(took_ms)
-        self._heard_ms[shard_id] = now_ms
+        self._last_answer_ms[shard_id] = now_ms
 
     def longest_ms(self, now_ms: int) -> int:
-        """The round-trip time to the slowest shard; 0 if none is known."""
-        heard = self._heard_ms.items()
+        """Return the round-trip time to the slowest shard; 0 if none is known."""
+        last_answers = self._last_answer_ms.items()
         recent = [
-            shard_id for shard_id, heard_ms in heard if now_ms - heard_ms < SAMPLE_LIFETIME_MS
+            shard_id
+            for shard_id, answer_ms in last_answers
+            if now_ms - answer_ms < SAMPLE_LIFETIME_MS
         ]
         return max([min(self._times_ms[shard_id]) for shard_id in recent], default=0)

@@ -35,7 +35,7 @@ GRANTS_RESERVED: Final = 64
 
 
 def numbers(tickets: Tickets) -> range:
-    """The numbers of a range, the oldest first."""
+    """Return the numbers of a range, the oldest first."""
     return range(tickets.first, tickets.first + tickets.step * tickets.count, tickets.step)
 
 
@@ -45,9 +45,10 @@ class TicketMachine:
     def __init__(self, term: int, bound: int) -> None:
         self._term = term
         self._next = bound
+        """The next number to grant. Invariant: every granted number < _next ≤ _bound ≤ _requested_bound."""
         self._bound = bound
         """The bound below which all numbers are durably reserved."""
-        self._asked = bound
+        self._requested_bound = bound
         """What the bound will be once the current write is durable."""
 
     @property
@@ -56,22 +57,24 @@ class TicketMachine:
         return self._bound - self._next
 
     def reserve_if_low(self, needed: int) -> int | None:
-        """The bound to make durable so that more than `needed` numbers are left; None if they are.
+        """Return the bound to make durable so that more than `needed` numbers are left; None if they are.
 
         Raises Rejected if there are too few 64-bit numbers left.
         """
         if self._next + needed > TICKET_BOUND_MAX:
             raise Rejected("the tickets are exhausted: all 64-bit numbers have been given")
-        spare = max(TICKETS_RESERVED, GRANTS_RESERVED * needed)
-        low = self._next + needed + spare // 2
-        if self._asked >= min(low, TICKET_BOUND_MAX):
+        reserve = max(TICKETS_RESERVED, GRANTS_RESERVED * needed)
+        low = self._next + needed + reserve // 2
+        if self._requested_bound >= min(low, TICKET_BOUND_MAX):
             return None
-        self._asked = min(self._next + needed + spare, TICKET_BOUND_MAX)
-        return self._asked
+        self._requested_bound = min(self._next + needed + reserve, TICKET_BOUND_MAX)
+        return self._requested_bound
 
     def reserved(self, bound: int) -> None:
-        """A bound that `reserve_if_low` returned is durable."""
-        invariant(bound <= self._asked, "only what was asked for is reserved", bound=bound)
+        """Record that `bound`, which `reserve_if_low` returned, is durable."""
+        invariant(
+            bound <= self._requested_bound, "only what was asked for is reserved", bound=bound
+        )
         self._bound = max(self._bound, bound)
 
     def grant(

@@ -10,7 +10,7 @@ fingerprints.
 
 *The node* uses the engines for lane 1 (`shard/lanes/in_shard`). Each block gets new ones, in one thread, where every
 message arrives once and in order. There is one worker, and one executor at a time. Labels name eager reads and keys
-that may be written, or the whole shard. The values are in the shard's journal, so the timeline holds stand-ins.
+that may be written, or the whole shard. The values are in the shard's journal, so the timeline holds placeholders.
 Messages to the outside (acknowledgements, summaries) are ignored, because the block contains everything.
 
 *Only tests* use the rest: several workers, parallel executors, lazy reads, values in the timeline, resubmissions, and

@@ -60,13 +60,13 @@ class Executor(Struct):
     writes: dict[Key, Value] = field(default_factory=dict)
     """What the transactions that have ended wrote."""
 
-    def hear(self, values: Values) -> None:
+    def receive(self, values: Values) -> None:
         """Add values that have arrived. Repeated ones are the same."""
         self.known = {**self.known, **values} if self.known else values
 
     @property
     def is_ready(self) -> bool:
-        """Whether running it would get any further."""
+        """Whether all values that the strand waits for have arrived."""
         label, known = self.strand.label, self.known
         if known is None:
             return not (label.is_whole or label.eager or self.asked)
@@ -76,7 +76,7 @@ class Executor(Struct):
         """Continue as far as the known values allow. Returns how all transactions ended, or the next reads."""
         endings = self.endings
         for candidate in self.strand.candidates[len(endings) :]:
-            outcome = self._look(program, candidate)
+            outcome = self._run_candidate(program, candidate)
             if isinstance(outcome, Wants):
                 asked = frozenset(outcome.keys)
                 self.asked |= asked
@@ -88,22 +88,24 @@ class Executor(Struct):
         """Run all transactions with a program that finds values by itself, and is given none."""
         return Ended(fingerprint, tuple(program(self.strand.candidates)), self.known or NO_VALUES)
 
-    def _look(self, program: Program, candidate: TransactionCandidate) -> Outcome:
+    def _run_candidate(self, program: Program, candidate: TransactionCandidate) -> Outcome:
         """Run the program with the values that the transaction may see, until it ends or needs others."""
         label = candidate.label
         while not (missing := self._missing(label)):
             outcome = program(candidate, self._view(label))
             if isinstance(outcome, Success):
-                return self._keep(label, outcome)
+                return self._apply_writes(label, outcome)
             if not isinstance(outcome, Wants):
                 return outcome
-            ending = self._want(label, outcome.keys)
+            ending = self._request_lazy_reads(label, outcome.keys)
             if ending is not None:
                 return ending
         return Wants(missing)
 
-    def _keep(self, label: Label, success: Success) -> Ending:
-        """Let later transactions read what was written, if all of it may be written (R16)."""
+    def _apply_writes(self, label: Label, success: Success) -> Ending:
+        """Make the writes of `success` visible to the strand's later transactions. Return a Miss instead if any
+        write is outside `label` (R16).
+        """
         for key in success.writes:
             if not label.may_write(key):
                 return Miss(label.join(Label(may=success.writes.keys())))
@@ -111,20 +113,20 @@ class Executor(Struct):
         return success
 
     def releases(self, fingerprint: Fingerprint) -> Requests:
-        """The lazy reads that it didn't need (R15)."""
+        """Return the lazy reads that it didn't need (R15)."""
         released = self.strand.label.lazy - self.asked
         return [KVSReadRequest(fingerprint, key, False) for key in sorted(released)]
 
     def _view(self, label: Label) -> Values:
-        """What the running transaction sees: the keys of its label, as the earlier ones have left them."""
+        """Return what the running transaction sees: the keys of its label, as the earlier ones have left them."""
         known = self.known or NO_VALUES
         if len(self.strand.candidates) == 1:
             return known
         writes, keys = self.writes, label.eager | self._wanted
         return {key: writes[key] if key in writes else known[key] for key in keys}
 
-    def _want(self, label: Label, wanted: Iterable[Key]) -> Ending | None:
-        """Note which other values the transaction needs. Returns its ending if it can't have them."""
+    def _request_lazy_reads(self, label: Label, wanted: Iterable[Key]) -> Ending | None:
+        """Record the `wanted` keys as lazy reads. Return the transaction's ending if the request is not allowed."""
         new = frozenset(wanted) - label.eager - self._wanted
         outside = frozenset(key for key in new if not label.may_read(key))
         if outside:
@@ -138,7 +140,7 @@ class Executor(Struct):
         return self.wanted.get(len(self.endings), NO_KEYS)
 
     def _missing(self, label: Label) -> Keys:
-        """Reads of the running transaction that have no value yet.
+        """Return the reads of the running transaction that have no value yet.
 
         If the strand's label is the whole shard, nothing is pushed, so these include its eager reads.
         """

@@ -45,7 +45,7 @@ TO_TIMELINE: Final = (KVSAcquireLock, UpdateSeenAll, KVSReadRequest, KVSWrite)
 
 
 def destinations(worker: Worker, supervisor: Supervisor, timeline: Timeline) -> dict[type, Step]:
-    """The engine that takes each type of message."""
+    """Return the engine that takes each type of message."""
     return {
         **dict.fromkeys(TO_WORKER, worker.step),
         **dict.fromkeys(TO_SUPERVISOR, supervisor.step),
@@ -65,12 +65,12 @@ class OrderingMachine:
         inbox: deque[Any] = deque([message])
         outside: list[Message] = []
         while inbox:
-            said = inbox.popleft()
-            step = steps.get(type(said))
+            current = inbox.popleft()
+            step = steps.get(type(current))
             if step is None:
-                outside.append(said)
-                violated = isinstance(said, ProtocolViolation)
-                invariant(not violated, "the engines keep their promises", violation=said)
+                outside.append(current)
+                violated = isinstance(current, ProtocolViolation)
+                invariant(not violated, "the engines keep their promises", violation=current)
             else:
-                inbox.extend(step(said))
+                inbox.extend(step(current))
         return outside

@@ -58,20 +58,20 @@ class Label(Struct, frozen=True, gc=False):
         return self.is_whole or bool(self.will or self.may)
 
     def may_read(self, key: Key) -> bool:
-        """Whether reading `key` is within the label."""
+        """Return whether reading `key` is within the label."""
         return self.is_whole or key in self.eager or key in self.lazy
 
     def may_write(self, key: Key) -> bool:
-        """Whether writing `key` is within the label."""
+        """Return whether writing `key` is within the label."""
         return self.is_whole or key in self.will or key in self.may
 
     def join(self, other: Label) -> Label:
-        """The least label that covers both."""
+        """Return the least label that covers both."""
         return join_all((self, other))
 
 
 def join_all(labels: Sequence[Label]) -> Label:
-    """The least label that covers all of these."""
+    """Return the least label that covers all `labels`."""
     if len(labels) == 1:
         return labels[0]
     if any(map(_is_whole, labels)):
@@ -82,7 +82,7 @@ def join_all(labels: Sequence[Label]) -> Label:
     others = [label for label in labels if label.lazy or label.will]
     if not others:
         return Label(eager=eager, may=may)
-    lazy, will = _union([each.lazy for each in others]), _union([each.will for each in others])
+    lazy, will = _union([label.lazy for label in others]), _union([label.will for label in others])
     return Label(eager, lazy - eager, will, may - will)
 
 

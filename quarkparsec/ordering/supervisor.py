@@ -38,11 +38,11 @@ class Supervisor:
     def __init__(
         self, program: Program | BlindProgram, pool: int = 1, *, is_blind: bool = False
     ) -> None:
-        """`is_blind`: the program is a `BlindProgram`, and the timeline has only stand-ins."""
+        """`is_blind`: the program is a `BlindProgram`, and the timeline has only placeholders."""
         self._program: Final[Any] = program
         self._is_blind: Final = is_blind
         self._pool: Final = pool
-        self._numbers: dict[Fingerprint, int] = {}
+        self._executor_ids: dict[Fingerprint, int] = {}
         """The executor of each spawned strand."""
         self._strands: dict[Fingerprint, Strand] = {}
         self._known: dict[Fingerprint, Values] = {}
@@ -63,16 +63,17 @@ class Supervisor:
         replies: list[Reply] = []
         match message:
             case KVSRead():
-                self._hear(message)
+                self._receive_values(message)
             case ExecuteTransaction():
                 self._strands.update(message.executions)
             case SpawnExecutor():
                 replies.append(self._spawn(message))
-        self._work()
+        self._run_ready_executors()
         return self._replies(replies)
 
     def _spawn(self, message: SpawnExecutor) -> ExecutorPIDAssigned:
-        numbers = self._numbers
+        """Assign executor ids, and queue the strands whose predecessors are all known."""
+        numbers = self._executor_ids
         for fingerprint in message.fingerprints:
             if fingerprint not in numbers:
                 numbers[fingerprint] = len(numbers)
@@ -81,29 +82,33 @@ class Supervisor:
         while successors := self._successors.pop(self._last, ()):
             self._queue.extend(successors)
             self._last = successors[-1]
-        return ExecutorPIDAssigned(tuple([(each, numbers[each]) for each in message.fingerprints]))
+        return ExecutorPIDAssigned(
+            tuple([(fingerprint, numbers[fingerprint]) for fingerprint in message.fingerprints])
+        )
 
-    def _hear(self, message: KVSRead) -> None:
+    def _receive_values(self, message: KVSRead) -> None:
         known, working = self._known, self._working
         for fingerprint, values in message.readings:
             if fingerprint in working:
-                working[fingerprint].hear(values)
+                working[fingerprint].receive(values)
             elif fingerprint in known:
                 known[fingerprint] = {**known[fingerprint], **values}
             else:
                 known[fingerprint] = values
 
-    def _work(self) -> None:
+    def _run_ready_executors(self) -> None:
         """Let executors work until all of them wait for something."""
         working = self._working
-        self._begin()
-        while ready := [each for each, executor in working.items() if executor.is_ready]:
+        self._fill_pool()
+        while ready := [
+            fingerprint for fingerprint, executor in working.items() if executor.is_ready
+        ]:
             for fingerprint in ready:
                 if self._run(fingerprint, working[fingerprint]):
                     del working[fingerprint]
-            self._begin()
+            self._fill_pool()
 
-    def _begin(self) -> None:
+    def _fill_pool(self) -> None:
         """Fill the pool. A strand that needs no values ends at once."""
         queue, working, known = self._queue, self._working, self._known
         strands, run, pool = self._strands, self._run, self._pool
@@ -118,8 +123,9 @@ class Supervisor:
                 working[fingerprint] = executor
 
     def _run(self, fingerprint: Fingerprint, executor: Executor) -> bool:
-        """Let a strand work. Returns whether it has ended. Then all its markers are resolved, however it ended
-        (R15)."""
+        """Run `executor`, and return whether its strand has ended. If so, all its markers are resolved, whatever
+        the outcome (R15).
+        """
         ended = (executor.run_blindly if self._is_blind else executor.run)(
             fingerprint, self._program
         )
@@ -137,7 +143,9 @@ class Supervisor:
         self._ended.append(ended)
 
     def _replies(self, replies: list[Reply]) -> list[Reply]:
-        """Writes come before reports, so that everything a reported transaction wrote can be read."""
+        """Append the buffered messages to `replies`. Writes come before reports, so that everything that a
+        reported transaction wrote can be read.
+        """
         if self._requests:
             replies.extend(self._requests)
             self._requests = []

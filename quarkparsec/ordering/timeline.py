@@ -13,7 +13,7 @@ Rows hold one value for each write. Only the newest VALUE is kept below the read
 still to be served, and below every marker that is still PENDING (R21).
 
 The values may be stored elsewhere: a shard's journal keeps the newest value of each key. Then the timeline is given
-stand-ins, which makes no difference, because it never looks at a value.
+placeholders, which makes no difference, because it never looks at a value.
 """
 
 from __future__ import annotations
@@ -81,7 +81,7 @@ class Markers(Struct):
         reader.unserved.add(key)
 
     def pinned_keys(self) -> Keys:
-        """What it may still read or write."""
+        """Return what it may still read or write."""
         label, released = self.label, self.released or NO_KEYS
         reads = self.unserved | (label.lazy - released)
         if not self.is_open:
@@ -101,19 +101,21 @@ class Timeline:
         """
         self._empty: Final = empty
         self._collect_after: Final = collect_after
-        self._heard_writes: Final = dict.fromkeys(workers, BEFORE_ALL)
-        self._heard_reads: Final = dict.fromkeys(self._heard_writes, BEFORE_ALL)
-        self._seen = BEFORE_ALL
-        """The fingerprint up to which every worker's write watermark has come."""
+        self._write_watermarks: Final = dict.fromkeys(workers, BEFORE_ALL)
+        """By worker: no new lock that writes will arrive at or below this fingerprint (R18). Only grows (R22)."""
+        self._read_watermarks: Final = dict.fromkeys(self._write_watermarks, BEFORE_ALL)
+        """By worker: no new lock at all will arrive at or below this fingerprint (R20). Only grows (R22)."""
+        self._min_write_watermark = BEFORE_ALL
+        """min(_write_watermarks.values()). Invariant: a recorded strand is open ⇔ its fingerprint ≤ this."""
         self._markers: dict[Fingerprint, Markers] = {}
         """The markers of every transaction that isn't done, or is above the lowest read watermark."""
         self._closed: list[Markers] = []
         """Strands that are recorded, but not covered by the write watermark yet."""
-        self._drawn: dict[Key, tuple[Markers, ...]] = {}
-        """The rows, without the writers that are still in `_arrived`."""
-        self._arrived: list[Markers] = []
+        self._indexed_rows: dict[Key, tuple[Markers, ...]] = {}
+        """The rows, without the writers that are still in `_unindexed_writers`."""
+        self._unindexed_writers: list[Markers] = []
         """Opened writers, in order, that were not added to their rows yet, because no row was needed since."""
-        self._grown: set[Key] = set()
+        self._multi_writer_keys: set[Key] = set()
         """The keys whose rows have more than one writer."""
         self._resolved = 0
         """The number of transactions since the last search for garbage."""
@@ -122,6 +124,7 @@ class Timeline:
         self._whole: list[Markers] = []
         """Opened and unresolved writers of the whole shard, in order."""
         self._early: dict[Fingerprint, list[KVSReadRequest | Writing]] = {}
+        """Messages that have overtaken their strand's lock (R8), until that is recorded."""
         self._readings: list[Reading] = []
         self._violations: list[ProtocolViolation] = []
 
@@ -137,15 +140,15 @@ class Timeline:
             case KVSAcquireLock():
                 acquired.append(self._acquire(message))
             case UpdateSeenAll(write=True):
-                self._hear_of_writes(message)
+                self._advance_write_watermark(message)
             case UpdateSeenAll():
-                self._hear_of_reads(message)
+                self._advance_read_watermark(message)
             case KVSReadRequest():
                 self._request(message)
         return acquired + self._replies()
 
     def newest(self, key: Key) -> Value:
-        """The value from the last resolved write of a key."""
+        """Return the value from the last resolved write of a key."""
         for markers in reversed(self._rows.get(key, ())):
             if markers.values is not None and key in markers.values:
                 return markers.values[key]
@@ -163,13 +166,13 @@ class Timeline:
     def _record(self, lock: Lock, worker: int) -> bool:
         """Record a new lock, and return whether it came in time (R22). A late one can only read (R23)."""
         fingerprint, label = lock
-        if fingerprint <= self._heard_reads[worker]:
+        if fingerprint <= self._read_watermarks[worker]:
             return False  # repeated, and long done
-        if label.writes and fingerprint <= self._heard_writes[worker]:
-            self._violate(fingerprint, "the lock is at or below its worker's watermark")
+        if label.writes and fingerprint <= self._write_watermarks[worker]:
+            self._report_violation(fingerprint, "the lock is at or below its worker's watermark")
             return False
         markers = self._markers[fingerprint] = Markers(fingerprint, label)
-        if fingerprint <= self._seen:
+        if fingerprint <= self._min_write_watermark:
             self._open_late(markers)
         else:
             self._closed.append(markers)
@@ -180,14 +183,20 @@ class Timeline:
                 self._request(early)
         return True
 
-    def _hear_of_writes(self, message: UpdateSeenAll) -> None:
-        self._heard_writes[message.worker] = max(
-            self._heard_writes[message.worker], message.fingerprint
+    def _advance_write_watermark(self, message: UpdateSeenAll) -> None:
+        self._write_watermarks[message.worker] = max(
+            self._write_watermarks[message.worker], message.fingerprint
         )
-        self._seen = min(self._heard_writes.values())
-        covered = [each for each in self._closed if each.fingerprint <= self._seen]
+        self._min_write_watermark = min(self._write_watermarks.values())
+        covered = [
+            markers for markers in self._closed if markers.fingerprint <= self._min_write_watermark
+        ]
         if covered:
-            self._closed = [each for each in self._closed if each.fingerprint > self._seen]
+            self._closed = [
+                markers
+                for markers in self._closed
+                if markers.fingerprint > self._min_write_watermark
+            ]
         covered.sort(key=_fingerprint)
         for markers in covered:
             self._open(markers)
@@ -201,35 +210,35 @@ class Timeline:
             self._whole.append(markers)
             if markers.values is not None:
                 self._resolve_whole(markers, markers.values)
-            self._let_whole_begin()
+            self._start_whole_shard_strand()
             return
-        self._serve_first(markers)
-        self._arrived.append(markers)
+        self._serve_initial_reads(markers)
+        self._unindexed_writers.append(markers)
 
     @property
     def _rows(self) -> dict[Key, tuple[Markers, ...]]:
         """The opened writers of each key, in order."""
-        if self._arrived:
-            arrived, self._arrived = self._arrived, []
+        if self._unindexed_writers:
+            arrived, self._unindexed_writers = self._unindexed_writers, []
             for markers in arrived:
-                self._stand(markers, markers.label.will)
-                self._stand(markers, markers.label.may)
-        return self._drawn
+                self._append_writer(markers, markers.label.will)
+                self._append_writer(markers, markers.label.may)
+        return self._indexed_rows
 
-    def _stand(self, markers: Markers, keys: Keys) -> None:
+    def _append_writer(self, markers: Markers, keys: Keys) -> None:
         """Add a writer to the end of its rows. All keys that have no other writer share one row."""
-        rows, row = self._drawn, (markers,)
+        rows, row = self._indexed_rows, (markers,)
         longer = {key: rows[key] + row for key in rows.keys() & keys}
         rows.update(dict.fromkeys(keys, row))
         if longer:
             rows.update(longer)
-            self._grown.update(longer)
+            self._multi_writer_keys.update(longer)
 
     def _open_late(self, markers: Markers) -> None:
-        """A transaction that only reads may come after later ones were opened."""
+        """Open a read-only strand that has arrived after later strands were opened (R23)."""
         markers.is_open = True
         insort(self._pending, markers, key=_fingerprint)
-        self._serve_first(markers)
+        self._serve_initial_reads(markers)
 
     # --- reads
 
@@ -250,8 +259,8 @@ class Timeline:
             if markers.is_open:
                 self._serve(markers, (key,))
 
-    def _serve_first(self, markers: Markers) -> None:
-        """Serve everything that its transaction has asked for so far, at once."""
+    def _serve_initial_reads(self, markers: Markers) -> None:
+        """Serve a newly opened strand's eager reads, and the lazy reads that it has requested so far."""
         eager, asked = markers.label.eager, markers.unserved
         if eager or asked:
             self._serve(markers, eager | asked if asked else eager)
@@ -274,7 +283,7 @@ class Timeline:
             self._readings.append((markers.fingerprint, values))
 
     def _writer_below(self, key: Key, fingerprint: Fingerprint) -> Markers | None:
-        """The newest earlier writer of a key that isn't NOWRITE."""
+        """Return the newest earlier writer of a key that isn't NOWRITE."""
         newest = None
         for markers in reversed(_below(self._rows.get(key, ()), fingerprint)):
             if markers.values is None or key in markers.values:
@@ -288,7 +297,7 @@ class Timeline:
 
     # --- the whole shard
 
-    def _let_whole_begin(self) -> None:
+    def _start_whole_shard_strand(self) -> None:
         """Tell the next transaction with the whole shard's label to begin, once nothing before it is pending."""
         pending = self._pending
         while pending and pending[0].values is not None:
@@ -298,7 +307,9 @@ class Timeline:
             self._readings.append((pending[0].fingerprint, {}))
 
     def _serve_whole(self, markers: Markers, key: Key) -> None:
-        """Everything before it is resolved: any key may be read at once."""
+        """Serve `key` to a strand that has the whole shard's label. All earlier strands are resolved, so it never
+        waits.
+        """
         if markers.values is not None:
             return
         value = self._empty
@@ -318,9 +329,9 @@ class Timeline:
             self._hold(fingerprint, writing)
         elif markers.values is not None:
             if markers.values != values:
-                self._violate(fingerprint, "a second write has other values")
+                self._report_violation(fingerprint, "a second write has other values")
         elif not (writing.aborted or values.keys() >= markers.label.will):
-            self._violate(fingerprint, "a key that had to be written has no value")
+            self._report_violation(fingerprint, "a key that had to be written has no value")
         else:
             self._resolve(markers, values)
 
@@ -334,7 +345,7 @@ class Timeline:
             for reader, keys in waiters.values():
                 self._serve(reader, keys)
         if self._whole:
-            self._let_whole_begin()
+            self._start_whole_shard_strand()
 
     def _resolve_whole(self, markers: Markers, values: Values) -> None:
         """Turn a strand that has blocked every key into a writer of the keys that it wrote."""
@@ -344,26 +355,26 @@ class Timeline:
             row = list(rows.get(key, ()))
             insort(row, markers, key=_fingerprint)
             rows[key] = tuple(row)
-            self._grown.add(key)
+            self._multi_writer_keys.add(key)
 
     def _hold(self, fingerprint: Fingerprint, message: KVSReadRequest | Writing) -> None:
         """Keep a message that has overtaken its lock (R8), or ignore one whose transaction is done."""
-        if fingerprint > min(self._heard_reads.values()):
+        if fingerprint > min(self._read_watermarks.values()):
             self._early.setdefault(fingerprint, []).append(message)
 
     # --- garbage
 
-    def _hear_of_reads(self, message: UpdateSeenAll) -> None:
-        self._heard_reads[message.worker] = max(
-            self._heard_reads[message.worker], message.fingerprint
+    def _advance_read_watermark(self, message: UpdateSeenAll) -> None:
+        self._read_watermarks[message.worker] = max(
+            self._read_watermarks[message.worker], message.fingerprint
         )
         if self._resolved >= self._collect_after:
             self._resolved = 0
-            self._collect()
+            self._collect_garbage()
 
-    def _collect(self) -> None:
+    def _collect_garbage(self) -> None:
         """Forget values that no read can reach any more (R21), and transactions that are done (R24)."""
-        covered = min(self._seen, *self._heard_reads.values())
+        covered = min(self._min_write_watermark, *self._read_watermarks.values())
         bound = covered._replace(n=covered.n + 1)  # no later read can be below it
         pins: dict[Key, Fingerprint] = {}
         done = []
@@ -379,15 +390,16 @@ class Timeline:
         for fingerprint in done:
             del self._markers[fingerprint]
         rows = self._rows
-        for key in list(self._grown):
-            self._shorten(key, rows[key], min(bound, pins.get(key, bound)))
+        for key in list(self._multi_writer_keys):
+            self._trim_row(key, rows[key], min(bound, pins.get(key, bound)))
 
-    def _shorten(self, key: Key, row: tuple[Markers, ...], bound: Fingerprint) -> None:
+    def _trim_row(self, key: Key, row: tuple[Markers, ...], bound: Fingerprint) -> None:
+        """Drop the writers of `key` below `bound`, except the newest that has a value (R21)."""
         end = bisect_left(row, bound, key=_fingerprint)
         newest = next((i for i in range(end - 1, -1, -1) if key in (row[i].values or ())), None)
         kept = row[end:] if newest is None else (row[newest], *row[end:])
         if len(kept) < 2:
-            self._grown.discard(key)
+            self._multi_writer_keys.discard(key)
         if kept:
             self._rows[key] = kept
         else:
@@ -395,7 +407,7 @@ class Timeline:
 
     # --- replies
 
-    def _violate(self, fingerprint: Fingerprint, reason: str) -> None:
+    def _report_violation(self, fingerprint: Fingerprint, reason: str) -> None:
         self._violations.append(ProtocolViolation(fingerprint, reason))
 
     def _replies(self) -> list[Reply]:
@@ -410,7 +422,7 @@ class Timeline:
 
 
 def _below(row: Sequence[Markers], fingerprint: Fingerprint) -> Sequence[Markers]:
-    """The part of a row before a fingerprint; usually all of it."""
+    """Return the part of a row before a fingerprint; usually all of it."""
     if not row or row[-1].fingerprint < fingerprint:
         return row
     return row[: bisect_left(row, fingerprint, key=_fingerprint)]

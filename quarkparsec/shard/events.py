@@ -30,7 +30,7 @@ class BlockCommitted(NamedTuple):
 
 
 class RunsUndone(NamedTuple):
-    """Errors of this node have ended runs of transactions. They were undone, and the block goes on."""
+    """Internal errors have aborted runs of transactions. The runs were undone, and the block continues."""
 
     faults: tuple[Fault, ...]
 

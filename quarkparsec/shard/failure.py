@@ -3,7 +3,7 @@
 Only the failed shard stops. The other shards of its slave continue, and so does the cluster. The remedy depends on
 the error:
 
-    DiskFault      room: the shard resumes as soon as the disk has room, and takes writes
+    DiskFault      space: the shard resumes as soon as the disk has free space, and accepts writes
     Corrupt        repair: the database contradicts itself or the root chain, and would do so again. The shard is
                    reopened only when its database has been replaced
     Incompatible   a restart with the release that wrote the database, which stays as it is
@@ -62,7 +62,7 @@ class ShardFailure(NamedTuple):
     """How many times in a row the shard has been reopened after a delay."""
 
     def is_over(self, now_ms: int, *, has_room: bool, is_replaced: bool) -> bool:
-        """Whether the shard can be reopened.
+        """Return whether the shard can be reopened.
 
         `is_replaced`: its database has been replaced since the failure.
         """
@@ -82,7 +82,8 @@ def judge(
     *,
     has_others: bool = False,
 ) -> ShardFailure:
-    """Decide what an error means for a shard. `before` is the shard's last failure, if any.
+    """Classify `error`, and return the failure with its restart policy. `before` is the shard's last failure, if
+    any.
 
     `has_others`: there are other replicas. One of them takes over, and a damaged one is copied anew.
     """

@@ -1,9 +1,9 @@
 """Lazy commits: the last root blocks, which a slave keeps once for all its dormant shards.
 
-The master tells a dormant shard nothing (`root.orders`). When a client needs one at the head, its slave makes the
-Commit from this log. That takes no round trip, and works while the master is away.
+The master sends a dormant shard nothing (`root.orders`). When a client needs one at the head, its slave makes the
+Commit from this log. That takes no round trip, and works while the master is disconnected.
 
-The log vouches for a shard only if it has every root block since the shard's own head, and the shard has a block in
+The log can advance a shard only if it has every root block since the shard's own head, and the shard has a block in
 none of them. After a gap it begins anew. Gaps come from broken connections, and then the master wakes the shards.
 """
 
@@ -29,7 +29,9 @@ class HeadLog:
         self._last: Commit | None = None
         # A follower commits up to a window of empty blocks at once.
         self._hashes: Final = deque[bytes](maxlen=DORMANT_BLOCKS_MAX + BLOCK_HASH_WINDOW)
+        """The hashes of consecutive root blocks of one term. Invariant: the last is `_last.root_hash`."""
         self._last_blocks: Final[dict[ShardId, Epoch]] = {}
+        """By shard, the last epoch since the log's latest gap in which it had a block."""
 
     @property
     def first_kept(self) -> int:
@@ -48,7 +50,7 @@ class HeadLog:
         self._last_blocks.update(dict.fromkeys(news.participants, commit.epoch))
 
     def epoch_of(self, machine: ShardMachine) -> Epoch:
-        """The last root block up to which a shard is known to have all its blocks."""
+        """Return the last root block up to which a shard is known to have all its blocks."""
         last, applied = self._last, machine.root_head.epoch
         if last is None or last.term != machine.term or not isinstance(machine.state, Idle):
             return applied
@@ -57,7 +59,9 @@ class HeadLog:
         return last.epoch if is_covered and is_complete else applied
 
     def commit_for(self, machine: ShardMachine) -> Commit | None:
-        """What brings a dormant shard to the head; None if it is there, or if only the master can do that."""
+        """Return the Commit that brings a dormant shard to the head; None if it is there, or if only the master
+        can do that.
+        """
         lag = self.epoch_of(machine) - machine.root_head.epoch
         if self._last is None or not lag:
             return None

@@ -28,7 +28,7 @@ from quarkparsec.wire.epoch import Commit, Sealed, Welcome
 
 
 def check_place(state: State, chain: ShardChain, term: int) -> None:
-    """Rules 1 and 5: when a shard may take part in an epoch."""
+    """Check rules 1 and 5: an open round belongs to `term` and the next epoch, and no split is unfinished."""
     if isinstance(state, InRound):
         round_ = state.open_round.round
         invariant(
@@ -43,12 +43,12 @@ def check_place(state: State, chain: ShardChain, term: int) -> None:
 
 
 def check_promises(before: State, event: Event, after: State, effects: Sequence[Effect]) -> None:
-    """Rule 2: nothing is promised before it is durable."""
+    """Check rule 2: nothing is promised before it is durable."""
     if isinstance(before, Absent | Storing) and isinstance(after, Joining | InDoubt):
         is_durable = isinstance(event, Persisted) and event.token == before.token
         is_dropped = isinstance(before, Storing) and isinstance(after, Joining)
         invariant(is_durable or is_dropped, "shard rule 2: a shard waits for its synced write")
-    if Sealed in [type(each.message) for each in effects if type(each) is Send]:
+    if Sealed in [type(effect.message) for effect in effects if type(effect) is Send]:
         invariant(
             isinstance(before, Storing | InDoubt) and isinstance(after, InDoubt),
             "shard rule 2: only a durable block is reported as sealed",
@@ -56,7 +56,7 @@ def check_promises(before: State, event: Event, after: State, effects: Sequence[
 
 
 def check_commit(before: State, event: Event, after: State) -> None:
-    """Rule 3: the master names every block that is applied."""
+    """Check rule 3: the master names every block that is applied."""
     if isinstance(after, Committing) and after is not before and after.built is not None:
         is_named = isinstance(event, Commit | Welcome) and event.block_hash == after.built.hash
         invariant(
@@ -66,7 +66,9 @@ def check_commit(before: State, event: Event, after: State) -> None:
 
 
 def check_pool(before: State, removed: int) -> None:
-    """Rule 4: transactions stay in the pool until a commit, a split or a rewind. `removed` omits expired ones."""
+    """Check rule 4: transactions stay in the pool until a commit, a split or a rewind. `removed` omits expired
+    ones.
+    """
     invariant(
         removed <= 0 or isinstance(before, Committing | Settling),
         "shard rule 4: transactions leave the pool when a block commits",

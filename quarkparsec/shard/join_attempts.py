@@ -38,6 +38,7 @@ class JoinAttempts:
         self._chain: Final = chain
         self._effects: Final = effects
         self.last = wire.JoinAttempt(incarnation, 0)
+        """The latest attempt. Invariant: (incarnation, number) only grows, also across restarts."""
 
     def begin(self, now_ms: int, record: SealedRecord | None, built: BuiltBlock | None) -> Joining:
         """Begin a new join attempt. `record` is a sealed block that may have been committed."""
@@ -69,7 +70,9 @@ class JoinAttempts:
         return self.request(now_ms, joining._replace(hashes_since=since))
 
     def committed(self, joining: Joining, welcome: wire.Welcome) -> SealedRecord | None:
-        """The sealed block, if it was committed. Raises Corrupt if the last committed block is missing here."""
+        """Return the sealed block, if it was committed. Raises Corrupt if the last committed block is missing
+        here.
+        """
         if welcome.block_hash == self._chain.block_hash:
             return None
         record = joining.record

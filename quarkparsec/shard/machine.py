@@ -20,7 +20,7 @@ Rules that hold everywhere, and that `invariants` checks:
 6. If the master repeats a message while a job or a write is under way, or while tickets make progress, the answer is
    `Working`.
 7. A round in which a job fails is never sealed. The shard drops it and joins again, so the master aborts it. The next
-   rounds look for a transaction that is to blame, here and in the shards that it has heard from (`lanes.quarantine`).
+   rounds look for a transaction that is to blame, here and in the shards that have sent it work (`lanes.quarantine`).
    A follower can't leave any out, so its shard stops, like one whose rounds fail without transactions.
 
 Between steps, the driver may read the pool and the state's head. Jobs read only their own input.
@@ -125,8 +125,10 @@ class ShardMachine:
         self.caches: Final = self._chain.caches
         self.blocks: Final = self._chain.blocks
         self._term = 0
+        """The highest term accepted from an Invite or a Welcome. Only grows. Invariant: an open round has this
+        term (rule 1)."""
         self._round = _NO_ROUND
-        """The last round that was opened or aborted."""
+        """The highest round that was opened or aborted. Only grows: an Open begins a round only if that is higher."""
         self._next_open: wire.Open | None = None
         """An Open that waits until the shard has caught up."""
         self._early: Final = deque[LaneMessages](maxlen=EARLY_MESSAGES_MAX)
@@ -170,7 +172,7 @@ class ShardMachine:
 
     @property
     def term(self) -> int:
-        """The latest term of a master that the shard has heard of."""
+        """The latest term of a master that the shard has seen."""
         return self._term
 
     def start(self, now_ms: int) -> list[Effect]:
@@ -181,14 +183,14 @@ class ShardMachine:
         return self._effects.take()
 
     def step(self, now_ms: int, event: Event) -> list[Effect]:
-        """React to one event."""
+        """Apply `event`, check the invariants, and return the effects for the driver to carry out."""
         self._now_ms = now_ms
         transition = TRANSITIONS[type(event)].get(type(self._state))
         before, waiting = self._state, len(self.pool) + self.pool.expired_count
         if isinstance(event, JobDone) and isinstance(event.result, FaultyResult):
-            self._state = self._take_faults(before, event.job_id, event.result, transition)
+            self._state = self._handle_job_faults(before, event.job_id, event.result, transition)
         elif isinstance(event, LaneMessages) and event.is_accusation:
-            self._quarantine.hear(event.source, event.round)
+            self._quarantine.receive(event.source, event.round)
         elif transition is not None:
             self._state = transition(self, before, event)
         if isinstance(before, Crossing) and not isinstance(self._state, Crossing | Building):
@@ -235,7 +237,10 @@ class ShardMachine:
 
     # --- joining
 
-    def _come_alive(self, absent: Absent, event: Persisted) -> State:
+    def _on_incarnation_stored(self, absent: Absent, event: Persisted) -> State:
+        """Begin to join once the incarnation is durable (rule 2), with any sealed block that may have been
+        committed.
+        """
         if event.token != absent.token:
             return absent
         record = self.blocks.sealed_record()
@@ -243,7 +248,7 @@ class ShardMachine:
             record = None
         return self._join_attempts.begin(self._now_ms, record, None)
 
-    def _accept_invitation(self, now: State, event: wire.Invite) -> State:
+    def _on_invite(self, now: State, event: wire.Invite) -> State:
         """Join again, unless the invitation is older than our last join attempt in the same term."""
         known = event.term == self._term and event.after < self._join_attempts.last
         if event.term < self._term or known:
@@ -253,14 +258,14 @@ class ShardMachine:
             return self._join_attempts.begin(self._now_ms, now.record, now.built)
         return self._join_attempts.begin(self._now_ms, None, None)
 
-    def _hurry_to_join(self, joining: Joining, event: wire.Invite) -> State:
+    def _on_invite_while_joining(self, joining: Joining, event: wire.Invite) -> State:
         self._term = max(self._term, event.term)
         return self._join_attempts.request(self._now_ms, joining)
 
     def _repeat_join(self, joining: Joining, _: Tick) -> State:
         return self._join_attempts.request(self._now_ms, joining)
 
-    def _be_welcomed(self, joining: Joining, event: wire.Welcome) -> State:
+    def _on_welcome(self, joining: Joining, event: wire.Welcome) -> State:
         """Find out whether the sealed block was committed (rule 3), and catch up with the root chain."""
         if event.join_attempt != joining.join_attempt or event.term < self._term:
             return joining
@@ -286,11 +291,14 @@ class ShardMachine:
     # --- a round
 
     def _open(self, now: Idle | InRound, event: wire.Open) -> State:
+        """Apply the Commit that `event` may carry, then begin its round. If that round is already open, repeat the
+        last answer.
+        """
         if event.round.term != self._term:
             return now
         if event.commit is not None and event.commit.epoch > self.root_head.epoch:
-            after = self._decide(now, event.commit)
-            return self._open_later(after, event) if isinstance(after, Committing) else after
+            after = self._on_commit(now, event.commit)
+            return self._defer_open(after, event) if isinstance(after, Committing) else after
         if not self._chain.is_next(event.round):
             return now
         if not isinstance(now, Idle) and event.round == now.open_round.round:
@@ -300,17 +308,23 @@ class ShardMachine:
         order = self._imports.with_block(event) if event.round > self._round else None
         return now if order is None else self._begin_round(order)
 
-    def _open_later(self, committing: Committing, event: wire.Open) -> State:
+    def _defer_open(self, committing: Committing, event: wire.Open) -> State:
+        """Keep the latest Open until the commit in progress is written."""
         if self._next_open is None or event.round > self._next_open.round:
             self._next_open = event
             return committing
-        return self._say_working(committing)
+        return self._send_working(committing)
 
     def _begin_round(self, event: wire.Open) -> State:
+        """Open the round, and start its first job: lane 1, a follower's import, or the lane for which the shard is
+        enlisted late.
+        """
         self._round = event.round
         self.pool.expire(self._now_ms)
         open_round = self._chain.begin(event, self.pool, self._quarantine)
-        open_round.early.extend([each for each in self._early if each.round == event.round])
+        open_round.early.extend(
+            [message for message in self._early if message.round == event.round]
+        )
         self._early.clear()
         if (given := event.given) is not None:
             work = self._imports.first_job(open_round, given)
@@ -327,10 +341,12 @@ class ShardMachine:
         is_short = open_round.is_small and not self.shard_state.sweep
         return self._effects.run(guarded(open_round, job), is_short=is_short)
 
-    def _take_faults(
+    def _handle_job_faults(
         self, now: State, job_id: int, faulty: FaultyResult, transition: _Transition | None
     ) -> State:
-        """Announce what has gone wrong in a job, even if its round is over; rule 7."""
+        """Announce a job's errors, even if its round is over. If an error has ended the open round's job, drop the
+        round and join again (rule 7).
+        """
         if faulty.undone:
             self._effects.announce(RunsUndone(faulty.undone))
         if faulty.error is None:
@@ -339,12 +355,12 @@ class ShardMachine:
         if not (isinstance(now, Executing | Crossing | Building) and now.job_id == job_id):
             self._effects.announce(RoundFailed(faulty.error, frozenset()))
             return now
-        probation, said = now.open_round.work.probation, accusations(now.open_round)
-        self._quarantine.suspect(probation, self.shard_id if said else None)
+        probation, outgoing = now.open_round.work.probation, accusations(now.open_round)
+        self._quarantine.suspect(probation, self.shard_id if outgoing else None)
         if now.open_round.is_given or self._quarantine.is_hopeless:
             raise faulty.error
         self._effects.announce(RoundFailed(faulty.error, frozenset(probation.tried)))
-        for accusation in said:
+        for accusation in outgoing:
             self._effects.send(accusation)
         return self._join_attempts.begin(self._now_ms, None, None)
 
@@ -355,11 +371,11 @@ class ShardMachine:
             case InDoubt():
                 self._effects.send(now.record.to_message(self.shard_id))
             case Executing() | Building() | Storing():
-                self._say_working(now)
+                self._send_working(now)
         return now
 
-    def _say_working(self, now: State, _: object = None) -> State:
-        """Rule 6."""
+    def _send_working(self, now: State, _: object = None) -> State:
+        """Tell the master that the shard is still working (rule 6)."""
         self._effects.send(wire.Working(self.shard_id, self._term))
         return now
 
@@ -375,6 +391,7 @@ class ShardMachine:
         return AtBarrier(open_round, ended, result if is_given and not ended.fault else None)
 
     def _seal(self, now: AtBarrier | Crossing, event: wire.Seal) -> State:
+        """Start the job that builds the block, if this shard's lanes have ended."""
         open_round = now.open_round
         if event.round != open_round.round or now.ended is None:
             return now
@@ -395,10 +412,11 @@ class ShardMachine:
     # --- lanes 2 and 3
 
     def _open_lane(self, now: Executing | AtBarrier | Crossing, event: wire.OpenLane) -> State:
+        """Start the lane that `event` opens, or answer a repeated OpenLane."""
         if event.round != now.open_round.round:
             return now
         if isinstance(now, Executing):
-            return self._say_working(now) if event.lane == now.lane else now
+            return self._send_working(now) if event.lane == now.lane else now
         if isinstance(now, AtBarrier) and isinstance(now.imported, Divided):
             job = self._imports.second_job(now.open_round, now.imported, event)
             return Executing(now.open_round, self._run(now.open_round, job), event.lane)
@@ -406,30 +424,30 @@ class ShardMachine:
             run = LaneRun(self._now_ms, now.open_round, event, self._effects)
             return Crossing(now.open_round, run, None)
         if isinstance(now, Crossing) and now.run.is_working():
-            return self._say_working(now)
+            return self._send_working(now)
         if now.ended is not None:
             self._effects.send(now.ended)
         return now
 
-    def _hear_shard(self, now: AtBarrier | Crossing, event: LaneMessages) -> State:
+    def _on_lane_messages(self, now: AtBarrier | Crossing, event: LaneMessages) -> State:
         """Take messages from another shard, for the current lane or for one that hasn't opened here yet."""
         open_round = now.open_round
         lane = now.run.number if isinstance(now, Crossing) else Lane.IN_SHARD
         if event.round != open_round.round or event.lane < lane:
-            return self._hear_early(now, event)
+            return self._buffer_early_messages(now, event)
         if event.lane > lane:
             open_round.keep_for_later(event)
         elif isinstance(now, Crossing):
-            now.run.hear(self._now_ms, event)
+            now.run.receive(self._now_ms, event)
         return now
 
-    def _hear_early(self, now: State, event: LaneMessages) -> State:
+    def _buffer_early_messages(self, now: State, event: LaneMessages) -> State:
         """Keep messages that have overtaken the Open with which the master enlists this shard."""
         if event.round > self._round:
             self._early.append(event)
         return now
 
-    def _follow_lane(self, now: Crossing, event: JobDone) -> State:
+    def _on_lane_job_done(self, now: Crossing, event: JobDone) -> State:
         return now._replace(ended=now.run.follow(self._now_ms, event))
 
     def _wake_lane(self, now: Crossing, _: Tick) -> State:
@@ -442,6 +460,7 @@ class ShardMachine:
         return self._repeat_answer(now) if event.round == now.open_round.round else now
 
     def _make_durable(self, building: Building, event: JobDone) -> State:
+        """Write the sealed record of the block that the job has built, with a sync."""
         if event.job_id != building.job_id:
             return building
         built: BuiltBlock = event.result
@@ -451,7 +470,8 @@ class ShardMachine:
         token = self._effects.persist(rows.sealed_batch(record), sync=True)
         return Storing(building.open_round, record, built, token)
 
-    def _be_sealed(self, storing: Storing, event: Persisted) -> State:
+    def _on_record_stored(self, storing: Storing, event: Persisted) -> State:
+        """Report the block as sealed, now that its record is durable (rule 2)."""
         if event.token != storing.token:
             return storing
         self._effects.send(storing.record.to_message(self.shard_id))
@@ -467,8 +487,10 @@ class ShardMachine:
 
     # --- committing
 
-    def _decide(self, now: Idle | InRound, event: wire.Commit) -> State:
-        """The epoch's root block is durable: apply our block, or drop it if the root block doesn't contain it."""
+    def _on_commit(self, now: Idle | InRound, event: wire.Commit) -> State:
+        """Apply a durable root block: commit this shard's block, or drop it if the root block doesn't contain it
+        (rule 3).
+        """
         if event.term != self._term or event.epoch - len(event.skipped) > self.root_head.epoch + 1:
             return now
         if event.epoch <= self.root_head.epoch:
@@ -480,7 +502,7 @@ class ShardMachine:
             self._quarantine.clear(now.open_round.work.probation.tried - now.built.stuck)
             return self._commit(head, (head.root_hash,), now.built)
         if event.block_hash != self._chain.block_hash:
-            raise Corrupt("the root chain has a block of this shard that is missing here")
+            raise Corrupt("a committed block is missing from this shard's database")
         hashes = (*map(Hash32, event.skipped), head.root_hash)
         return self._commit(head, hashes[self.root_head.epoch - head.epoch :], None)
 
@@ -490,7 +512,7 @@ class ShardMachine:
         batch = self._chain.batch(head, hashes, built)
         return Committing(head, built, self._effects.persist(batch, sync=False))
 
-    def _be_committed(self, committing: Committing, event: Persisted) -> State:
+    def _on_commit_written(self, committing: Committing, event: Persisted) -> State:
         """Make the block visible, and remove stale transactions from the pool (rule 4)."""
         if event.token != committing.token:
             return committing
@@ -511,6 +533,9 @@ class ShardMachine:
         return self._split() if self._chain.must_split else self._be_at_the_head()
 
     def _be_at_the_head(self) -> State:
+        """Finish a commit: apply the next block's rules to the pool, begin any deferred round, and report to the
+        master.
+        """
         head = self.root_head
         self.pool.change_rules(rules_of(self._genesis, head.rules, head.base_fee))
         self.pool.expire(self._now_ms)
@@ -529,14 +554,15 @@ class ShardMachine:
         self._effects.announce(SplitDatabase(child, self.root_head.epoch))
         return Splitting(child)
 
-    def _be_split(self, splitting: Splitting, event: DatabaseSplit) -> State:
-        """The other half exists: give up its entries."""
+    def _on_database_split(self, splitting: Splitting, event: DatabaseSplit) -> State:
+        """Record durably that this shard is only one half, now that the other half's database exists."""
         if event.shard_id != splitting.child:
             return splitting
         token = self._effects.persist(self._chain.split_batch(), sync=True)
         return Settling(splitting.child, token)
 
-    def _settle(self, settling: Settling, event: Persisted) -> State:
+    def _on_split_stored(self, settling: Settling, event: Persisted) -> State:
+        """Finish the split: hand the other half its pooled transactions."""
         if event.token != settling.token:
             return settling
         self._chain.divide()
@@ -544,7 +570,7 @@ class ShardMachine:
         self._effects.announce(SplitPool(settling.child, waiting))
         return self._be_at_the_head()
 
-    def _repeat_work(self, idle: Idle, _: Tick) -> State:
+    def _repeat_work_report(self, idle: Idle, _: Tick) -> State:
         self.pool.expire(self._now_ms)
         self._report.repeat(self._now_ms, self._term)
         return idle
@@ -553,7 +579,7 @@ class ShardMachine:
 _Transition = Callable[[ShardMachine, Any, Any], State]
 
 
-def _once_idle(transition: _Transition) -> dict[type, _Transition]:
+def _when_idle_or_in_round(transition: _Transition) -> dict[type, _Transition]:
     return dict.fromkeys((Idle, *get_args(InRound)), transition)
 
 
@@ -562,43 +588,43 @@ def _between_lanes(transition: _Transition) -> dict[type, _Transition]:
 
 
 TRANSITIONS: Final[Mapping[type, Mapping[type, _Transition]]] = {
-    wire.Invite: _once_idle(ShardMachine._accept_invitation)
-    | {Joining: ShardMachine._hurry_to_join},
-    wire.Welcome: {Joining: ShardMachine._be_welcomed},
-    wire.Open: _once_idle(ShardMachine._open) | {Committing: ShardMachine._open_later},
+    wire.Invite: _when_idle_or_in_round(ShardMachine._on_invite)
+    | {Joining: ShardMachine._on_invite_while_joining},
+    wire.Welcome: {Joining: ShardMachine._on_welcome},
+    wire.Open: _when_idle_or_in_round(ShardMachine._open) | {Committing: ShardMachine._defer_open},
     wire.OpenLane: dict.fromkeys((Executing, AtBarrier, Crossing), ShardMachine._open_lane),
     LaneMessages: {
-        **_once_idle(ShardMachine._hear_early),
-        Committing: ShardMachine._hear_early,
-        **_between_lanes(ShardMachine._hear_shard),
+        **_when_idle_or_in_round(ShardMachine._buffer_early_messages),
+        Committing: ShardMachine._buffer_early_messages,
+        **_between_lanes(ShardMachine._on_lane_messages),
     },
     wire.Seal: {
         **_between_lanes(ShardMachine._seal),
         **dict.fromkeys((Building, Storing, InDoubt), ShardMachine._repeat_seal),
     },
     wire.Commit: {
-        **_once_idle(ShardMachine._decide),
-        **dict.fromkeys((Replaying, Committing), ShardMachine._say_working),
+        **_when_idle_or_in_round(ShardMachine._on_commit),
+        **dict.fromkeys((Replaying, Committing), ShardMachine._send_working),
     },
-    wire.Abort: _once_idle(ShardMachine._abort) | {Committing: ShardMachine._abort},
+    wire.Abort: _when_idle_or_in_round(ShardMachine._abort) | {Committing: ShardMachine._abort},
     wire.Preview: {},
     wire.ExcerptsRelayed: {},
     JobDone: {
         Replaying: ShardMachine._finish_replay,
         Executing: ShardMachine._end_first_lane,
-        Crossing: ShardMachine._follow_lane,
+        Crossing: ShardMachine._on_lane_job_done,
         Building: ShardMachine._make_durable,
     },
     Persisted: {
-        Absent: ShardMachine._come_alive,
-        Storing: ShardMachine._be_sealed,
-        Committing: ShardMachine._be_committed,
-        Settling: ShardMachine._settle,
+        Absent: ShardMachine._on_incarnation_stored,
+        Storing: ShardMachine._on_record_stored,
+        Committing: ShardMachine._on_commit_written,
+        Settling: ShardMachine._on_split_stored,
     },
-    DatabaseSplit: {Splitting: ShardMachine._be_split},
+    DatabaseSplit: {Splitting: ShardMachine._on_database_split},
     Tick: {
         Joining: ShardMachine._repeat_join,
-        Idle: ShardMachine._repeat_work,
+        Idle: ShardMachine._repeat_work_report,
         Crossing: ShardMachine._wake_lane,
     },
 }

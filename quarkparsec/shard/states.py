@@ -44,6 +44,8 @@ from quarkparsec.wire import epoch as wire
 
 
 class Absent(NamedTuple):
+    """The shard has started, and waits for the write of its incarnation."""
+
     token: int
 
 
@@ -65,7 +67,7 @@ class Replaying(NamedTuple):
 
 
 class Idle(NamedTuple):
-    pass
+    """The shard has joined, and is in no round."""
 
 
 class Executing(NamedTuple):

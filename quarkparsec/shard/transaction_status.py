@@ -61,7 +61,7 @@ def acknowledge(
 def status_of(
     machine: ShardMachine, blocks: BlockStore, transaction_hash: Hash32
 ) -> FoundStatus | None:
-    """How far a transaction has come in this shard; None if the shard doesn't know it.
+    """Return how far a transaction has come in this shard; None if the shard doesn't know it.
 
     Ask only after the shard has been welcomed and has finished any replay. Before that, it can't know whether its
     last block was committed.
@@ -76,7 +76,7 @@ def status_of(
 def settled_status(
     shard_id: ShardId, pool: Pool, blocks: BlockStore, transaction_hash: Hash32
 ) -> FoundStatus | None:
-    """How far a transaction has come that isn't in the open round; None if the shard doesn't know it."""
+    """Return how far a transaction has come that isn't in the open round; None if the shard doesn't know it."""
     if (place := blocks.place(transaction_hash)) is not None:
         return FoundStatus(
             shard_id, Stage.COMMITTED, place.epoch, blocks.fingerprint(place), place.position
@@ -90,7 +90,7 @@ def settled_status(
 
 
 def furthest(statuses: Iterable[FoundStatus | None]) -> FoundStatus | None:
-    """The status with the latest stage, from the answers of several shards."""
+    """Return the status with the latest stage, from the answers of several shards."""
     known = [status for status in statuses if status is not None]
     return max(known, key=lambda status: status.stage, default=None)
 

@@ -19,33 +19,33 @@ from quarkparsec.wire.epoch import Committed, HasWork, Work
 
 
 class WorkReport:
-    """Remembers what the master was told last."""
+    """Sends a shard's work reports to the master, and remembers the last one."""
 
     def __init__(self, chain: ShardChain, pool: Pool, effects: Effects[Any]) -> None:
         self._chain: Final = chain
         self._pool: Final = pool
         self._effects: Final = effects
-        self._told = Work.NONE
+        self._reported = Work.NONE
 
     def admitted(self, now_ms: int, term: int, senders: Iterable[Recipient]) -> None:
         """Report new transactions of these senders, if they mean more work than the master knows of."""
         for sender in senders:
-            if self._told == Work.READY:
+            if self._reported == Work.READY:
                 break
             work = self._pool.work_of(sender, self._chain.root_head.base_fee)
-            if work > self._told:
-                self._say(now_ms, term, work)
+            if work > self._reported:
+                self._report(now_ms, term, work)
 
     def repeat(self, now_ms: int, term: int) -> None:
         """Report the waiting work of an idle shard, if there is any."""
-        self._say(now_ms, term, self._work())
+        self._report(now_ms, term, self._work())
 
     def committed(self, now_ms: int, term: int) -> None:
         """Report that the shard has applied the root chain's head, and what work waits."""
-        self._told = self._work()
+        self._reported = self._work()
         shard_id, epoch = self._chain.state.shard_id, self._chain.root_head.epoch
-        self._effects.send(Committed(shard_id, term, epoch, self._told))
-        if self._told != Work.NONE:
+        self._effects.send(Committed(shard_id, term, epoch, self._reported))
+        if self._reported != Work.NONE:
             self._effects.wake_at(now_ms + RESEND_MS)
 
     def _work(self) -> Work:
@@ -55,8 +55,8 @@ class WorkReport:
         garbage = Work.STUCK if state.has_garbage else Work.NONE
         return max(garbage, self._pool.work(self._chain.root_head.base_fee))
 
-    def _say(self, now_ms: int, term: int, work: Work) -> None:
-        self._told = work
+    def _report(self, now_ms: int, term: int, work: Work) -> None:
+        self._reported = work
         if work != Work.NONE:
             self._effects.send(HasWork(self._chain.state.shard_id, term, work))
             self._effects.wake_at(now_ms + RESEND_MS)

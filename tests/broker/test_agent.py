@@ -63,15 +63,17 @@ class Led:
     def is_at(self, stage: AgentStage) -> bool:
         return self.agent.stage is stage
 
-    def hear(self, source: ShardId, item: Any, attempt: int | None = None) -> list[Outgoing]:
+    def receive(self, source: ShardId, item: Any, attempt: int | None = None) -> list[Outgoing]:
         """Give it an answer, with the ticket and the attempt filled in."""
         kind, *rest = item if isinstance(item, tuple) else (item,)
-        self.said = self.agent.hear(0, source, kind(TICKET, attempt or self.agent.attempt, *rest))
+        self.said = self.agent.receive(
+            0, source, kind(TICKET, attempt or self.agent.attempt, *rest)
+        )
         return self.said
 
     def hear_all(self, item: Any) -> list[Outgoing]:
         for shard in list(self.agent.locks):
-            self.hear(shard, item)
+            self.receive(shard, item)
         return self.said
 
     def go_to(self, stage: AgentStage) -> Led:
@@ -100,18 +102,18 @@ class Led:
 def test_a_ticket_goes_from_locking_to_finished() -> None:
     led = Led(ONE, TWO)
     assert led.said == [(each, lanes.TryLock(TICKET, 1, write(at(each)))) for each in (ONE, TWO)]
-    assert led.hear(ONE, (lanes.Locked, (copy_of(at(ONE)),))) == []
-    said = led.hear(TWO, (lanes.Locked, (copy_of(at(TWO)),)))
+    assert led.receive(ONE, (lanes.Locked, (copy_of(at(ONE)),))) == []
+    said = led.receive(TWO, (lanes.Locked, (copy_of(at(TWO)),)))
     assert kinds(said) == [(ONE, lanes.Prepare), (TWO, lanes.Prepare)]
-    assert led.hear(ONE, (lanes.Prepared, 5)) == led.hear(TWO, (lanes.Prepared, 3)) == []
+    assert led.receive(ONE, (lanes.Prepared, 5)) == led.receive(TWO, (lanes.Prepared, 3)) == []
     assert led.is_at(AgentStage.EXECUTING)
     assert led.agent.position == 5
     assert led.agent.copies == {each: (copy_of(at(each)),) for each in (ONE, TWO)}
     said = led.go_to(AgentStage.COMMITTING).said
     assert kinds(said) == [(ONE, lanes.CommitTicket), (TWO, lanes.CommitTicket)]
-    assert led.hear(ONE, lanes.TicketCommitted) == []
+    assert led.receive(ONE, lanes.TicketCommitted) == []
     assert led.is_at(AgentStage.COMMITTING)
-    led.hear(TWO, lanes.TicketCommitted)
+    led.receive(TWO, lanes.TicketCommitted)
     assert led.is_at(AgentStage.FINISHED)
 
 
@@ -127,10 +129,10 @@ def test_each_shard_gets_back_only_what_it_lent_but_all_hear_the_last_position_1
 def test_execution_waits_until_all_locks_are_prepared_13() -> None:
     led = Led(ONE, TWO)
     for stage, answer in zip(WAITING, ((lanes.Locked, ()), (lanes.Prepared, 1)), strict=False):
-        led.hear(ONE, answer)
-        led.hear(ONE, answer)
+        led.receive(ONE, answer)
+        led.receive(ONE, answer)
         assert led.is_at(stage)
-        led.hear(TWO, answer)
+        led.receive(TWO, answer)
     assert led.is_at(AgentStage.EXECUTING)
 
 
@@ -139,9 +141,9 @@ def test_a_wounded_ticket_rolls_back_and_tries_again_with_the_same_number_14(
     stage: AgentStage,
 ) -> None:
     led = Led(ONE, TWO).go_to(stage)
-    assert led.hear(TWO, WOUNDED) == [(each, lanes.Rollback(TICKET, 1)) for each in (ONE, TWO)]
-    assert led.hear(ONE, lanes.RolledBack) == []
-    said = led.hear(TWO, lanes.RolledBack)
+    assert led.receive(TWO, WOUNDED) == [(each, lanes.Rollback(TICKET, 1)) for each in (ONE, TWO)]
+    assert led.receive(ONE, lanes.RolledBack) == []
+    said = led.receive(TWO, lanes.RolledBack)
     assert said == [(each, lanes.TryLock(TICKET, 2, write(at(each)))) for each in (ONE, TWO)]
     assert led.go_to(AgentStage.FINISHED).agent.wounds == 1
 
@@ -151,17 +153,17 @@ def test_a_released_ticket_rolls_back_every_shard_once_15(stage: AgentStage) -> 
     led = Led(ONE, TWO).go_to(stage)
     assert led.agent.release(0) == [(each, lanes.Rollback(TICKET, 1)) for each in (ONE, TWO)]
     assert led.hear_all(lanes.RolledBack) == []
-    assert [led.hear(ONE, answer) for answer in RESPONSES.values()] == [[]] * len(RESPONSES)
+    assert [led.receive(ONE, answer) for answer in RESPONSES.values()] == [[]] * len(RESPONSES)
     assert led.agent.repeat(10**6) == []
     assert led.is_at(AgentStage.FINISHED)
 
 
 def test_a_decided_ticket_repeats_its_commits_until_all_are_answered_16() -> None:
     led = Led(ONE, TWO).go_to(AgentStage.COMMITTING)
-    led.hear(ONE, lanes.TicketCommitted)
-    assert led.hear(TWO, WOUNDED) == led.hear(TWO, lanes.RolledBack) == []
+    led.receive(ONE, lanes.TicketCommitted)
+    assert led.receive(TWO, WOUNDED) == led.receive(TWO, lanes.RolledBack) == []
     assert kinds(led.agent.repeat(1)) == [(TWO, lanes.CommitTicket)]
-    led.hear(TWO, lanes.TicketCommitted)
+    led.receive(TWO, lanes.TicketCommitted)
     assert not led.agent.awaits_answers
 
 
@@ -179,8 +181,8 @@ def test_only_a_single_lender_is_prepared_before_it_has_answered() -> None:
 
 def test_a_single_lender_whose_answers_are_swapped_is_asked_to_prepare_again() -> None:
     led = Led(ONE)
-    assert led.hear(ONE, (lanes.Prepared, 3)) == []
-    assert kinds(led.hear(ONE, (lanes.Locked, ()))) == [(ONE, lanes.Prepare)]
+    assert led.receive(ONE, (lanes.Prepared, 3)) == []
+    assert kinds(led.receive(ONE, (lanes.Locked, ()))) == [(ONE, lanes.Prepare)]
     assert led.is_at(AgentStage.PREPARING)
 
 
@@ -195,15 +197,15 @@ def test_more_is_locked_in_the_next_attempt_without_a_rollback() -> None:
 def test_a_shard_that_is_not_needed_any_more_is_told_before_the_next_attempt() -> None:
     led = Led(ONE, TWO).go_to(AgentStage.EXECUTING)
     assert led.agent.lock(0, locks_in(ONE, THREE)) == [(TWO, lanes.Rollback(TICKET, 1))]
-    said = led.hear(TWO, lanes.RolledBack)
+    said = led.receive(TWO, lanes.RolledBack)
     assert said == [(each, lanes.TryLock(TICKET, 2, write(at(each)))) for each in (ONE, THREE)]
 
 
 def test_answers_from_before_a_rollback_are_forgotten() -> None:
     led = Led(ONE, TWO)
     led.hear_all((lanes.Locked, (copy_of(at(ONE)),)))
-    led.hear(ONE, (lanes.Prepared, 50))
-    led.hear(TWO, WOUNDED)
+    led.receive(ONE, (lanes.Prepared, 50))
+    led.receive(TWO, WOUNDED)
     led.hear_all(lanes.RolledBack)
     assert (led.agent.attempt, led.agent.copies) == (2, {})
     assert led.go_to(AgentStage.EXECUTING).agent.position == 3
@@ -227,7 +229,9 @@ def test_an_answer_only_has_an_effect_in_the_stage_that_expects_it(
 ) -> None:
     led = Led(ONE, TWO).go_to(stage)
     before = led.agent.repeat(0)
-    acted = led.hear(ONE, RESPONSES[kind]) or not led.is_at(stage) or led.agent.repeat(0) != before
+    acted = (
+        led.receive(ONE, RESPONSES[kind]) or not led.is_at(stage) or led.agent.repeat(0) != before
+    )
     assert bool(acted) == (kind in EXPECTED.get(stage, ()))
 
 
@@ -235,10 +239,10 @@ def test_an_answer_only_has_an_effect_in_the_stage_that_expects_it(
 @pytest.mark.parametrize("kind", RESPONSES, ids=lambda kind: kind.__name__)
 def test_answers_to_an_older_attempt_are_ignored(stage: AgentStage, kind: type) -> None:
     led = Led(ONE, TWO)
-    led.hear(ONE, WOUNDED)
+    led.receive(ONE, WOUNDED)
     led.hear_all(lanes.RolledBack)
     before = led.go_to(stage).agent.repeat(0)
-    assert led.hear(ONE, RESPONSES[kind], attempt=1) == []
+    assert led.receive(ONE, RESPONSES[kind], attempt=1) == []
     assert (led.agent.stage, led.agent.attempt, led.agent.repeat(0)) == (stage, 2, before)
 
 
@@ -246,12 +250,12 @@ def test_answers_to_an_older_attempt_are_ignored(stage: AgentStage, kind: type) 
 def test_messages_without_an_answer_are_repeated_unchanged(stage: AgentStage) -> None:
     led = Led(ONE, TWO).go_to(stage)
     assert led.agent.repeat(5) == led.said != []
-    assert led.agent.said_ms == 5
+    assert led.agent.sent_ms == 5
 
 
 def test_messages_are_only_repeated_to_shards_that_have_not_answered() -> None:
     led = Led(ONE, TWO, THREE)
-    led.hear(TWO, (lanes.Locked, ()))
+    led.receive(TWO, (lanes.Locked, ()))
     assert kinds(led.agent.repeat(5)) == [(ONE, lanes.TryLock), (THREE, lanes.TryLock)]
 
 
@@ -262,10 +266,10 @@ def test_a_ticket_is_only_undecided_while_it_asks_for_locks(stage: AgentStage) -
 
 def test_the_answer_to_an_earlier_fetch_is_not_taken_for_that_to_the_last() -> None:
     led = Led(ONE).go_to(AgentStage.FETCHING)
-    led.hear(ONE, (lanes.Fetched, 1, ()))
-    led.go_to(AgentStage.FETCHING).hear(ONE, (lanes.Fetched, 1, ()))
+    led.receive(ONE, (lanes.Fetched, 1, ()))
+    led.go_to(AgentStage.FETCHING).receive(ONE, (lanes.Fetched, 1, ()))
     assert led.is_at(AgentStage.FETCHING)
-    led.hear(ONE, (lanes.Fetched, 2, (copy_of(at(ONE)),)))
+    led.receive(ONE, (lanes.Fetched, 2, (copy_of(at(ONE)),)))
     assert (led.agent.stage, led.agent.copies) == (
         AgentStage.EXECUTING,
         {ONE: (copy_of(at(ONE)),)},

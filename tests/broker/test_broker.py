@@ -36,7 +36,7 @@ def test_each_number_of_the_range_is_given_once_from_either_end() -> None:
 def test_an_answer_goes_to_the_agent_of_its_ticket() -> None:
     made = broker()
     first, second = begun(made), begun(made)
-    heard = made.hear(1, LENDER, lanes.Locked(second.ticket, 1, ()))
+    heard = made.receive(1, LENDER, lanes.Locked(second.ticket, 1, ()))
     assert heard == [(LENDER, lanes.Prepare(second.ticket, 1))]
     assert (first.stage, second.stage) == (AgentStage.LOCKING, AgentStage.PREPARING)
 
@@ -46,9 +46,9 @@ def test_an_answer_for_a_finished_ticket_is_ignored() -> None:
     agent = begun(made)
     agent.release(0)
     assert [made.is_idle] == [False]
-    made.hear(1, LENDER, lanes.RolledBack(agent.ticket, 1))
+    made.receive(1, LENDER, lanes.RolledBack(agent.ticket, 1))
     assert made.is_idle
-    assert made.hear(1, LENDER, lanes.Locked(agent.ticket, 1, ())) == []
+    assert made.receive(1, LENDER, lanes.Locked(agent.ticket, 1, ())) == []
 
 
 def test_messages_without_an_answer_are_repeated() -> None:
@@ -71,8 +71,8 @@ def test_each_undecided_ticket_is_rolled_back_at_its_own_deadline() -> None:
 def test_a_ticket_waiting_for_its_decision_continues_after_the_deadline() -> None:
     made = broker()
     agent = begun(made)
-    made.hear(1, LENDER, lanes.Locked(agent.ticket, 1, ()))
-    made.hear(1, LENDER, lanes.Prepared(agent.ticket, 1, 0))
+    made.receive(1, LENDER, lanes.Locked(agent.ticket, 1, ()))
+    made.receive(1, LENDER, lanes.Prepared(agent.ticket, 1, 0))
     assert made.wake(DEADLINE_MS) == []
     assert (agent.stage, made.wake_ms(DEADLINE_MS)) == (AgentStage.EXECUTING, None)
 
@@ -81,8 +81,8 @@ def test_a_wound_counts_as_one_retry_even_if_it_is_repeated() -> None:
     counts = TicketCounts()
     made = broker(counts=counts)
     wound = lanes.Wounded(begun(made).ticket, 1, 3, A)
-    made.hear(1, LENDER, wound)
-    made.hear(1, LENDER, wound)
+    made.receive(1, LENDER, wound)
+    made.receive(1, LENDER, wound)
     assert counts.retries == 1
 
 
@@ -106,9 +106,9 @@ def test_only_an_awaited_answer_is_progress_and_measures_a_round_trip() -> None:
     round_trips = RoundTrips()
     made = broker(round_trips=round_trips)
     agent = begun(made)
-    made.hear(5, LENDER, lanes.RolledBack(agent.ticket, 1))
+    made.receive(5, LENDER, lanes.RolledBack(agent.ticket, 1))
     assert (made.answers, round_trips.longest_ms(5)) == (0, 0)
-    made.hear(70, LENDER, lanes.Locked(agent.ticket, 1, ()))
-    made.hear(70, LENDER, lanes.Locked(agent.ticket, 1, ()))
-    made.hear(70, LENDER, lanes.Prepared(agent.ticket, 1, 0))
+    made.receive(70, LENDER, lanes.Locked(agent.ticket, 1, ()))
+    made.receive(70, LENDER, lanes.Locked(agent.ticket, 1, ()))
+    made.receive(70, LENDER, lanes.Prepared(agent.ticket, 1, 0))
     assert (made.answers, round_trips.longest_ms(70)) == (2, 70)

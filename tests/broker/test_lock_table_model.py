@@ -78,7 +78,7 @@ class LockTableMachine(RuleBasedStateMachine):
         before = self.table.tickets()
         verdict, replies = self.table.judge(ticket, accessed)
         self.check_wounds(ticket, replies, before)
-        self.hear(replies)
+        self.receive(replies)
         if verdict is not Verdict.PROCEED:
             assert replies == ()
             assert self.table.judge(ticket, accessed) == (verdict, ())
@@ -95,7 +95,7 @@ class LockTableMachine(RuleBasedStateMachine):
         assert self.table.apply(command) == tuple(_answers(command, replies))
         others = tuple(reply for reply in replies if reply.ticket != ticket)
         self.check_wounds(ticket, others, before)
-        self.hear(replies)
+        self.receive(replies)
         for number, state in self.table.tickets().items():
             if before.get(number) is TicketState.COMMITTED:
                 assert state is TicketState.COMMITTED
@@ -110,7 +110,7 @@ class LockTableMachine(RuleBasedStateMachine):
         assert all(wound.ticket > wound.by == by for wound in wounds)
         assert all(before[wound.ticket] is TicketState.BEGUN for wound in wounds)
 
-    def hear(self, replies: tuple[Reply, ...]) -> None:
+    def receive(self, replies: tuple[Reply, ...]) -> None:
         self.replies = replies
         for reply in replies:
             if isinstance(reply, Granted):

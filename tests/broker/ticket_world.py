@@ -92,7 +92,7 @@ class Agent:
         if not self.locks:
             yield from self._execute()
 
-    def hear(self, shard: int, item: Reply | Executed | Retry) -> Iterator[Message]:
+    def receive(self, shard: int, item: Reply | Executed | Retry) -> Iterator[Message]:
         if item.attempt != self.attempt or self.is_decided:
             return
         match item:
@@ -149,7 +149,7 @@ class Shard:
         self._ended: Final[dict[int, int]] = {}
         """Deciders' tickets → the last attempt that was decided or had to retry."""
 
-    def hear(self, item: TicketCommand | Execute) -> Iterator[Reply | Executed | Retry]:
+    def receive(self, item: TicketCommand | Execute) -> Iterator[Reply | Executed | Retry]:
         if isinstance(item, Execute):
             yield from self._judge(item)
         else:
@@ -234,9 +234,9 @@ class World:
     def _deliver(self, message: Message) -> None:
         shard, item = message
         if isinstance(item, TicketCommand | Execute):
-            self.net.extend(Message(shard, reply) for reply in self.shards[shard].hear(item))
+            self.net.extend(Message(shard, reply) for reply in self.shards[shard].receive(item))
         else:
-            self.net.extend(self.agents[item.ticket].hear(shard, item))
+            self.net.extend(self.agents[item.ticket].receive(shard, item))
 
     def _agent(self, ticket: int, kind: str) -> Agent:
         shards = self.random.sample(range(SHARDS), SHARDS)

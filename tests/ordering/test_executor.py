@@ -32,9 +32,9 @@ def executor(label: Label) -> Any:
 def test_an_executor_waits_for_every_eager_read() -> None:
     made = executor(Label(eager={A, B}))
     assert not made.is_ready
-    made.hear({A: 1})
+    made.receive({A: 1})
     assert not made.is_ready
-    made.hear({B: 2})
+    made.receive({B: 2})
     assert made.is_ready
     ended = made.run(at(0), lambda _, known: Success({}, dict(known)))
     assert ended == Ended(at(0), (Success({}, {A: 1, B: 2}),), {A: 1, B: 2})
@@ -48,7 +48,7 @@ def test_an_executor_runs_at_once_without_eager_reads() -> None:
 def test_an_executor_with_the_whole_shards_label_waits_for_all_earlier_ones() -> None:
     made = executor(WHOLE_SHARD)
     assert not made.is_ready
-    made.hear({})
+    made.receive({})
     assert made.is_ready
 
 
@@ -60,7 +60,7 @@ def test_r9_an_executor_requests_the_lazy_reads_that_it_needs_and_releases_the_o
 
     assert made.run(at(0), program) == [KVSReadRequest(at(0), A, True)]
     assert not made.is_ready
-    made.hear({A: 5})
+    made.receive({A: 5})
     assert made.run(at(0), program) == Ended(at(0), (Success({}, 5),), {A: 5})
     assert made.releases(at(0)) == [KVSReadRequest(at(0), B, False)]
 
@@ -77,7 +77,7 @@ def test_r16_writing_a_key_outside_the_label_is_a_miss_and_writes_nothing() -> N
 
 def test_the_whole_shards_label_allows_every_key() -> None:
     made = executor(WHOLE_SHARD)
-    made.hear({})
+    made.receive({})
     assert made.run(at(0), lambda *_: Success({B: 2})) == Ended(at(0), (Success({B: 2}),), {})
 
 
@@ -95,7 +95,7 @@ def test_a_fault_of_the_replica_does_not_fail_the_transaction(fault: Exception) 
 
 def test_requesting_a_known_key_fails_instead_of_looping_forever() -> None:
     made = executor(Label(eager={A}))
-    made.hear({A: 1})
+    made.receive({A: 1})
     ended = made.run(at(0), lambda *_: Wants((A,)))
     assert isinstance(ended, Ended)
     (ending,) = ended.endings
@@ -111,7 +111,7 @@ def strand(*labels: Label) -> Any:
 def test_r12_in_a_strand_each_transaction_reads_the_earlier_writes() -> None:
     row = Label(eager={A}, will={A})
     made = strand(row, row, row)
-    made.hear({A: 5})
+    made.receive({A: 5})
     ended = made.run(at(0), lambda _, known: Success({A: known[A] + 1}, known[A]))
     assert [ending.result for ending in ended.endings] == [5, 6, 7]
     assert made.writes == {A: 8}
@@ -120,7 +120,7 @@ def test_r12_in_a_strand_each_transaction_reads_the_earlier_writes() -> None:
 def test_r14_in_a_strand_a_failed_transaction_has_no_effect() -> None:
     row = Label(eager={A}, will={A})
     made = strand(row, row, row)
-    made.hear({A: 5})
+    made.receive({A: 5})
 
     def program(one: Any, known: Mapping[bytes, Any]) -> Outcome:
         return NoEffect("no") if one.nonce == 1 else Success({A: known[A] + 1})
@@ -135,7 +135,7 @@ def test_r14_in_a_strand_a_failed_transaction_has_no_effect() -> None:
 
 def test_r16_in_a_strand_each_transaction_has_its_own_label() -> None:
     made = strand(Label(eager={A}), Label(eager={B}, will={B}))
-    made.hear({A: 1, B: 2})
+    made.receive({A: 1, B: 2})
     seen = []
 
     def program(_: Any, known: Mapping[bytes, Any]) -> Outcome:
@@ -155,11 +155,11 @@ def test_in_a_strand_with_the_whole_shard_each_transaction_requests_its_reads() 
         return Success({B: 3} if A not in known else {}, dict(known))
 
     assert not made.is_ready
-    made.hear({})
+    made.receive({})
     assert made.run(at(0), program) == [KVSReadRequest(at(0), B, True)]
-    made.hear({B: 1})
+    made.receive({B: 1})
     assert made.run(at(0), program) == [KVSReadRequest(at(0), A, True)]
-    made.hear({A: 2})
+    made.receive({A: 2})
     ended = made.run(at(0), program)
     assert [each.result for each in ended.endings] == [{B: 1}, {}, {A: 2, B: 3}]
 
@@ -173,6 +173,6 @@ def test_a_strand_resumes_where_it_waited_for_a_lazy_read() -> None:
         return Wants((A,)) if one.nonce == 1 and A not in known else Success({})
 
     assert made.run(at(0), program) == [KVSReadRequest(at(0), A, True)]
-    made.hear({A: 1})
+    made.receive({A: 1})
     assert len(made.run(at(0), program).endings) == 3
     assert begun == [0, 1, 1, 2]

@@ -75,16 +75,16 @@ class GatesByTheReadWatermark(Timeline):
         return super().step(message)
 
     def _serve(self, markers: Any, keys: Any) -> None:
-        if markers.fingerprint >= min(self._heard_reads.values()):
+        if markers.fingerprint >= min(self._read_watermarks.values()):
             super()._serve(markers, keys)
 
 
 class OpensStrictlyBelow(Timeline):
     """H5: the newest transaction gets its reads only when another one arrives."""
 
-    def _hear_of_writes(self, message: UpdateSeenAll) -> None:
+    def _advance_write_watermark(self, message: UpdateSeenAll) -> None:
         fingerprint = message.fingerprint
-        super()._hear_of_writes(
+        super()._advance_write_watermark(
             UpdateSeenAll(0, fingerprint._replace(n=fingerprint.n - 1), write=True)
         )
 
@@ -112,26 +112,26 @@ class WritesBeforeSuccess(Supervisor):
 class CollectsWhatIsPending(Timeline):
     """H8: versions that pending reads and writes still need are collected."""
 
-    def _hear_of_writes(self, message: UpdateSeenAll) -> None:
-        super()._hear_of_writes(message)
+    def _advance_write_watermark(self, message: UpdateSeenAll) -> None:
+        super()._advance_write_watermark(message)
         for key, row in list(self._rows.items()):
-            self._shorten(key, row, self._seen)
+            self._trim_row(key, row, self._min_write_watermark)
 
     def _resolve(self, markers: Any, values: Any) -> None:
         super()._resolve(markers, values)
         for key, row in list(self._rows.items()):
-            self._shorten(key, row, self._seen)
+            self._trim_row(key, row, self._min_write_watermark)
 
 
 class WorksInOrderOfArrival(Supervisor):
     """H9: the pool serves transactions in order of arrival."""
 
-    def _begin(self) -> None:
+    def _fill_pool(self) -> None:
         arrived = [each for each in self._strands if each in self._queue]
         rest = [each for each in self._queue if each not in self._strands]
         self._queue.clear()
         self._queue.extend(arrived + rest)
-        super()._begin()
+        super()._fill_pool()
 
 
 class StepsOnReadsOnly(Supervisor):
@@ -159,11 +159,13 @@ class ForgetsOnRepeatedLocks(Timeline):
 class AssignsWatermarks(Timeline):
     """H12: a late message lowers the watermark."""
 
-    def _hear_of_writes(self, message: UpdateSeenAll) -> None:
-        self._heard_writes[message.worker] = message.fingerprint
-        self._seen = message.fingerprint
-        covered = [each for each in self._closed if each.fingerprint <= self._seen]
-        self._closed = [each for each in self._closed if each.fingerprint > self._seen]
+    def _advance_write_watermark(self, message: UpdateSeenAll) -> None:
+        self._write_watermarks[message.worker] = message.fingerprint
+        self._min_write_watermark = message.fingerprint
+        covered = [each for each in self._closed if each.fingerprint <= self._min_write_watermark]
+        self._closed = [
+            each for each in self._closed if each.fingerprint > self._min_write_watermark
+        ]
         for markers in sorted(covered, key=lambda each: each.fingerprint):
             self._open(markers)
 

@@ -8,7 +8,7 @@ from quarkparsec.chain.legs import Credit, CreditsFrom
 from quarkparsec.limits import RESEND_MS
 from quarkparsec.primitives.effects import Run, Tick
 from quarkparsec.shard.candidate import Candidate
-from quarkparsec.shard.lanes.tickets.turn import Turn
+from quarkparsec.shard.lanes.tickets.escalation import LockEscalation
 from quarkparsec.state.account import Account
 from quarkparsec.types import Epoch, Nonce, Recipient, ShardId, ShardKey, Wei, home_key
 from quarkparsec.wire import epoch as wire
@@ -315,7 +315,7 @@ def test_an_abort_gives_a_turn_a_last_job_that_ends_its_run(monkeypatch) -> None
     submitted = lanes.Submitted(transaction.raw, BOB, 50_000, ShardKey(0), write(BOB))
     hear(driven, lanes.Submit(1, (submitted,), is_turn=True))
     ended_runs = []
-    monkeypatch.setattr(Turn, "end_run", lambda turn: ended_runs.append(turn))
+    monkeypatch.setattr(LockEscalation, "end_run", lambda turn: ended_runs.append(turn))
     driven.hold = Run
     driven.abort()
     assert not ended_runs

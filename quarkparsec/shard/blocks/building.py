@@ -48,7 +48,7 @@ class BuiltBlock(NamedTuple):
     learned: tuple[Candidate, ...] = ()
     """What the lanes have learned about transactions that keep waiting."""
     stuck: frozenset[Hash32] = frozenset()
-    """Transactions that need a shard that is away."""
+    """Transactions that need a shard that is unreachable."""
     tickets: TicketCounts | None = None
     """What lane 2 has done. None if the block was replayed: only the process that built it knows."""
 
@@ -126,7 +126,7 @@ def seal_block(state: ShardState, work: Worklist, opening: Opening, order: Seal)
 
 
 def with_findings(built: BuiltBlock, work: Worklist) -> BuiltBlock:
-    """A block with what its lanes have found out about the transactions that it doesn't have."""
+    """Return `built` with what the lanes have learned about the transactions that it leaves out."""
     return built._replace(
         invalid=tuple(work.invalid),
         learned=tuple(work.learned.values()),
@@ -136,7 +136,9 @@ def with_findings(built: BuiltBlock, work: Worklist) -> BuiltBlock:
 
 
 def with_list_parts(built: BuiltBlock, outlines: Mapping[ShardId, bytes]) -> BuiltBlock:
-    """A block with its parts of the cluster's roots. `outlines` are those of all shards with transactions."""
+    """Return `built` with its parts of the cluster's roots. `outlines` has the order metadata of all shards with
+    transactions.
+    """
     if not built.summary.outline:
         return built
     if len(outlines) == 1:
@@ -148,8 +150,9 @@ def with_list_parts(built: BuiltBlock, outlines: Mapping[ShardId, bytes]) -> Bui
 
 
 def may_have_run(block: ShardBlock) -> Callable[[Transaction], bool]:
-    """Tells whether a transaction of this shard may have run in the epoch of `block`: it is in the block, or another
-    shard had borrowed its sender's account."""
+    """Return a predicate for whether a transaction of this shard may have run in the epoch of `block`: it is in
+    the block, or another shard had borrowed its sender's account.
+    """
     raws = set(BlockEntries.of(block.entries).raws)
     borrowed = {
         copy.recipient

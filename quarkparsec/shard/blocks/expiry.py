@@ -1,4 +1,6 @@
-"""Deletes a shard's blocks before the first kept one, and the history of their states, a limited piece at a time.
+"""History expiry: deletes a shard's old blocks, state history and saved tries, in batches of limited size.
+
+`ShardPruner` deletes what is before the first kept block, and `ProofWindow` the tries that no proof needs.
 
 Every replica does that by itself, outside the stream of its leader's writes. That is safe, because nothing reads
 these rows any more (`store`, `state.stored.read_oldest`). Two headers stay: that of block 0, and the last one before
@@ -32,7 +34,7 @@ _TABLES: Final = ((HEADER,), (BLOOM,), (ENTRY, INDEX), (CHANGED, DIFF), (OLD_NOD
 
 
 class ShardPruner:
-    """The pruning of one database. It remembers how far it is, because LevelDB is slow to skip deleted rows."""
+    """Deletes expired blocks and state history. It keeps a cursor, because LevelDB is slow to skip deleted rows."""
 
     def __init__(self, reader: Reader) -> None:
         self._reader: Final = reader
@@ -41,11 +43,11 @@ class ShardPruner:
         }
 
     def last_work(self) -> int:
-        """The shard's last block."""
+        """Return the shard's last block."""
         return read_head(self._reader).epoch
 
     def next_batch(self) -> WriteBatch:
-        """The next rows to delete; empty if there are none at present. Raises Corrupt."""
+        """Return the next rows to delete; empty if there are none at present. Raises Corrupt."""
         batch: WriteBatch = {}
         for key, row in self._expired(read_first_kept(self._reader)):
             batch |= deletion_batch([(key, row)])
@@ -62,14 +64,13 @@ class ShardPruner:
             yield from (earlier for earlier, _ in pairwise(rows)) if table == HEADER else rows
 
 
-# Deletes the saved tries (`state.saved_tries`) that are older than the window of proofs, a limited piece at a time.
-#
-# The window ends at the time of the shard's last block, so no clock of this machine deletes anything. Every replica
-# does this by itself, as it prunes. What a proof of the finalized state needs stays, however old it is.
-
-
 class ProofWindow:
-    """The window of one database. It remembers how far it is, because LevelDB is slow to skip deleted rows."""
+    """Deletes the saved tries (`state.saved_tries`) that are older than the window of proofs.
+
+    The window ends at the time of the shard's last block, so the local clock deletes nothing. Every replica does
+    this by itself, as it prunes. What a proof of the finalized state needs stays, however old it is. It keeps a
+    cursor, because LevelDB is slow to skip deleted rows.
+    """
 
     def __init__(self, reader: Reader, window_ms: int) -> None:
         self._reader: Final = reader
@@ -77,11 +78,11 @@ class ProofWindow:
         self._next = 0
 
     def last_work(self) -> int:
-        """The shard's last block."""
+        """Return the shard's last block."""
         return read_head(self._reader).epoch
 
     def next_batch(self) -> WriteBatch:
-        """The next rows to delete; empty if there are none at present. Raises Corrupt."""
+        """Return the next rows to delete; empty if there are none at present. Raises Corrupt."""
         batch: WriteBatch = {}
         now_ms, finalized = None, read_finalized(self._reader)
         for epoch, listed in copying_epochs(self._reader, self._next):
@@ -95,22 +96,23 @@ class ProofWindow:
         return batch
 
     def _time_ms(self, epoch: int) -> int:
-        """The time of a block. If pruning or a split has deleted it, that of the next one."""
+        """Return the time of a block. If pruning or a split has deleted it, that of the next one."""
         for _, row in self._reader.scan(epoch_key(HEADER, epoch), prefix_stop(HEADER)):
             return 1000 * decode_header_row(row, self._reader).header.timestamp
         return 0
 
 
-# Estimates the disk space that a shard can't free until the members certify more blocks.
-
-
 def unfinalized_bytes(reader: Reader, size_between: Callable[[bytes, bytes], int]) -> int:
-    """The size of the blocks after the finalized one, with their reverse diffs and saved tries; 0 without members."""
+    """Estimate the disk space that the shard can't free until the members certify more blocks.
+
+    That is the size of the blocks after the finalized one, with their reverse diffs and saved tries; 0 without
+    members.
+    """
     if (finalized := read_finalized(reader)) is None:
         return 0
     total = 0
     for tables in _TABLES:
         if later := size_between(epoch_key(tables[0], finalized + 1), prefix_stop(tables[0])):
-            sizes = [size_between(each, prefix_stop(each)) for each in tables]
+            sizes = [size_between(table, prefix_stop(table)) for table in tables]
             total += sum(sizes) * later // max(later, sizes[0])
     return total

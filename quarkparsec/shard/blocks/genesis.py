@@ -37,12 +37,12 @@ def open_shard(
 def genesis_header(
     genesis: Genesis, shard_id: ShardId, state_root: Hash32 | None = None
 ) -> Header:
-    """The header of a shard's block 0. Its state root is computed unless it is given."""
+    """Return the header of a shard's block 0. Its state root is computed unless it is given."""
     return _header(genesis, state_root or first_root(genesis, shard_id))
 
 
 def first_root(genesis: Genesis, shard_id: ShardId) -> Hash32:
-    """The state root of a shard's block 0. No row is kept."""
+    """Return the state root of a shard's block 0. No row is kept."""
     accounts, stage = _accounts(genesis, shard_id), f"hashing shard {shard_id}"
     return put_first_rows(accounts, lambda _key, _value: None, stage, genesis.alloc.track)
 

@@ -86,7 +86,7 @@ def replay(
             sweep(draft, state)
             for _ in run_lanes(draft, block, watch, in_batches=True):
                 pass
-            draft.credits = {each.source: each.credits for each in block.legs.credits}
+            draft.credits = {taken.source: taken.credits for taken in block.legs.credits}
             built = build_block(state, draft, block.fees, opening)
     except Rejected as error:
         raise InvalidBlock(f"replay of block {block.header.number} fails: {error}") from error
@@ -97,8 +97,9 @@ def replay(
 
 @contextmanager
 def own_faults(number: int) -> Iterator[None]:
-    """A context that raises ExecutionFault for whatever goes wrong in a block's execution without a check that names
-    it."""
+    """Turn unexpected errors in the execution of block `number` into ExecutionFault: they don't prove the block
+    invalid. KeysNeeded does, and becomes InvalidBlock.
+    """
     try:
         yield
     except KeysNeeded as error:
@@ -131,7 +132,7 @@ def run_lanes(
     entries = iter([_decode(entry, draft.context.chain_id, recovered) for entry in block.entries])
     in_shard = [_next(entries) for _ in range(block.in_shard_count)]
     yield from _run_lane_1(draft, in_shard, in_batches=in_batches)
-    yield from _run_tickets(draft, block, entries, watch or _look_away)
+    yield from _run_tickets(draft, block, entries, watch or _watch_nothing)
     for signed in entries:
         yield Due(signed, Lane.TRANSFERS)
         _run_transfer(draft, signed)
@@ -147,7 +148,7 @@ def _run_lane_1(
         end = position
         if in_batches and singles_until <= position <= len(in_shard) - BATCH_MIN:
             batches.begin(draft.gas_left)
-            while end < len(in_shard) and _joins(batches, in_shard[end]):
+            while end < len(in_shard) and _add_to_batch(batches, in_shard[end]):
                 end += 1
             singles_until = end + 1 if end - position < BATCH_MIN else 0
         executed = batches.run() if end - position >= BATCH_MIN else []
@@ -160,7 +161,7 @@ def _run_lane_1(
         position += len(executed) or 1
 
 
-def _joins(batches: Batches, signed: BodyTransaction) -> bool:
+def _add_to_batch(batches: Batches, signed: BodyTransaction) -> bool:
     transaction, frame_key, trial = signed
     return not trial.abandoned_gas and batches.add(transaction, frame_key, is_call=None)
 
@@ -168,7 +169,7 @@ def _joins(batches: Batches, signed: BodyTransaction) -> bool:
 def _run_in_shard(draft: BlockDraft, signed: BodyTransaction) -> None:
     transaction, frame_key, trial = signed
     outcome = execute(draft.state, transaction, frame_key, draft.context, draft.gas_left, trial)
-    draft.include(transaction, frame_key, _done(outcome))
+    draft.include(transaction, frame_key, _require_done(outcome))
 
 
 def _run_tickets(
@@ -194,15 +195,17 @@ def _run_leg(
         if leg.size > 1 and not can_share_leg(draft, transaction):
             raise InvalidBlock(f"transaction 0x{transaction.hash.hex()} needs a leg of its own")
         if index and draft.journal.has_created_or_deleted:
-            raise InvalidBlock(f"leg {leg.ticket} goes on after an account was created or deleted")
+            raise InvalidBlock(
+                f"leg {leg.ticket} continues after an account was created or deleted"
+            )
         yield Due(signed, Lane.TICKETS, borrowed)
         outcome = run_in_leg(draft, borrowed, transaction, frame_key, trial)
-        include_in_leg(draft, transaction, _done(outcome))
+        include_in_leg(draft, transaction, _require_done(outcome))
     end_leg(draft, leg)
 
 
-def _look_away(_: WorkingState, __: TicketLeg | None) -> None:
-    """Watches nothing."""
+def _watch_nothing(_: WorkingState, __: TicketLeg | None) -> None:
+    """Do nothing: the default `Watch`."""
 
 
 def _run_transfer(draft: BlockDraft, signed: BodyTransaction) -> None:
@@ -220,7 +223,8 @@ def _next(entries: Iterator[BodyTransaction]) -> BodyTransaction:
     return signed
 
 
-def _done(outcome: Outcome) -> Done:
+def _require_done(outcome: Outcome) -> Done:
+    """Return `outcome` if the transaction was executed. Otherwise raise InvalidBlock."""
     if not isinstance(outcome, Done):
         reason = outcome.reason if isinstance(outcome, Failed) else _NOT_BORROWED
         raise InvalidBlock(f"a block contains an invalid transaction: {reason}")

@@ -14,7 +14,7 @@ from quarkparsec.types import Epoch, Hash32
 def rewind_shard(
     reader: Reader, state: ShardState, summary: ShardSummary, epoch: Epoch
 ) -> WriteBatch:
-    """The rows that bring a shard back to root block `epoch`, which has this summary of it.
+    """Return the rows that bring a shard back to root block `epoch`, which has this summary of it.
 
     There are none if it has had no block since. Raises PrunedHistory, Corrupt.
     """

@@ -1,6 +1,6 @@
 """The layout of a shard's blocks in its database, and the rows that a commit writes.
 
-    HEADER  epoch           → rlp([header, legs, fees, transactions, sweep]), and the rules of a true block
+    HEADER  epoch           → rlp([header, legs, fees, transactions, sweep]), and the rules (data format 6 and later)
     ENTRY   epoch, position → rlp([earlier logs in the block, entry, receipt])
     INDEX   transaction     → epoch, position
     BLOOM   epoch           → the header's bloom filter, for blocks that have logs
@@ -19,9 +19,9 @@ positions are big-endian, so scans return them in order.
 No header commits to CALLEES. The row is missing if a release before 0.7.0 has executed the block, until
 `quarkparsec.shard.index` has traced it.
 
-A shard that was split off starts with the rows of its sibling. Those up to BORN are garbage here (`pruning`), and the
-sibling serves them. The one exception is the header of the last block, because the shard's own first block follows
-it.
+A shard that was split off starts with the rows of its sibling. Those up to BORN are garbage here (`splitting`), and
+the sibling serves them. The one exception is the header of the last block, because the shard's own first block
+follows it.
 """
 
 from __future__ import annotations
@@ -105,7 +105,7 @@ class StoredTransaction(Struct, frozen=True, gc=False):
             raise Corrupt(f"receipt in a transaction row: {error}") from error
 
     def without_logs(self) -> StoredTransaction:
-        """A copy whose receipt has no logs. They aren't decoded for that."""
+        """Return a copy whose receipt has no logs. They aren't decoded for that."""
         *fields, _ = rlp.split_list(self.encoded_receipt)
         receipt = rlp.encode_sequence([*fields, rlp.encode_sequence(())])
         return StoredTransaction(self.entry, receipt, self.logs_before)
@@ -131,17 +131,17 @@ class StoredHeader(NamedTuple):
 
 
 def epoch_key(table: bytes, epoch: int) -> bytes:
-    """The key of an epoch's row, or the start of its rows."""
+    """Return the key of an epoch's row, or the start of its rows."""
     return table + epoch.to_bytes(EPOCH_BYTES, "big")
 
 
 def entry_key(place: TransactionPlace) -> bytes:
-    """The key of a transaction's row."""
+    """Return the key of a transaction's row."""
     return ENTRY + place_row(*place)
 
 
 def epoch_of(key: bytes, table: bytes) -> Epoch:
-    """The epoch in a key of `table`."""
+    """Return the epoch in a key of `table`."""
     return Epoch(int.from_bytes(key[len(table) : len(table) + EPOCH_BYTES], "big"))
 
 
@@ -219,10 +219,10 @@ def crossings_in(row: bytes) -> Crossings:
 
 
 def body_in(row: bytes, entry_rows: Iterable[bytes]) -> bytes:
-    """`ShardBlock.body` from the rows of a block, without decoding them. Raises Corrupt."""
+    """Return `ShardBlock.body` from the rows of a block, without decoding them. Raises Corrupt."""
     try:
         _, legs, fees, count, sweep, *_ = rlp.split_list(row)
-        entries = [rlp.split_list(each)[1] for each in entry_rows]
+        entries = [rlp.split_list(raw_entry)[1] for raw_entry in entry_rows]
     except (InvalidInput, ValueError, IndexError) as error:
         raise Corrupt(f"the rows of a block: {error}") from error
     if rlp.encode_scalar(len(entries)) != count:
@@ -266,7 +266,7 @@ def entry_in(row: bytes) -> BodyEntry:
 
 def callees_row(callees: Callees) -> bytes:
     return b"".join(
-        [CALLEE.pack(position, each) for position, some in callees.items() for each in some]
+        [CALLEE.pack(position, callee) for position, some in callees.items() for callee in some]
     )
 
 
@@ -282,19 +282,19 @@ def decode_place_row(row: bytes) -> TransactionPlace:
 
 
 def header_batch(header: Header) -> WriteBatch:
-    """A block without a body: block 0, or one that is pruned."""
+    """Return the row of a block without a body: block 0, or a pruned block."""
     return {epoch_key(HEADER, header.number): header_row(StoredHeader(header, NO_LEGS, Wei(0), 0))}
 
 
 def block_batch(built: BuiltBlock) -> WriteBatch:
-    """The rows of a committed block, without its state."""
+    """Return the rows of a committed block, without its state."""
     return body_batch(built.block, built.receipts, built.callees)
 
 
 def body_batch(
     block: ShardBlock, receipts: Sequence[Receipt], callees: Callees | None = None
 ) -> WriteBatch:
-    """The rows of a block and its receipts. `callees`: None if they aren't known."""
+    """Return the rows of a block and its receipts. `callees`: None if they aren't known."""
     header, entries = block.header, BlockEntries.of(block.entries)
     epoch = Epoch(header.number)
     stored = StoredHeader(header, block.legs, block.fees, len(entries), block.sweep, block.rules)
@@ -348,7 +348,9 @@ def root_batch(reader: Reader, head: Epoch, hashes: Sequence[Hash32]) -> WriteBa
 
 
 def next_roots_batch(head: Epoch, hashes: Sequence[Hash32]) -> WriteBatch:
-    """Like `root_batch`, but without reading: for hashes that follow directly upon those that were stored last."""
+    """Return the same writes as `root_batch` without reading. `hashes` must directly follow the last stored
+    hashes.
+    """
     batch: WriteBatch = {}
     for number, root_hash in enumerate(hashes, head - len(hashes) + 1):
         batch[epoch_key(ROOT, number)] = root_hash
@@ -358,14 +360,17 @@ def next_roots_batch(head: Epoch, hashes: Sequence[Hash32]) -> WriteBatch:
 
 
 def _leads_to(reader: Reader, epoch: int, root_hash: Hash32) -> bool:
-    """Whether the stored hashes go on with this one. On a development chain, they may be of forgotten blocks."""
+    """Return whether `root_hash` continues the stored hashes at `epoch`. On a development chain, those may be of
+    reverted blocks.
+    """
     if epoch and reader.get(epoch_key(ROOT, epoch - 1)) is None:
         return False
     return reader.get(epoch_key(ROOT, epoch)) in (None, root_hash)
 
 
 def born_batch(reader: Reader, epoch: Epoch) -> WriteBatch:
-    """With a block for `epoch`, a shard that was split off says again when its blocks begin.
+    """Return the write that lowers BORN below `epoch` when a shard that was split off commits a block for that
+    epoch.
 
     A replica may have made its half of the shard long after the others, and have noted a later epoch. Then it would
     hide this block, and delete it as garbage of the split.
@@ -385,7 +390,9 @@ def rules_batch(rules: ChainRules | None) -> WriteBatch:
 
 
 def kept_batch(reader: Reader, first_kept: int) -> WriteBatch:
-    """Let the blocks before this one be pruned. Older releases would take them for lost."""
+    """Return the writes that allow pruning before `first_kept`. They mark the data format, because older releases
+    would report the pruned blocks as lost.
+    """
     if not first_kept or first_kept <= read_first_kept(reader):
         return {}
     batch: WriteBatch = {KEPT_KEY: first_kept.to_bytes(EPOCH_BYTES, "big")}

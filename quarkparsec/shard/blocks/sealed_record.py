@@ -70,12 +70,12 @@ class SealedRecord(NamedTuple):
         )
 
     def to_message(self, shard_id: ShardId) -> wire.Sealed:
-        """The message that reports the block to the master."""
+        """Return the message that reports the block to the master."""
         return wire.Sealed(shard_id, self.round, self.summary.encode(), self.list_parts)
 
 
 def round_of(encoded: bytes) -> wire.Round:
-    """The round of a stored record, without decoding its block. Raises Corrupt."""
+    """Return the round of a stored record, without decoding its block. Raises Corrupt."""
     try:
         return _round(next(iter(rlp.decode_list(encoded)), b""))
     except InvalidInput as error:

@@ -1,7 +1,8 @@
 """What a split writes into the databases of the two halves. All other rows stay.
 
 One half keeps the shard's id, and learns that there are twice as many shards. The other half starts with a copy of
-all rows. It learns its own id, and that its own blocks begin after the epoch of the split. Then both are swept.
+all rows. It learns its own id, and that its own blocks begin after the epoch of the split. Then both collect the
+garbage that the split has left: `lanes.legs` rewrites entries, and `collect` deletes rows.
 
 Each half has a leader of its own. So the new half must forget its place in the old leader's stream. Otherwise it
 would confirm writes that it doesn't have.
@@ -39,12 +40,12 @@ _TABLES: Final = (ENTRY, BLOOM, HEADER)
 
 
 def parent_batch(place: Place) -> WriteBatch:
-    """The writes for the half that keeps its id. `place` is the shard before the split."""
+    """Return the writes for the half that keeps its id. `place` is the shard before the split."""
     return _place_batch(place.halves()[0])
 
 
 def half_batch(copy: Reader, born: Epoch) -> WriteBatch:
-    """The writes that turn a copy of the old shard's database into the other half.
+    """Return the writes that turn a copy of the old shard's database into the other half.
 
     They also forget the root blocks that the old shard has applied. A replica may make its half long after the
     others, from a shard that has followed the root chain meanwhile. The half hasn't, so it must not attach where it
@@ -56,7 +57,7 @@ def half_batch(copy: Reader, born: Epoch) -> WriteBatch:
 
 
 def child_batch(place: Place, born: Epoch) -> WriteBatch:
-    """The writes for the other half: a copy of the database of `place`, which root block `born` has split."""
+    """Return the writes for the other half: a copy of the database of `place`, which root block `born` has split."""
     return {
         **_place_batch(place.halves()[1]),
         rows.BORN: born.to_bytes(rows.EPOCH_BYTES, "big"),
@@ -74,21 +75,17 @@ def _place_batch(place: Place) -> WriteBatch:
     }
 
 
-# Pruning: deletes the data that a split has left behind, a limited piece with each block.
-#
-# No root depends on how much a shard has deleted. But its replicas must have deleted the same, whether they copied
-# the leader's writes or executed its blocks: later writes assume it. So each block deletes a piece that depends only
-# on the database. The list of garbage is in the database, too (state/tables). The deletion starts when the sweep is
-# over, because the sweep works in each block and adds to the list.
-#
-# - *Storage* of entries that are only references now: words and trie nodes, by recipient.
-# - *Blocks* from before the split, with their transactions, receipts and index, in the half that was split off. Its
-# own
-#   first block has been committed since.
-
-
 def collect(reader: Reader) -> WriteBatch:
-    """The next piece of garbage to delete; empty if there is none at present."""
+    """Return the deletions for the next piece of a split's garbage; empty if there is none at present.
+
+    The garbage is the storage (words and trie nodes) of entries that are only forwarding pointers now. In the half
+    that was split off, it is also the blocks from before the split, with their transactions, receipts and index.
+
+    No root depends on how much a shard has deleted. But its replicas must have deleted the same, whether they
+    copied the leader's writes or executed its blocks: later writes assume it. So each block deletes a piece that
+    depends only on the database, which also has the list of garbage (`state.tables`). Deletion starts once lane 0
+    has rewritten all entries, because that adds to the list.
+    """
     if read_sweep(reader):
         return {}
     if next(iter(reader.scan(GARBAGE, prefix_stop(GARBAGE))), None) is None:
@@ -108,7 +105,9 @@ def _collect_blocks(reader: Reader, most: int) -> WriteBatch:
 
 
 def _rows_up_to(reader: Reader, born: Epoch, position: bytes) -> Iterator[tuple[bytes, bytes]]:
-    """The rows of blocks up to `born`, from `position` on. The position spares the scan the rows deleted before."""
+    """Return the rows of blocks up to `born`, from `position` on. The position spares the scan the rows deleted
+    before.
+    """
     tables = _TABLES[_TABLES.index(position[:1] or ENTRY) :]
     for table in tables:
         start = max(position, epoch_key(table, 0)) if position[:1] == table else table

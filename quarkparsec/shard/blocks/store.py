@@ -40,13 +40,13 @@ class BlockStore:
         return read_first_kept(self._reader)
 
     def head_header(self, state: ShardState) -> Header:
-        """The header of the last block. Raises Corrupt unless it belongs to `state`."""
+        """Return the header of the last block. Raises Corrupt unless it belongs to `state`."""
         return self.last_header(StateHead(state.head, state.root))
 
     def last_header(self, head: StateHead) -> Header:
-        """The header of the last block, for the head of a state that isn't open.
+        """Return the header of the last block, for the head of a state that isn't open.
 
-        A new half that has made no block yet goes on from the last block of the shard that was split.
+        A new half that has made no block yet continues from the last block of the shard that was split.
         """
         row = self._reader.get(rows.epoch_key(rows.HEADER, head.epoch))
         header = None if row is None else rows.header_in(row)
@@ -55,7 +55,7 @@ class BlockStore:
         return header
 
     def state_after(self, epoch: Epoch) -> StateHead:
-        """The state root after an epoch, in which the shard may have made no block. Raises PrunedHistory."""
+        """Return the state root after an epoch, in which the shard may have made no block. Raises PrunedHistory."""
         head = read_head(self._reader)
         if head.epoch <= epoch:
             return head
@@ -72,12 +72,12 @@ class BlockStore:
         return StateHead(epoch, rows.decode_header_row(row, self._reader).header.state_root)
 
     def header(self, epoch: Epoch) -> Header | None:
-        """The header of a block; None if the shard has none for this epoch."""
+        """Return the header of a block; None if the shard has none for this epoch."""
         stored = self._stored_header(epoch)
         return stored.header if stored else None
 
     def block(self, epoch: Epoch) -> ShardBlock | None:
-        """A whole block. Raises Corrupt if some of its transactions are missing."""
+        """Return a whole block. Raises Corrupt if some of its transactions are missing."""
         stored, entries = self._stored_header(epoch), self.entries(epoch)
         if stored is None or entries is None:
             return None
@@ -86,7 +86,7 @@ class BlockStore:
         )
 
     def entries(self, epoch: Epoch) -> list[BodyEntry] | None:
-        """The entries of a block's body. Raises Corrupt if some are missing."""
+        """Return the entries of a block's body. Raises Corrupt if some are missing."""
         row = self._header_row(epoch)
         if row is None:
             return None
@@ -96,62 +96,62 @@ class BlockStore:
         return entries
 
     def body(self, epoch: Epoch) -> bytes | None:
-        """The encoded body of a block. That is much faster than the whole one."""
+        """Return the encoded body of a block. That is much faster than the whole one."""
         row = self._header_row(epoch)
         start, stop = rows.epoch_key(rows.ENTRY, epoch), rows.epoch_key(rows.ENTRY, epoch + 1)
         if row is None:
             return None
-        return rows.body_in(row, (each for _, each in self._reader.scan(start, stop)))
+        return rows.body_in(row, (raw_entry for _, raw_entry in self._reader.scan(start, stop)))
 
     def crossings(self, epoch: Epoch) -> Crossings | None:
-        """What connects a block with other shards."""
+        """Return what connects a block with other shards."""
         row = self._header_row(epoch)
         return None if row is None else rows.crossings_in(row)
 
     def transactions(self, epoch: Epoch, first: int = 0) -> Iterator[StoredTransaction]:
-        """The transactions of a block in order, from a position on."""
+        """Return the transactions of a block in order, from a position on."""
         return map(rows.decode_entry_row, self._entry_rows(epoch, first))
 
     def body_bytes(self, epoch: Epoch) -> int:
-        """The stored size of a block's transactions and receipts."""
+        """Return the stored size of a block's transactions and receipts."""
         return sum(map(len, self._entry_rows(epoch, 0)))
 
     def receipts(self, epoch: Epoch) -> tuple[Receipt, ...]:
-        """The receipts of a block, in order."""
+        """Return the receipts of a block, in order."""
         return tuple(transaction.receipt() for transaction in self.transactions(epoch))
 
     def place(self, transaction_hash: Hash32) -> TransactionPlace | None:
-        """The place where a transaction was executed; None if it wasn't."""
+        """Return the place where a transaction was executed; None if it wasn't."""
         row = self._reader.get(rows.INDEX + transaction_hash)
         place = None if row is None else rows.decode_place_row(row)
         is_kept = place is not None and place.epoch >= self.first_kept
-        return place if place is not None and is_kept and self._shows(place.epoch) else None
+        return place if place is not None and is_kept and self._is_own_block(place.epoch) else None
 
     def fingerprint(self, place: TransactionPlace) -> Fingerprint:
-        """The fingerprint of the transaction at this place. Raises Corrupt if its block is missing."""
+        """Return the fingerprint of the transaction at this place. Raises Corrupt if its block is missing."""
         stored = self._stored_header(place.epoch)
         if stored is None:
             raise Corrupt(f"block {place.epoch} has transactions but no header")
         return stored.serial_order.position(place.position).fingerprint
 
     def place_of(self, fingerprint: Fingerprint) -> TransactionPlace | None:
-        """The place of the transaction with this fingerprint; None if this shard has none."""
+        """Return the place of the transaction with this fingerprint; None if this shard has none."""
         stored = self._stored_header(fingerprint.epoch)
         position = stored.serial_order.place(fingerprint) if stored else None
         return None if position is None else TransactionPlace(fingerprint.epoch, position)
 
     def transaction(self, place: TransactionPlace) -> StoredTransaction | None:
-        """The transaction at this place, with its receipt."""
-        row = self._reader.get(rows.entry_key(place)) if self._shows(place.epoch) else None
+        """Return the transaction at `place`, with its receipt."""
+        row = self._reader.get(rows.entry_key(place)) if self._is_own_block(place.epoch) else None
         return None if row is None else rows.decode_entry_row(row)
 
     def root_hash(self, epoch: int) -> Hash32 | None:
-        """The hash of a root block, if it is still kept."""
+        """Return the hash of a root block, if it is still kept."""
         root_hash = self._reader.get(rows.epoch_key(rows.ROOT, epoch)) if epoch >= 0 else None
         return None if root_hash is None else Hash32(root_hash)
 
     def last_root(self) -> tuple[Epoch, Hash32] | None:
-        """The last root block that has been applied here, and its hash."""
+        """Return the last root block that has been applied here, and its hash."""
         # A store only scans forwards, so a galloping search finds the last of the thousands of rows.
         last, step = self._first_root(0), 1
         while last is not None and step:
@@ -160,32 +160,32 @@ class BlockStore:
         return last
 
     def epochs_after(self, epoch: Epoch) -> Iterator[Epoch]:
-        """The later epochs for which the shard has blocks, in ascending order."""
+        """Return the later epochs for which the shard has blocks, in ascending order."""
         start = rows.epoch_key(rows.HEADER, max(epoch, self.born) + 1)
         for key, _ in self._reader.scan(start, prefix_stop(rows.HEADER)):
             yield rows.epoch_of(key, rows.HEADER)
 
     def sealed_record(self) -> SealedRecord | None:
-        """The last sealed block, committed or not."""
+        """Return the last sealed block, committed or not."""
         encoded = self._reader.get(rows.SEALED)
         return None if encoded is None else SealedRecord.decode(encoded)
 
     def next_rules(self) -> ChainRules | None:
-        """The last rules that the master has named for a next block."""
+        """Return the last rules that the master has named for a next block."""
         return decode_rules(self._reader.get(rows.RULES) or b"")
 
     def incarnation(self) -> int:
-        """The number of the shard's last start; 0 before the first."""
+        """Return the number of the shard's last start; 0 before the first."""
         return int.from_bytes(self._reader.get(rows.INCARNATION) or b"", "big")
 
     def _entry_rows(self, epoch: Epoch, first: int) -> Iterator[bytes]:
-        if self._shows(epoch):
+        if self._is_own_block(epoch):
             start = rows.entry_key(TransactionPlace(epoch, first))
             for _, row in self._reader.scan(start, rows.epoch_key(rows.ENTRY, epoch + 1)):
                 yield row
 
     def _first_root(self, epoch: int) -> tuple[Epoch, Hash32] | None:
-        """The first root block from this one on whose hash is kept."""
+        """Return the first root block from this one on whose hash is kept."""
         start = rows.epoch_key(rows.ROOT, epoch)
         for key, root_hash in self._reader.scan(start, prefix_stop(rows.ROOT)):
             return rows.epoch_of(key, rows.ROOT), Hash32(root_hash)
@@ -196,10 +196,14 @@ class BlockStore:
         return None if row is None else rows.decode_header_row(row, self._reader)
 
     def _header_row(self, epoch: Epoch) -> bytes | None:
-        return self._reader.get(rows.epoch_key(rows.HEADER, epoch)) if self._shows(epoch) else None
+        return (
+            self._reader.get(rows.epoch_key(rows.HEADER, epoch))
+            if self._is_own_block(epoch)
+            else None
+        )
 
-    def _shows(self, epoch: Epoch) -> bool:
-        """Whether a block is this shard's own, and not one that it has inherited in a split. Raises PrunedHistory."""
+    def _is_own_block(self, epoch: Epoch) -> bool:
+        """Return whether the block of `epoch` is this shard's own, not inherited in a split. Raises PrunedHistory."""
         if 0 < epoch < self.first_kept:
             raise PrunedHistory(f"block {epoch} is no longer kept")
         return epoch > self.born or self.born == 0

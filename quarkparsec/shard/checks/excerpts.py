@@ -56,7 +56,7 @@ class KnownLegs(NamedTuple):
 
     @classmethod
     def whole(cls, legs: Mapping[ShardId, Legs], shard_count: int) -> KnownLegs:
-        """The knowledge of a shard that has all participants' legs. Raises InvalidInput."""
+        """Return the knowledge of a shard that has all participants' legs. Raises InvalidInput."""
         paid_away = defaultdict[ShardId, list[Recipient]](list)
         for shard_id, own in legs.items():
             for home, recipient in _paid_away(shard_id, own, shard_count):
@@ -96,7 +96,7 @@ class OwnLegs(NamedTuple):
         )
 
     def with_excerpts(self, received: Mapping[ShardId, Iterable[bytes]]) -> KnownLegs:
-        """Put together what the other shards have sent. Raises InvalidInput."""
+        """Combine this shard's legs with the excerpts `received` from the others. Raises InvalidInput."""
         legs = dict.fromkeys(sorted(self.participants), Legs()) | {self.shard_id: self.legs}
         executed, payees = {leg.ticket for leg in self.legs.calls}, list[Recipient]()
         for source, encoded in received.items():
@@ -115,6 +115,7 @@ class OwnLegs(NamedTuple):
         return KnownLegs(legs, Loans(legs, self.shard_count), {self.shard_id: payees})
 
     def _by_checker(self, borrowed: Iterable[EntryCopy]) -> Mapping[ShardId, list[EntryCopy]]:
+        """Group the `borrowed` copies by the shards that must verify them."""
         count, copies = self.shard_count, defaultdict[ShardId, list[EntryCopy]](list)
         for copy in borrowed:
             if account := away_from_home(copy, count):
@@ -125,7 +126,7 @@ class OwnLegs(NamedTuple):
 
 
 def money_in(legs: Legs) -> Iterator[tuple[ShardId, Credit]]:
-    """What transfers have paid to a shard, with the shards that it came from."""
+    """Return what transfers have paid to a shard, with the shards that it came from."""
     for source, credits_ in legs.credits:
         yield from ((source, credit) for credit in credits_ if isinstance(credit, Credit))
 
@@ -133,7 +134,7 @@ def money_in(legs: Legs) -> Iterator[tuple[ShardId, Credit]]:
 def _paid_away(
     shard_id: ShardId, legs: Legs, shard_count: int
 ) -> Iterator[tuple[ShardId, Recipient]]:
-    """The recipients of a shard's credits that have their homes elsewhere, with those homes."""
+    """Return the recipients of a shard's credits that have their homes elsewhere, with those homes."""
     for _, credit in money_in(legs):
         if (home := shard_of(home_key(credit.recipient), shard_count)) != shard_id:
             yield home, credit.recipient

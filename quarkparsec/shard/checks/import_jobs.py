@@ -56,7 +56,9 @@ class ImportJobs:
         self._job_id: int | None = None
 
     def with_block(self, order: Open) -> Open | None:
-        """An order with the block of the preview that it names, if it does. None if that hasn't arrived."""
+        """Return `order`, with the block filled in if it names a preview. Return None if the preview or its
+        excerpts haven't arrived.
+        """
         preview, relayed = self._preview, self._relayed
         if order.previewed is None:
             self._divided = None
@@ -72,13 +74,15 @@ class ImportJobs:
         return replace(order, given=given)
 
     def first_job(self, open_round: OpenRound, given: GivenBlock) -> Job:
-        """The job that executes a block, or makes its excerpts if it has come without the other shards' legs."""
-        genesis, state, entries = self._genesis, self._state, self._take(given)
+        """Return the job that executes a block, or makes its excerpts if it has come without the other shards'
+        legs.
+        """
+        genesis, state, entries = self._genesis, self._state, self._take_entries(given)
         ahead, self._divided = self._divided, None
         if open_round.lane_router.present <= given.legs.keys():
             return lambda _: import_round(genesis, state, open_round, given, entries)
         if given.excerpts is None:
-            self._turn_to(entries)
+            self._start_reading_ahead(entries)
 
         def job(_: object) -> BuiltBlock | Divided | str:
             divided = ahead or divide_legs(open_round, given)
@@ -89,17 +93,19 @@ class ImportJobs:
         return job
 
     def second_job(self, open_round: OpenRound, divided: Divided, order: OpenLane) -> Job:
-        """The job that executes a block with the other shards' excerpts."""
-        genesis, state, entries = self._genesis, self._state, self._take(divided.given)
+        """Return the job that executes a block with the other shards' excerpts."""
+        genesis, state, entries = self._genesis, self._state, self._take_entries(divided.given)
         return lambda _: finish_import(
             genesis, state, open_round, divided, order.excerpts, entries
         )
 
     def read_ahead(self, event: object, *, is_waiting: bool) -> None:
-        """Look at an event that the machine has handled, and start a short job if that has nothing to do."""
+        """Handle `event` after the machine has, and start a short job of sender recovery if the machine
+        `is_waiting`.
+        """
         if isinstance(event, Preview):
             self._preview = event
-            self._turn_to(self._take(event.given))
+            self._start_reading_ahead(self._take_entries(event.given))
             self._divided = divided = self._divide(event) if event.participants else None
             if divided is not None:
                 self._effects.send(ExcerptsMade(event.shard_id, event.round, divided.excerpts))
@@ -121,10 +127,10 @@ class ImportJobs:
             self._effects.announce(RoundFailed(fault, frozenset()))
             return None
 
-    def _take(self, given: GivenBlock) -> GivenEntries:
+    def _take_entries(self, given: GivenBlock) -> GivenEntries:
         """Stop reading ahead, and return a block's entries with what has been read of them."""
         ahead, self._ahead = self._ahead, None
         return ahead if ahead and ahead.encoded == given.entries else GivenEntries(given.entries)
 
-    def _turn_to(self, entries: GivenEntries) -> None:
+    def _start_reading_ahead(self, entries: GivenEntries) -> None:
         self._ahead, self._has_unread, self._job_id = entries, True, None

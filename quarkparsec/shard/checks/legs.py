@@ -1,12 +1,12 @@
-"""Do the shards' blocks of an epoch agree about the transactions between shards?
+"""Cross-shard consistency check: the blocks of an epoch must agree about the transactions between their shards.
 
 *Lane 3*: the credits that a shard sent are those that the destination took from it, in the same order. Money comes
 from its transfers, and row credits are listed in its block.
 
 *Lane 2*: each write set belongs to an execution leg in another shard, with the same ticket and the same position in
 the serial order. It returns accounts that the leg has borrowed, and each lives in the shard that took it back. There
-is one exception: if the leg created a contract that lives in its own shard, the address's home gets a reference to
-it. (`loans` checks what was lent and returned, which needs a replay.)
+is one exception: if the leg created a contract that lives in its own shard, the address's home gets a forwarding
+pointer to it. (`loans` checks what was lent and returned, which needs a replay.)
 """
 
 from __future__ import annotations
@@ -58,8 +58,8 @@ class LegAgreement:
         self._shard_count: Final = shard_count
         self._executed: Final = {
             leg.ticket: Executed(shard_id, leg)
-            for shard_id, each in legs.items()
-            for leg in each.calls
+            for shard_id, shard_legs in legs.items()
+            for leg in shard_legs.calls
         }
         self._write_sets: Final = [
             _TakenBack(shard_id, leg)
@@ -77,7 +77,7 @@ class LegAgreement:
                 self._shipped[shard_id, destination].append(addition)
 
     def check(self, report: ReportFinding) -> None:
-        """Note everything on which two shards disagree."""
+        """Call `report` for everything on which two shards disagree."""
         self._check_credits(report)
         self._check_order(report)
         for taken_back in self._write_sets:
@@ -111,7 +111,9 @@ class LegAgreement:
         shard_id, leg = taken_back
         executed = self._executed.get(leg.ticket)
         if executed is None or executed.shard_id == shard_id:
-            report(f"shard {shard_id} has a leg of ticket {leg.ticket}, which no other executed")
+            report(
+                f"shard {shard_id} has a leg of ticket {leg.ticket}, which no other shard executed"
+            )
             return
         if executed.leg.position != leg.position:
             report(f"the legs of ticket {leg.ticket} have different positions")
@@ -124,12 +126,12 @@ class LegAgreement:
                 report(f"{_name(leg, copy)} doesn't live in shard {shard_id}")
 
     def _lives_in(self, shard_id: ShardId, copy: EntryCopy) -> bool:
-        """Whether an account belongs to a shard. One that doesn't exist belongs to any."""
+        """Return whether an account belongs to a shard. One that doesn't exist belongs to any."""
         account = account_of(copy)
         return account is None or self._shard_of(account.shard_key) == shard_id
 
     def _refers(self, shard_id: ShardId, copy: EntryCopy, executed: Executed) -> bool:
-        """Whether a home gets a reference to a contract that the leg has created."""
+        """Return whether a home gets a forwarding pointer to a contract that the leg has created."""
         account = account_of(copy)
         return (
             account is not None

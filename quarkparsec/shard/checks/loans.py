@@ -1,4 +1,4 @@
-"""Did the shards lend the truth, and did they take back what became of it?
+"""Verification of borrowed state: copies must match their lenders' state, and write sets the execution's result.
 
 An execution leg has copies of everything that it borrowed, so its shard can run it again alone. Only the lending
 shards can tell whether the copies were true. Position and ticket order all execution legs and write sets of an epoch,
@@ -13,12 +13,13 @@ of others, after a round that moved it there had failed, lends a copy that says 
 
 An account away from its home stands for its address only if it is a contract, and any user can open one with a nonce
 or a delegation there. So a lender checks that a delegation comes with its code, which shows the borrower what it is.
-A contract without code looks like a user everywhere but at its home, which has a reference to it (`check_homes`).
+A contract without code looks like a user everywhere but at its home, which has a forwarding pointer to it
+(`check_homes`).
 
 One fact may be outdated: whether an account has storage, if it got its first words in this epoch. Others write and
 clear words without locking the whole account. That fact decides whether a contract can be created at the address, and
-whether the account is deleted if it is touched. But only rows and parts get words without a nonce or code, and no
-contract can be created there. So it must be exact only if the leg deletes the account, which locks all of it.
+whether the account is deleted if it is touched. But only rows and partitions get words without a nonce or code, and
+no contract can be created there. So it must be exact only if the leg deletes the account, which locks all of it.
 """
 
 from __future__ import annotations
@@ -57,7 +58,7 @@ class Loans:
 
     def __init__(self, legs: Mapping[ShardId, Legs], shard_count: int) -> None:
         """`legs` has the legs of all participants of an epoch, or what the shard to be checked must see of them."""
-        self._legs: Final = {shard_id: each.tickets for shard_id, each in legs.items()}
+        self._legs: Final = {shard_id: shard_legs.tickets for shard_id, shard_legs in legs.items()}
         self._shard_count: Final = shard_count
         self._loans: Final[dict[ShardId, list[_Loan]]] = defaultdict(list)
         """The borrowed accounts, by lender."""
@@ -74,7 +75,7 @@ class Loans:
 
     def _add_loans(self, borrower: ShardId, leg: ExecutionLeg) -> None:
         count = self._shard_count
-        for copy in filter(_says_something, leg.borrowed):
+        for copy in filter(_has_content, leg.borrowed):
             loan, account = _Loan(leg, copy, borrower), away_from_home(copy, count)
             key = account.shard_key if account else home_key(copy.recipient)
             self._loans[shard_of(key, count)].append(loan)
@@ -82,8 +83,9 @@ class Loans:
                 self._away.append(loan)
 
     def check_homes(self, state: WorkingState, shard_id: ShardId, report: ReportFinding) -> None:
-        """Check after a shard's legs that it has a reference to each of its addresses that was lent as a contract
-        without code. References are never deleted."""
+        """Verify, after the legs of `shard_id`, that it has a forwarding pointer for each of its addresses that
+        was lent as a contract without code. Forwarding pointers are never deleted.
+        """
         for loan in self._without_code:
             recipient, key = lent_at(loan.copy)
             home = shard_of(home_key(recipient), state.shard_count)
@@ -106,7 +108,7 @@ class Loans:
     def of_shard(
         self, shard_id: ShardId, report: ReportFinding, *, checks_places: bool = True
     ) -> ShardLoans:
-        """The check of one shard, for one replay of its block."""
+        """Return the check of one shard, for one replay of its block."""
         for absent in sorted(self._loans.keys() - self._legs.keys()):
             if own := [loan.leg for loan in self._loans[absent] if loan.borrower == shard_id]:
                 report(f"ticket {own[0].ticket} borrowed from shard {absent}, which took no part")
@@ -118,7 +120,7 @@ class Loans:
 
 
 class ShardLoans:
-    """Watches a shard while its block runs again."""
+    """Verifies what one shard has lent and returned, while its block is replayed."""
 
     def __init__(
         self,
@@ -135,16 +137,18 @@ class ShardLoans:
         self._checks_places: Final = checks_places
         self._legs_seen = 0
         loans = [loan for some in due.values() for loan in some]
-        self._awaiting_words = {each.copy.recipient for each in loans if _has_new_words(each.copy)}
+        self._awaiting_words = {loan.copy.recipient for loan in loans if _has_new_words(loan.copy)}
         """Accounts that were lent with the first words of this epoch, and haven't had any here so far."""
 
     def watch(self, state: WorkingState, leg: TicketLeg | None) -> None:
-        """Look at the state after a leg, and first of all after lane 1."""
+        """Verify loans against `state` after `leg`. The first call, with None, comes after lane 1."""
         if leg is not None:
             self._legs_seen += 1
         if isinstance(leg, ExecutionLeg):
             self._check_returned(state, leg.ticket)
-        self._awaiting_words -= {each for each in self._awaiting_words if _has_words(state, each)}
+        self._awaiting_words -= {
+            recipient for recipient in self._awaiting_words if _has_words(state, recipient)
+        }
         for loan in self._due.get(self._legs_seen, ()):
             self._check_lent(state, loan)
 
@@ -152,7 +156,7 @@ class ShardLoans:
         taken_back = sorted(self._taken_back.get(ticket, ()), key=attrgetter("recipient"))
         if tuple(taken_back) != state.borrowed.returned():
             self._report(
-                f"the call under ticket {ticket} returned something else than was taken back"
+                f"the call under ticket {ticket} returned changes that differ from the lenders' write sets"
             )
 
     def _check_lent(self, state: WorkingState, loan: _Loan) -> None:
@@ -162,55 +166,64 @@ class ShardLoans:
             return
         if facts_of(here) != facts_of(loan.copy) and not self._is_only_outdated(loan, here):
             recipient, ticket = loan.copy.recipient.hex(), loan.leg.ticket
-            self._report(f"ticket {ticket} borrowed account {recipient} as it never was here")
+            self._report(
+                f"ticket {ticket} borrowed account {recipient} in a state that its lender never had"
+            )
         hides_code = self._checks_places and here.code and here.code != loan.copy.code
         if hides_code and not state.shard.is_resident(state.shard.row(here.recipient)):
             self._report(f"{NOT_AT_HOME % here.recipient.hex()}, and hid its delegation")
 
     def _is_only_outdated(self, loan: _Loan, here: EntryCopy) -> bool:
-        """Whether a copy differs only by first words that others have written or cleared since it was lent."""
+        """Return whether a copy differs only by first words that others have written or cleared since it was lent."""
         copy, recipient = loan.copy, loan.copy.recipient
         if _without_storage(facts_of(copy)) != _without_storage(facts_of(here)):
             return False
         if _has_new_words(copy):
             return recipient not in self._awaiting_words
         returned = self._taken_back.get(loan.leg.ticket, ())
-        is_deleted = any(each.recipient == recipient and not each.account for each in returned)
+        is_deleted = any(
+            returned_copy.recipient == recipient and not returned_copy.account
+            for returned_copy in returned
+        )
         return _has_new_words(here) and not is_deleted
 
 
 def lent_at(copy: EntryCopy) -> Address:
-    """Where a copy was borrowed: references and accounts that don't exist, at home."""
+    """Return where a copy was borrowed: references and accounts that don't exist, at home."""
     account = _maybe_away(copy)
     return Address(copy.recipient, account.shard_key if account else home_key(copy.recipient))
 
 
 def lender_of(copy: EntryCopy, shard_count: int) -> ShardId:
-    """The shard of `lent_at`."""
+    """Return the shard of `lent_at`."""
     account = _maybe_away(copy)
     return shard_of(account.shard_key if account else home_key(copy.recipient), shard_count)
 
 
 def away_from_home(copy: EntryCopy, shard_count: int) -> Account | None:
-    """The account in a copy, if it was lent by another shard than its home."""
+    """Return the account in a copy, if it was lent by another shard than its home."""
     account = _maybe_away(copy)
     is_away = account and (account.shard_key - home_key(copy.recipient)) % shard_count
     return account if is_away else None
 
 
 def has_new_nonce(copy: EntryCopy, returned: Iterable[EntryCopy]) -> bool:
-    """Whether a leg has returned a borrowed account with another nonce."""
+    """Return whether a leg has returned a borrowed account with another nonce."""
     before = account_of(copy)
-    after = [account_of(each) for each in returned if each.recipient == copy.recipient]
-    return any(each and before and each.nonce != before.nonce for each in after)
+    after = [
+        account_of(returned_copy)
+        for returned_copy in returned
+        if returned_copy.recipient == copy.recipient
+    ]
+    return any(account and before and account.nonce != before.nonce for account in after)
 
 
 def _maybe_away(copy: EntryCopy) -> Account | None:
-    """The account in a copy, unless that was surely lent under its home key."""
+    """Return the account in a copy, unless that was surely lent under its home key."""
     return None if copy.is_reference or is_plainly_at_home(copy) else account_of(copy)
 
 
-def _says_something(copy: EntryCopy) -> bool:
+def _has_content(copy: EntryCopy) -> bool:
     return bool(copy.account) or not copy.is_reference
 
 
@@ -219,7 +232,7 @@ def _place(leg: TicketLeg) -> tuple[int, int]:
 
 
 def _has_new_words(copy: EntryCopy) -> bool:
-    """Whether a copy says that only words of this epoch keep its address taken."""
+    """Return whether a copy says that only words of this epoch keep its address taken."""
     account = account_of(copy) if copy.account.count(UNSEALED_ROOT) else None
     is_new = account is not None and account.storage_root == UNSEALED_ROOT
     return is_new and facts_of(copy).account == account

@@ -11,5 +11,8 @@ The `lane_router` decides which lane a transaction takes. The `predictor` guesse
 counts what it has cost. All lanes write to the `draft` of a block, and keep the transactions that aren't in it yet in
 a `worklist`. An `open_round` has everything that the lanes work on, and `run` runs them in their order.
 
+`opening` has what a block builds on, `block_time` its time budgets, and `frame_keys` the keys that its transactions
+must run under. `caches` and the `quarantine`, which isolates transactions that make rounds fail, outlast a round.
+
 While a contract is being spread, lanes 3 and 4 also copy or clear some of its slots: `live_spreading`.
 """

@@ -1,12 +1,12 @@
-"""The time that a shard may spend on one block. It decides when a transaction runs, and never how it ends.
+"""Time budgets for one block of a shard. They decide when a transaction runs, and never how it ends.
 
 The gas limit bounds how long a transaction can run. So there are kinds (`shard/candidate.py`): *payments*, which can
-run hardly any code, *light* and *heavy* transactions, and those in a turn. Each kind has its own time in a block, so
-payments get in however many slow transactions there are, and whatever those pay. The first transaction of a kind
-always begins, however slow the machine is. One that has begun runs to its end.
+run hardly any code, *light* and *heavy* transactions, and those in an escalation. Each kind has its own time in a
+block, so payments get in however many slow transactions there are, and whatever those pay. The first transaction of a
+kind always begins, however slow the machine is. One that has begun runs to its end.
 
 All shards wait for the slowest one. So the master decides in which epochs a shard executes heavy transactions, and
-which epochs have a turn (`root.schedule`).
+which epochs have an escalation (`root.schedule`).
 
 No time is shorter than the chain's `min_epoch_ms`. Otherwise a shard would idle while transactions wait, and slower
 blocks would lower the rate.
@@ -35,7 +35,7 @@ PLANNED_TIME_SHARE: Final = 0.8
 
 
 def paced_ms(usual_ms: int, min_epoch_ms: int) -> int:
-    """What becomes of one of a block's times on a chain with this pace."""
+    """Return the time budget `usual_ms`, raised to the chain's `min_epoch_ms` (at most to PACED_TIME_MS_MAX)."""
     return max(usual_ms, min(min_epoch_ms, PACED_TIME_MS_MAX))
 
 
@@ -49,7 +49,7 @@ class BlockTime:
         self.demand = Demand.MET
         """Whether transactions have to wait because of the time limits."""
         self._takes_heavy: Final = takes_heavy
-        self._watch = STOPPED
+        self._stopwatch = STOPPED
         """The stopwatch of the running job."""
         self._kind = Kind.PAYMENT
         """The kind of the current or last transaction."""
@@ -77,15 +77,15 @@ class BlockTime:
     @property
     def job_ms(self) -> float:
         """For how long the present job has run."""
-        return self._watch.elapsed_ms()
+        return self._stopwatch.elapsed_ms()
 
     @property
     def run_ms(self) -> float:
         """For how long the present transaction has run."""
-        return self._watch.elapsed_ms() - self._since_ms
+        return self._stopwatch.elapsed_ms() - self._since_ms
 
     def left_ms(self, kind: Kind) -> float:
-        """The time that transactions of a kind have left."""
+        """Return the time that transactions of a kind have left."""
         return self._left_ms[kind] - (self.run_ms if kind is self._kind else 0)
 
     def renew(self, share: float = 1) -> None:
@@ -96,45 +96,47 @@ class BlockTime:
             self._begun.discard(kind)
 
     def renew_for_sums(self) -> None:
-        """The calls of a leg have skipped lane 1, so they get its time."""
+        """Renew the budgets with lane 1's time, because the calls of a leg of sums have skipped that lane."""
         self.renew(self._first_ms / self._later_ms)
 
     def is_far_over(self, kind: Kind) -> bool:
-        """Whether transactions of a kind have taken twice their time. Until then, a leg may run calls again."""
+        """Return whether transactions of a kind have taken twice their time. Until then, a leg may run calls
+        again.
+        """
         return self._left_ms[kind] < -self._first_ms
 
     def affordable(self, gas: int) -> int | None:
-        """The gas for the next leg, after one with this much; None if time is no limit."""
+        """Return the gas for which the next leg has time, given that this one ran `gas`; None if time is no limit."""
         share = 1 - min(self._left_ms[Kind.LIGHT], self._left_ms[Kind.HEAVY]) / self._first_ms
         return int(gas * PLANNED_TIME_SHARE / share) if 2 * share > PLANNED_TIME_SHARE else None
 
     @contextmanager
     def job(self, watch: Stopwatch) -> Iterator[None]:
         """Measure the time of a job that executes transactions."""
-        self._watch, self._since_ms, self._kind = watch, 0.0, Kind.PAYMENT
+        self._stopwatch, self._since_ms, self._kind = watch, 0.0, Kind.PAYMENT
         try:
             yield
         finally:
             self.switch_to(Kind.PAYMENT)
-            self._watch, self._since_ms = STOPPED, 0.0
+            self._stopwatch, self._since_ms = STOPPED, 0.0
 
     def puts_off(self, kind: Kind) -> bool:
-        """Whether this block takes no transaction of a kind at all."""
+        """Return whether this block takes no transaction of a kind at all."""
         is_put_off = kind is Kind.HEAVY and not self._takes_heavy
         if is_put_off:
             self.demand = max(self.demand, Demand.PUT_OFF)
         return is_put_off
 
     def has_run_out(self, kind: Kind) -> bool:
-        """Whether transactions of a kind have used up their time, as far as is known."""
+        """Return whether transactions of a kind have used up their time, as far as is known."""
         has_run_out = self._left_ms[kind] <= 0 and kind in self._begun
-        # Nobody may have paid for a turn, so it mustn't raise the base fee.
+        # Nobody may have paid for an escalation, so it mustn't raise the base fee.
         if has_run_out and kind is not Kind.IN_TURN:
             self.demand = Demand.UNMET
         return has_run_out
 
     def is_up_for(self, kind: Kind) -> bool:
-        """Whether a transaction of a kind must wait for another block. If not, its time starts now."""
+        """Return whether a transaction of a kind must wait for another block. If not, its time starts now."""
         if not self._takes_heavy and self.puts_off(kind):
             return True
         self.switch_to(kind)
@@ -149,6 +151,6 @@ class BlockTime:
 
     def switch_to(self, kind: Kind) -> None:
         """Charge the time since the last call to the last transaction's kind. From now on, time belongs to `kind`."""
-        now_ms = self._watch.elapsed_ms()
+        now_ms = self._stopwatch.elapsed_ms()
         self._left_ms[self._kind] -= now_ms - self._since_ms
         self._since_ms, self._kind = now_ms, kind

@@ -46,7 +46,8 @@ class FrameKeys:
         """The keys of the called contracts whose code runs where they live. Neither code nor key can change."""
 
     def true_key(self, transaction: Transaction, frame_key: ShardKey) -> ShardKey:
-        """The key of the transaction's target if this shard knows it to be a contract; otherwise `frame_key`.
+        """Return the key of the transaction's target if this shard knows it to be a contract; otherwise
+        `frame_key`.
 
         The contract may have been created while the transaction was on its way. Under the contract rule, a key that
         the sender has signed is never changed: it decides what the transaction can call.
@@ -77,7 +78,8 @@ class FrameKeys:
         usual_key: ShardKey | None = None,
         lender: Lender | None = None,
     ) -> ShardKey | None:
-        """The key that the last run should have had, if another one can change its result. Raises KeysNeeded.
+        """Return the key that the last run should have had, if another one can change its result. Raises
+        KeysNeeded.
 
         `usual_key`: its key before a shard of release 0.10.0 sent it elsewhere. `lender`: that of the run.
         """
@@ -103,14 +105,14 @@ class FrameKeys:
 
 
 def can_run_anywhere(transaction: Transaction, block: BlockContext) -> bool:
-    """Whether a transaction is a call that may run under any key, as long as no new contract gets that."""
+    """Return whether a transaction is a call that may run under any key, as long as no new contract gets that."""
     return transaction.to is not None and transaction.from_key is None and block.runs_anywhere
 
 
 def _required_key(
     state: WorkingState, transaction: Transaction, block: BlockContext
 ) -> ShardKey | None:
-    """The key for the transaction that the journal has just run; None if any will do. Raises KeysNeeded."""
+    """Return the key for the transaction that the journal has just run; None if any will do. Raises KeysNeeded."""
     journal, to, named = state.journal, transaction.to, transaction.to_key
     if named is not None and not (block.any_key and _calls_contract(state, transaction, block)):
         return named
@@ -130,7 +132,9 @@ def _required_key(
 def likely_lookups(
     shard: ShardReader, transaction: Transaction, block: BlockContext
 ) -> tuple[Need, ...]:
-    """The accounts that `_required_key` will probably want for a creation, so that its first run can have them."""
+    """Return the accounts that `_required_key` will probably want for a creation, so that its first run can have
+    them.
+    """
     to, keys = transaction.to, block.contract_keys
     if not (block.checks_places and (to is None or to in keys.deployers)):
         return ()
@@ -154,7 +158,8 @@ def likely_lookups(
 def _key_before_revision_4(
     state: WorkingState, transaction: Transaction, block: BlockContext, guess: ShardKey
 ) -> ShardKey | None:
-    """Like `_required_key`, in blocks that only keep a route from deciding where new contracts live.
+    """Return the required key under revisions before 4, which only keep a route from deciding where new contracts
+    live.
 
     `guess`: the key that the transaction had before it took a route.
     """
@@ -169,7 +174,9 @@ def _key_before_revision_4(
 
 
 def _calls_contract(state: WorkingState, transaction: Transaction, block: BlockContext) -> bool:
-    """Whether the target of a transaction with explicit keys is a contract, which is the same under every key."""
+    """Return whether the target of a transaction with explicit keys is a contract, which is the same under every
+    key.
+    """
     to = transaction.to
     if to is None or to in block.everywhere or _is_built_in(to, block):
         return False
@@ -186,15 +193,19 @@ def _chosen_key(state: WorkingState, transaction: Transaction, block: BlockConte
         try:
             found = state.journal.contracts.contract(recipient)
             is_older = found.has_code and not found.created
-            counts = is_older and (recipient in listed or _is_anchor(state, recipient))
-        except KeysNeeded as needed:  # go on, so that one more run has all of them
+            counts = is_older and (
+                recipient in listed or _is_stationary_contract(state, recipient)
+            )
+        except KeysNeeded as needed:  # continue, so that one more run has all of them
             lacking.extend(needed.needs)
             return None
         return found.shard_key if counts else None
 
     keys, sender = block.contract_keys, transaction.sender
     mentioned = [
-        each for each in keys.mentioned(transaction.to, transaction.data) if each != sender
+        recipient
+        for recipient in keys.mentioned(transaction.to, transaction.data)
+        if recipient != sender
     ]
     key = keys.choose(sender, transaction.access_list, mentioned, key_of_contract)
     if lacking:
@@ -202,12 +213,12 @@ def _chosen_key(state: WorkingState, transaction: Transaction, block: BlockConte
     return key
 
 
-def _is_anchor(state: WorkingState, contract: Recipient) -> bool:
-    """Whether an account with code only runs where it lives. Raises KeysNeeded."""
+def _is_stationary_contract(state: WorkingState, contract: Recipient) -> bool:
+    """Return whether an account with code only runs where it lives. Raises KeysNeeded."""
     return not (state.runs_with_caller(contract) or delegate_of(state.journal.code(contract)))
 
 
 def _is_built_in(recipient: Recipient, block: BlockContext) -> bool:
-    """Whether the node itself provides the contract, in every shard. None of them calls or creates another."""
+    """Return whether the node itself provides the contract, in every shard. None of them calls or creates another."""
     is_history = recipient == HISTORY_ADDRESS and block.history_since > 0
     return is_history or recipient in PRECOMPILES[block.fork]

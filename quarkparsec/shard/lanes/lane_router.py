@@ -30,43 +30,46 @@ class LaneRouter(NamedTuple):
     shard_count: int
     present: frozenset[ShardId]
     asks_homes: bool = False
-    """Whether money under an explicit key needs the word of its payee's home (`runners.named_targets`)."""
+    """Whether money under an explicit key needs confirmation from its payee's home (`runners.named_targets`)."""
     permissions: Permissions = USUAL_PERMISSIONS
 
     def shard_of_key(self, key: ShardKey) -> ShardId:
-        """The shard that holds a shard key."""
+        """Return the shard that holds a shard key."""
         return shard_of(key, self.shard_count)
 
     def destination_of(self, candidate: Candidate) -> ShardId:
-        """The shard that executes a transaction or receives its money."""
+        """Return the shard that executes a transaction or receives its money."""
         return shard_of(candidate.frame_key, self.shard_count)
 
     def can_serve(self, candidate: Candidate) -> bool:
-        """Whether all shards are present that the transaction is known to need."""
+        """Return whether all shards are present that the transaction is known to need."""
         if len(self.present) == self.shard_count:
             return True
         is_there = self.destination_of(candidate) in self.present
         return is_there and self.can_reach(self.needs_of(candidate))
 
     def can_reach(self, needs: Iterable[Need]) -> bool:
-        """Whether the shards that have all this are present."""
+        """Return whether all shards that own `needs` are present."""
         return all(self.shard_of_key(need.shard_key) in self.present for need in needs)
 
     def elsewhere(self, needs: Iterable[Need]) -> tuple[Need, ...]:
-        """What other present shards have. No transaction waits for an absent one because of a guess."""
+        """Return the `needs` that other present shards own. No transaction waits for an absent shard because of a
+        guess.
+        """
         return tuple([need for need in needs if self.is_other(self.shard_of_key(need.shard_key))])
 
     def is_other(self, shard_id: ShardId) -> bool:
-        """Whether a shard is present, and isn't this one."""
+        """Return whether a shard is present, and isn't this one."""
         return shard_id != self.shard_id and shard_id in self.present
 
     def is_local(self, candidate: Candidate) -> bool:
-        """Whether lane 1 can try the transaction."""
+        """Return whether lane 1 can try the transaction."""
         here = self.destination_of(candidate) == self.shard_id
         return here and not self.needs_of(candidate)
 
     def is_transfer(self, candidate: Candidate) -> bool:
-        """Whether the transaction only moves money, as far as this shard knows. Lane 3 asks the destination.
+        """Return whether the transaction only moves money, as far as this shard knows. Lane 3 asks the
+        destination.
 
         One with data may be a call, unless it is for another account of its sender.
         """
@@ -79,12 +82,12 @@ class LaneRouter(NamedTuple):
         )
 
     def crosses(self, candidate: Candidate) -> bool:
-        """Whether the transaction is a transfer for which lane 3 needs another shard."""
+        """Return whether the transaction is a transfer for which lane 3 needs another shard."""
         is_far = self.destination_of(candidate) != self.shard_id
         return (is_far or self.home_to_ask(candidate) is not None) and self.is_transfer(candidate)
 
     def home_to_ask(self, candidate: Candidate) -> ShardId | None:
-        """The shard besides its destination that has to confirm that a transfer's payee is no contract."""
+        """Return the shard besides its destination that has to confirm that a transfer's payee is no contract."""
         transaction = candidate.transaction
         to = transaction.to
         if transaction.to_key is None or to is None or to == transaction.sender:
@@ -93,7 +96,7 @@ class LaneRouter(NamedTuple):
         return home if self.asks_homes and home != self.destination_of(candidate) else None
 
     def may_follow_transfer(self, candidate: Candidate) -> bool:
-        """Whether lane 3 can take the transaction after a transfer of the same sender.
+        """Return whether lane 3 can take the transaction after a transfer of the same sender.
 
         If it needs no other shard, only a payment to a home account qualifies. That must be somebody else's, because
         the sender's next transaction wouldn't see the credit yet.
@@ -105,17 +108,17 @@ class LaneRouter(NamedTuple):
         return self.crosses(candidate)
 
     def needs_of(self, candidate: Candidate) -> tuple[Need, ...]:
-        """What the transaction needs outside the shard that executes it, as far as this shard knows."""
+        """Return what the transaction needs outside the shard that executes it, as far as this shard knows."""
         if not candidate.needs:
             return self.first_needs_of(candidate)
         destination = self.destination_of(candidate)
         known = [
-            each for each in candidate.needs if self.shard_of_key(each.shard_key) != destination
+            need for need in candidate.needs if self.shard_of_key(need.shard_key) != destination
         ]
         return (*known, *self.first_needs_of(candidate))
 
     def first_needs_of(self, candidate: Candidate) -> tuple[Need, ...]:
-        """What a transaction needs outside the shard that executes it, whatever it does there."""
+        """Return what a transaction needs outside the shard that executes it, whatever it does there."""
         transaction, destination = candidate.transaction, self.destination_of(candidate)
         origin, needs = transaction.origin_key, tuple[Need, ...]()
         if self.shard_of_key(origin) != destination:

@@ -9,8 +9,9 @@
 The lanes call these functions when they make a block, and a replay calls them again with the legs from its body
 (`chain/legs.py`). Both get the same state.
 
-*Sweep.* Transactions don't notice it, because they see foreign entries in their reduced form anyway. Which entries
-come next depends only on the last state and the sweep's position, never on a transaction.
+*Garbage collection after a split* (`sweep`). Transactions don't notice it, because they see foreign entries in their
+reduced form anyway. Which entries come next depends only on the last state and the sweep's position, never on a
+transaction.
 
 *Fees.* A transaction doesn't credit its tip to the coinbase: otherwise, every transaction of a block would write the
 same account. The shards report the sums of their tips. The master adds them up, and names the total in the `Seal` of
@@ -37,7 +38,7 @@ from quarkparsec.wire.borrowing import EntryCopy
 
 
 def sweep(draft: BlockDraft, state: ShardState) -> None:
-    """Add the next piece of the sweep to the draft. Sealing writes it."""
+    """Add the next piece of garbage collection after a split to the draft. Sealing writes it."""
     if state.sweep:
         draft.swept = state.next_piece()
 
@@ -67,7 +68,9 @@ def include_in_leg(draft: BlockDraft, transaction: Transaction, done: Done) -> N
 
 
 def can_share_leg(draft: BlockDraft, transaction: Transaction) -> bool:
-    """Whether a transaction may be in a leg with others. One with explicit keys sees other accounts than they do."""
+    """Return whether a transaction may be in a leg with others. One with explicit keys sees other accounts than
+    they do.
+    """
     return transaction.from_key is None and draft.context.revision >= SHARED_CALLS
 
 

@@ -1,7 +1,7 @@
 """One shard's part in spreading an existing contract (`chain.live_spreading`).
 
-Words reach the parts as row credits, which lane 3 delivers and followers check. While the contract is plain, this
-holds after every block, modulo 2^256:
+Words reach the storage partitions as row credits, which lane 3 delivers and followers check. While the contract is
+plain, this holds after every block, modulo 2^256:
 
     word in the part + word in the outbox  =  the contract's word, for a slot up to the cursor
                                               0,                   for any later slot
@@ -58,6 +58,7 @@ class SpreadingRun:
 
     @cached_property
     def _copy(self) -> tuple[Counter[bytes], Spreading]:
+        """The row credits that copy the next words and mirror this block's changes, and the progress after them."""
         step, amounts = self.step, Counter[bytes]()
         if not (step.cursor or self._can_spread()):
             return amounts, step._replace(stage=Stage.REFUSED)
@@ -92,13 +93,14 @@ class SpreadingRun:
         return why_unspreadable(step.contract, account.spread, code, context.everywhere) is None
 
     def _switch(self) -> None:
-        """Mark the contract as spread, or this shard's reference to it. Calls trust a reference."""
+        """Mark the contract as spread, or this shard's forwarding pointer to it. Calls trust a forwarding pointer."""
         if (row := self._working.shard.contract(self.step.contract)) is not None:
             self._working.journal.overwrite(
                 row, row.to_account()._replace(spread=Spread.STORAGE), {}
             )
 
     def _clear(self) -> Spreading:
+        """Clear the next words of the original contract, and return the progress after that."""
         words, cursor = self._next_words(self.step.quota)
         self._working.journal.clear_words(self._working.shard.row(self.step.contract), words)
         stage = Stage.DONE if cursor == LAST_SLOT else Stage.CLEARING

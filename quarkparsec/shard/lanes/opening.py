@@ -36,21 +36,21 @@ class Opening(NamedTuple):
     """The seed that shuffles lane 1; None keeps the pool's order. A replay needs none: the body is ordered."""
 
     rules: ChainRules | None = None
-    """The rules that a true block names."""
+    """The rules that the block names; None before data format 6."""
 
     spreading: Spreading | None = None
     """The block's step in spreading an existing contract."""
 
     @property
     def is_true(self) -> bool:
-        """Whether the block is a part of a true block."""
+        """Whether the block is a part of a block in execution order (data format 6 and later)."""
         return self.rules is not None
 
 
 def open_block(
     genesis: Genesis, parent_hash: Hash32, message: wire.Open, block_hash: BlockHash
 ) -> Opening:
-    """The opening that the master's `Open` describes."""
+    """Return the opening that the master's `Open` describes."""
     rules, seed = decode_rules(message.rules), Hash32(message.seed)
     context = _context(genesis, rules, message.shard_count, block_hash)._replace(
         number=message.round.epoch,
@@ -70,7 +70,7 @@ def open_block_again(
     shard_count: int,
     block_hash: BlockHash,
 ) -> Opening:
-    """The opening of an existing block, in whose epoch there were `shard_count` shards."""
+    """Return the opening of an existing block, in whose epoch there were `shard_count` shards."""
     header = block.header
     context = _context(genesis, block.rules, shard_count, block_hash)._replace(
         number=header.number,
@@ -91,7 +91,7 @@ def open_block_again(
 def _context(
     genesis: Genesis, named: ChainRules | None, shard_count: int, block_hash: BlockHash
 ) -> BlockContext:
-    """What all blocks with these rules have in common."""
+    """Return what all blocks with these rules have in common."""
     rules = rules_in_force(named, genesis.rules)
     return BlockContext(
         chain_id=genesis.chain_id,

@@ -1,4 +1,4 @@
-"""The patterns that one shard knows. A call gets that of the most similar studied one, which has
+"""Access prediction from learned patterns. A call gets the pattern of the most similar studied call, which has
 
 1. the same *function*, and the same contracts in its data;
 2. the same function: the same contract and layout;
@@ -53,7 +53,9 @@ class Predictor:
         self._studies = 0
 
     def match(self, call: Transaction) -> tuple[Pattern | None, bool]:
-        """A call's pattern, and whether that is its function's own. Another contract may have other conflict keys."""
+        """Return a call's pattern, and whether that is its function's own. Another contract may have other
+        conflict keys.
+        """
         function = function_of(call)
         if (pattern := self._patterns.get(function)) is None:
             variants = self._variants.get(function[RECIPIENT_BYTES:])
@@ -62,7 +64,7 @@ class Predictor:
         return special if special.conflict_names or not pattern.conflict_names else pattern, True
 
     def name_of(self, call: Transaction) -> bytes:
-        """What the calls have in common that get the same pattern."""
+        """Return the cache key that all calls with the same pattern as `call` share."""
         return _name(call, self._patterns.get(function_of(call)))
 
     def is_due(self, call: Transaction, runs: int = STUDY_RUNS) -> bool:
@@ -116,13 +118,15 @@ class Predictor:
             draft.journal.faults.extend(study.faults)
 
     def forget(self, call: Transaction) -> None:
-        """A call has used nothing that was borrowed for it. So the next one may take lane 1."""
+        """Drop the pattern of `call`, which used nothing that was borrowed for it, so that the next such call may
+        take lane 1.
+        """
         for name in self.name_of(call), function_of(call):
             self._patterns.pop(name)
             self._misses.pop(name)
 
     def needs(self, call: Transaction, table: WordTable) -> list[Need]:
-        """What a call will probably borrow if it runs here under a ticket. The table's counters go on."""
+        """Return what a call will probably borrow if it runs here under a ticket. The table's counters continue."""
         pattern, is_own = self.match(call)
         if pattern is None:
             return []
@@ -148,12 +152,12 @@ class Predictor:
 
 
 def layout_of(call: Transaction) -> bytes:
-    """A call's selector, and the length of its data, because arrays shift the arguments."""
+    """Return a call's selector, and the length of its data, because arrays shift the arguments."""
     return call.data[:SELECTOR_BYTES] + len(call.data).to_bytes(4)
 
 
 def function_of(call: Transaction) -> bytes:
-    """A call's contract ‖ layout."""
+    """Return a call's contract ‖ layout."""
     return (call.to or b"") + call.data[:SELECTOR_BYTES] + len(call.data).to_bytes(4)
 
 

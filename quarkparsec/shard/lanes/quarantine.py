@@ -12,9 +12,10 @@ A suspect that has failed three rounds by itself is refused. That takes effect o
 committed, so a shard that can't make any block drops nothing.
 
 The transaction may also be another shard's, which has sent a credit, a write set or a request. So a shard whose round
-has failed *accuses* all that it has heard from, and they suspect what they have tried in that round. Then several
-shards bisect at once, and none must be blamed for the suspects of another. So they take their suspects one shard
-after the other, by the number of the round. And they refuse one only in a block in which their accusers take part.
+has failed *accuses* all shards that have sent it work, and they suspect what they have tried in that round. Then
+several shards bisect at once, and none must be blamed for the suspects of another. So they take their suspects one
+shard after the other, by the number of the round. And they refuse one only in a block in which their accusers take
+part.
 """
 
 from __future__ import annotations
@@ -74,9 +75,12 @@ class Probation:
         self._takes_suspects: Final = takes_suspects
         self._may_refuse: Final = may_refuse
         self._load = 0.0
+        """The total weight of the suspects tried. Invariant: ≤ 1, unless there is only one."""
 
     def rule(self, transaction_hash: Hash32) -> Ruling:
-        """Ask before any work on a transaction."""
+        """Decide whether this round tries a transaction, postpones it or refuses it. Call this before any work on
+        it.
+        """
         if self.weights and transaction_hash not in self.tried:
             weight = self.weights.get(transaction_hash, 0.0)
             if weight >= WEIGHT_MAX:
@@ -99,7 +103,7 @@ class Quarantine:
         self._weights: Mapping[Hash32, float] = {}
         """Replaced and never changed, because the job of an aborted round may still read it."""
         self._accusers = frozenset[ShardId]()
-        """The shards, this one included, whose rounds have failed while they had heard from others."""
+        """The shards, this one included, whose rounds have failed after they had received work from others."""
         self._recent: Final = deque[tuple[Round, Probation]](maxlen=RECENT_ROUNDS)
         self._empty_failures = 0
         self._shared_failures = 0
@@ -114,7 +118,7 @@ class Quarantine:
         )
 
     def probation(self, epoch_round: Round, router: LaneRouter) -> Probation:
-        """The record for a new round."""
+        """Return the record for a new round."""
         accusers, number = self._accusers, epoch_round.epoch + epoch_round.attempt
         probation = Probation(
             self._weights,
@@ -126,33 +130,44 @@ class Quarantine:
         return probation
 
     def suspect(self, probation: Probation, accuser: ShardId | None = None) -> None:
-        """A round of this shard has failed. `accuser`: this shard, if it accuses others."""
+        """Raise the weights of what a failed round of this shard has tried. `accuser` is this shard, if it accuses
+        others.
+        """
         self._raise_weights(probation, accuser)
         is_empty = accuser is None and not probation.tried
         self._empty_failures = self._empty_failures + 1 if is_empty else 0
         self._shared_failures += accuser is not None
 
-    def hear(self, accuser: ShardId, epoch_round: Round) -> None:
-        """A round has failed in another shard, which had heard from this one."""
-        for each, probation in self._recent:
-            if each == epoch_round:
+    def receive(self, accuser: ShardId, epoch_round: Round) -> None:
+        """Raise the weights of what this shard tried in `epoch_round`, which failed in `accuser` after work from
+        here.
+        """
+        for recent_round, probation in self._recent:
+            if recent_round == epoch_round:
                 self._raise_weights(probation, accuser)
 
     def clear(self, tried: Set[Hash32]) -> None:
-        """A round's block is committed."""
+        """Reset the failure counts after a commit, and stop suspecting the transactions that the block has
+        `tried`.
+        """
         self._empty_failures = self._shared_failures = 0
         self._good_blocks += 1
         self._recent.clear()
         kept = self._weights if self._good_blocks < SUSPICION_BLOCKS_MAX else {}
-        self._weights = {each: weight for each, weight in kept.items() if each not in tried}
+        self._weights = {
+            suspect: weight for suspect, weight in kept.items() if suspect not in tried
+        }
         if not self._weights:
             self._accusers = frozenset()
 
     def _raise_weights(self, probation: Probation, accuser: ShardId | None) -> None:
         """Double the weights that a round had. So it counts once, however many shards have failed in it."""
         tried, had, now = frozenset(probation.tried), probation.weights, self._weights
-        doubled = {each: 2 * had.get(each, 1 / len(tried)) for each in tried}
-        self._weights = {**now, **{it: max(doubled[it], now.get(it, 0)) for it in tried}}
+        doubled = {suspect: 2 * had.get(suspect, 1 / len(tried)) for suspect in tried}
+        self._weights = {
+            **now,
+            **{suspect: max(doubled[suspect], now.get(suspect, 0)) for suspect in tried},
+        }
         self._good_blocks = 0
         if accuser is not None and tried:
             self._accusers |= {accuser}

@@ -17,8 +17,8 @@ A transfer within this shard is part of the plan if it comes after one that leav
 stay in order.
 
 The lane also sends row credits: what transactions of lanes 1 and 2 have left to be added to rows (`chain.rows`),
-and the words for the parts of a contract that is being spread (`live_spreading`). Nobody refuses them. A shard that
-must take part in the epoch although it gets nothing is sent an empty list.
+and the words for the partitions of a contract that is being spread (`live_spreading`). Nobody refuses them. A shard
+that must take part in the epoch although it gets nothing is sent an empty list.
 """
 
 from __future__ import annotations
@@ -71,7 +71,7 @@ class CreditKeys:
         """The first key of each recipient that was sent a credit. An account has only one key."""
 
     def of(self, recipient: Recipient, key: ShardKey) -> ShardKey:
-        """The key of the account that would get money which is sent to this one."""
+        """Return the key of the account that would get money which is sent to this one."""
         return self._shard.key_of(Address(recipient, self._first.setdefault(recipient, key)))
 
 
@@ -80,7 +80,7 @@ class TransferLane:
 
     number: Final = Lane.TRANSFERS
     progress: Final = 0
-    """Always 0: lane 3 takes only a few round trips, so the master needn't hear of them."""
+    """Always 0: lane 3 takes only a few round trips, so the master needs no progress reports."""
     is_paused: Final = False
 
     def __init__(self, work: Worklist, lane_router: LaneRouter) -> None:
@@ -88,6 +88,8 @@ class TransferLane:
         self._draft: Final = work.draft
         self._lane_router: Final = lane_router
         self._version = 0
+        """The number of the current plan; 0 before the first. It only grows, and answers to other versions are
+        ignored."""
         self._plan: dict[ShardId, list[_Planned]] = {}
         """The credits for each destination, including this shard, and the questions for each home."""
         self._done: list[tuple[Candidate, Done]] = []
@@ -97,10 +99,12 @@ class TransferLane:
         self._calls: Final[dict[Hash32, Candidate]] = {}
         """Refused transfers: they are calls, because their recipient is a contract."""
         self._awaited: set[ShardId] = set()
+        """The other shards in `_plan` that haven't accepted this version. The lane ends here when a plan leaves it
+        empty."""
         self._keys: Final = CreditKeys(work.draft.state.shard)
         self._incoming: Final[dict[ShardId, int]] = {}
         """The latest version from each source."""
-        self._said_ms = 0
+        self._sent_ms = 0
         self._has_ended = False
         self._row_credits: Final[dict[ShardId, list[RowCredit]]] = {}
         """The row credits of this block, by destination. They are complete when the lane begins."""
@@ -120,23 +124,23 @@ class TransferLane:
     @property
     def wake_ms(self) -> int | None:
         """When the next step is due at the latest."""
-        return self._said_ms + RESEND_MS if self._awaited else None
+        return self._sent_ms + RESEND_MS if self._awaited else None
 
     def step(self, now_ms: int, items: Iterable[tuple[ShardId, LaneItem]]) -> list[Outgoing]:
         """Process messages from other shards, and return messages for them."""
-        said: list[Outgoing] = []
+        outgoing: list[Outgoing] = []
         if not self._version:
             self._sort_row_credits()
-            said += self._make_plan(now_ms)
+            outgoing += self._make_plan(now_ms)
         for source, item in items:
-            said += self._hear(now_ms, source, item)
-        if self._awaited and now_ms - self._said_ms >= RESEND_MS:
-            said += self._ship(now_ms)
-        return said
+            outgoing += self._receive(now_ms, source, item)
+        if self._awaited and now_ms - self._sent_ms >= RESEND_MS:
+            outgoing += self._send_credits(now_ms)
+        return outgoing
 
     # --- messages
 
-    def _hear(self, now_ms: int, source: ShardId, item: Any) -> list[Outgoing]:
+    def _receive(self, now_ms: int, source: ShardId, item: Any) -> list[Outgoing]:
         if isinstance(item, Credits):
             return self._take_credits(source, item)
         is_current = isinstance(item, CreditsResponse) and item.version == self._version
@@ -157,7 +161,9 @@ class TransferLane:
         return [(source, CreditsResponse(item.version, tuple(refused)))]
 
     def _refusal(self, recipient: Recipient, key: ShardKey) -> ShardKey | None:
-        """The key under which a credit's transfer has to run as a call; None if this shard accepts the credit."""
+        """Return the key under which a credit's transfer has to run as a call; None if this shard accepts the
+        credit.
+        """
         state = self._draft.state
         if not state.shard.owns(key):
             return key_of_contract(state.shard, recipient)
@@ -171,13 +177,15 @@ class TransferLane:
     def _take_answer(self, now_ms: int, source: ShardId, item: CreditsResponse) -> list[Outgoing]:
         if item.refused and source in self._awaited:
             for refusal in item.refused:
-                self._take_for_call(self._plan[source][refusal.index].transfer, refusal.shard_key)
+                self._reclassify_as_call(
+                    self._plan[source][refusal.index].transfer, refusal.shard_key
+                )
             return self._make_plan(now_ms)
         self._awaited.discard(source)
         self._end_if_taken()
         return []
 
-    def _take_for_call(self, transfer: Candidate, key: ShardKey) -> None:
+    def _reclassify_as_call(self, transfer: Candidate, key: ShardKey) -> None:
         self._calls[transfer.transaction.hash] = replace(transfer, frame_key=key, runs_code=True)
 
     # --- the plan
@@ -200,7 +208,10 @@ class TransferLane:
             journal.rollback(0)
         queues = self._work.deferred.values()
         named = [
-            address for queue in queues for each in queue for address in each.transaction.named
+            address
+            for queue in queues
+            for transfer in queue
+            for address in transfer.transaction.named
         ]
         journal.begin_transaction(journal.frame_key, named)
         self._version += 1
@@ -212,7 +223,7 @@ class TransferLane:
                     break
         self._awaited = set(self._plan) - {self._lane_router.shard_id}
         self._end_if_taken()
-        return self._ship(now_ms)
+        return self._send_credits(now_ms)
 
     def _plan_transfer(self, candidate: Candidate) -> bool:
         """Debit a transfer. Returns whether the sender's next one can follow."""
@@ -239,7 +250,8 @@ class TransferLane:
         return True
 
     def _admit(self, candidate: Candidate, recipient: Recipient, home: ShardId | None) -> bool:
-        """Whether this shard has nothing against a transfer. One that it finds to be a call is kept as such.
+        """Return whether this shard has nothing against a transfer. One that it finds to be a call is kept as
+        such.
 
         `home`: the shard that is asked about the recipient.
         """
@@ -250,7 +262,7 @@ class TransferLane:
         if home is not None:
             is_asked = here in (home, destination)
             if is_asked and (key := self._refusal(recipient, candidate.frame_key)) is not None:
-                self._take_for_call(candidate, key)
+                self._reclassify_as_call(candidate, key)
                 return False
             return home in lane_router.present
         if destination != here:
@@ -260,8 +272,8 @@ class TransferLane:
         except KeysNeeded:  # the recipient's home doesn't know of it what this shard was told
             return False
 
-    def _ship(self, now_ms: int) -> list[Outgoing]:
-        self._said_ms = now_ms
+    def _send_credits(self, now_ms: int) -> list[Outgoing]:
+        self._sent_ms = now_ms
         return [(shard, self._credits_for(shard)) for shard in sorted(self._awaited)]
 
     def _credits_for(self, shard: ShardId) -> Credits:

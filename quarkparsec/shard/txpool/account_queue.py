@@ -47,8 +47,11 @@ class AccountQueue:
         self.is_delegated = is_delegated
         """Whether the account has a delegation (EIP-7702), so that a call of somebody else can drain it."""
         self.pending: list[Pooled] = []
+        """Invariant: pending[i].nonce = nonce + i."""
         self.pending_cost = 0
+        """Invariant: pending_cost = Σ cost of `pending`."""
         self.queued: list[Pooled] = []
+        """Invariant: sorted by nonce, and every nonce ≥ `next_nonce`."""
         self.queued_max = queued_max
         self.version = 0
         """Counts changes, for the pool's eviction order."""
@@ -72,7 +75,7 @@ class AccountQueue:
         return self.queued[-1] if self.queued else self.pending[-1]
 
     def find(self, nonce: int) -> Pooled | None:
-        """The transaction with this nonce."""
+        """Return the transaction with this nonce."""
         if self.nonce <= nonce < self.next_nonce:
             return self.pending[nonce - self.nonce]
         index = self._queued_index(nonce)
@@ -81,7 +84,7 @@ class AccountQueue:
         return None
 
     def cost_before(self, nonce: int) -> int:
-        """The highest cost of the pending transactions, without the one that has this nonce."""
+        """Return the highest cost of the pending transactions, without the one that has this nonce."""
         held = self.find(nonce) if nonce < self.next_nonce else None
         return self.pending_cost - (held.cost if held else 0)
 
@@ -151,9 +154,9 @@ class AccountQueue:
         if count == len(self.pending):
             return []
         self._demote(count)
-        hopeless = [item for item in self.queued if item.cost > self.balance]
+        unpayable_items = [item for item in self.queued if item.cost > self.balance]
         self.queued = [item for item in self.queued if item.cost <= self.balance]
-        return hopeless
+        return unpayable_items
 
     def _promote(self) -> None:
         """Move transactions that have become executable from queued to pending."""

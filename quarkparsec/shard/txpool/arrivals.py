@@ -1,10 +1,10 @@
-"""The latest transactions that a slave's pools have accepted, for gateways whose clients want to hear of them.
+"""The latest transactions that a slave's pools have accepted, for gateways whose clients subscribe to them.
 
 A transaction may be in a block milliseconds after it arrived, so the pools themselves don't show it. A slave only
 remembers arrivals just after its start, and while somebody asks for them.
 
 Arrivals have increasing numbers, which begin with the time in microseconds. So they still increase after a restart of
-the slave, and whoever asked before it goes on from there.
+the slave, and whoever asked before it continues from there.
 """
 
 from __future__ import annotations
@@ -32,21 +32,23 @@ class Arrivals:
         self._wanted_until_ms = now_ms + ARRIVALS_AFTER_START_MS
 
     def note(self, now_ms: int, accepted: Iterable[Submission]) -> None:
-        """Pools have accepted transactions."""
+        """Record the transactions that pools have `accepted`, if anybody has asked for arrivals recently."""
         if now_ms > self._wanted_until_ms:
             self._arrivals.clear()
             self._size_bytes = 0
             return
         self._last = max(self._last, now_ms * 1000)
-        for each in accepted:
+        for submission in accepted:
             self._last += 1
-            self._arrivals.append(IncomingTransaction(self._last, each.raw, each.sender))
-            self._size_bytes += len(each.raw) + _OVERHEAD_BYTES
+            self._arrivals.append(
+                IncomingTransaction(self._last, submission.raw, submission.sender)
+            )
+            self._size_bytes += len(submission.raw) + _OVERHEAD_BYTES
         while self._size_bytes > ARRIVALS_BYTES_MAX:
             self._size_bytes -= len(self._arrivals.popleft().raw) + _OVERHEAD_BYTES
 
     def after(self, now_ms: int, number: int | None) -> ArrivalsResponse:
-        """The arrivals after this number, as far as they are remembered; none without a number.
+        """Return the arrivals after this number, as far as they are remembered; none without a number.
 
         New ones are remembered for a while.
         """
@@ -54,5 +56,5 @@ class Arrivals:
         self._last = max(self._last, now_ms * 1000)
         if number is None:
             return ArrivalsResponse([], self._last, self._first)
-        newest_first = takewhile(lambda each: each.number > number, reversed(self._arrivals))
+        newest_first = takewhile(lambda arrival: arrival.number > number, reversed(self._arrivals))
         return ArrivalsResponse(list(newest_first)[::-1], self._last, self._first)

@@ -64,7 +64,9 @@ class Heads:
             self._changed.pop(queue, None)
 
     def catch_up(self, base_fee: int | None = None, shard_count: int | None = None) -> None:
-        """Follow the changes, and this base fee and number of shards. None keeps the last ones."""
+        """Update the index for the changed queues, and for `base_fee` and `shard_count`. None keeps the previous
+        value.
+        """
         changed = self._changed
         if base_fee is not None and base_fee != self._base_fee:
             ends = sorted(
@@ -77,18 +79,18 @@ class Heads:
             changed.update(dict.fromkeys(self._counted))
             self._shard_count = shard_count
         for queue in changed:
-            self._count(queue)
+            self._reindex(queue)
         changed.clear()
         if not self._counted:
             self._lowest_fee_cap = _NO_FEE_CAP
         elif self._lowest_fee_cap < self._base_fee and not self._fee_caps:
             for queue, (head, *_) in list(self._counted.items()):
-                self._file_fee_cap(queue, None, head)
+                self._index_fee_cap(queue, None, head)
             for queue in list(self._counted):
-                self._count(queue)
+                self._reindex(queue)
 
     def work_of(self, queue: AccountQueue, base_fee: int) -> Work:
-        """The work that a sender's transactions are for a block with this base fee."""
+        """Return the work that a sender's transactions are for a block with this base fee."""
         if not queue.pending:
             return _NONE
         head = queue.pending[0]
@@ -101,7 +103,8 @@ class Heads:
             _HEAVY if is_heavy or (head.candidate.stage and head.candidate.needs_turn) else _READY
         )
 
-    def _count(self, queue: AccountQueue) -> None:
+    def _reindex(self, queue: AccountQueue) -> None:
+        """Replace what the index has counted for `queue` with its present contents."""
         old, work, half, was_runnable, queued = self._counted.pop(queue, _UNCOUNTED)
         self.work_counts[work] -= 1
         self.pending_by_half[half] -= was_runnable
@@ -120,11 +123,13 @@ class Heads:
             self._counted[queue] = head, work, half, pending, len(queue.queued)
         self.work_counts[work] += 1
         if self._fee_caps and head is not old:
-            self._file_fee_cap(queue, old, head)
+            self._index_fee_cap(queue, old, head)
         if head is not old or bool(pending) != bool(was_runnable):
-            self._line_up(queue, old if was_runnable else None, head if pending else None)
+            self._replace_runnable_head(
+                queue, old if was_runnable else None, head if pending else None
+            )
 
-    def _file_fee_cap(self, queue: AccountQueue, old: Pooled | None, new: Pooled | None) -> None:
+    def _index_fee_cap(self, queue: AccountQueue, old: Pooled | None, new: Pooled | None) -> None:
         if new is not None:
             if (
                 old is not None
@@ -142,7 +147,9 @@ class Heads:
             if not queues:
                 del self._by_fee_cap[fee_cap], self._fee_caps[bisect_left(self._fee_caps, fee_cap)]
 
-    def _line_up(self, queue: AccountQueue, old: Pooled | None, new: Pooled | None) -> None:
+    def _replace_runnable_head(
+        self, queue: AccountQueue, old: Pooled | None, new: Pooled | None
+    ) -> None:
         """Follow a change of a queue's runnable head."""
         if old is not None:
             self.by_tip.remove(queue)
@@ -161,10 +168,10 @@ class Heads:
 
 
 def _key(fee: int) -> bytes:
-    """A fee in a form that sorts like the number."""
+    """Return a fee in a form that sorts like the number."""
     return fee.to_bytes(32)
 
 
 def _wait_of(head: Pooled) -> tuple[Hash32, int, int]:
-    """What a wait is about: a transaction, and the two counts of which every turn changes one."""
+    """Return what a wait is about: a transaction, and the two counts of which every escalation changes one."""
     return head.hash, head.candidate.progress, head.candidate.setbacks

@@ -80,7 +80,9 @@ class JournalContents(NamedTuple):
 
 
 class Journal:
-    """Knows what a journal's file has. The first write replaces whatever is there."""
+    """Tracks the contents of a journal's file, and computes the writes that update it. The first write replaces
+    the file.
+    """
 
     def __init__(self, genesis: Genesis) -> None:
         self._header: Final = _MARK + genesis.hash
@@ -94,16 +96,16 @@ class Journal:
     def update(
         self, waiting: Iterable[Waiting], due_ms: float, clock_ahead_ms: int
     ) -> JournalWrite | None:
-        """The write after which the file has what is `waiting`; None if it has that already.
+        """Return the write after which the file has what is `waiting`; None if it has that already.
 
         What has arrived after `due_ms` isn't added yet: a block will probably take it first. `clock_ahead_ms` is the
         wall clock minus the clock of arrivals.
         """
         saved = self._saved
         due = {
-            each.hash: each for each in waiting if each.arrived_ms <= due_ms or each.hash in saved
+            item.hash: item for item in waiting if item.arrived_ms <= due_ms or item.hash in saved
         }
-        come = [each for key, each in due.items() if key not in saved]
+        come = [item for key, item in due.items() if key not in saved]
         left = list(saved.keys() - due.keys()) if len(due) - len(come) < len(saved) else []
         if not (come or left) and self._file_bytes is not None:
             return None
@@ -120,11 +122,11 @@ class Journal:
         return JournalWrite(whole if due else None, is_whole=True)
 
     def write_failed(self) -> None:
-        """The file may end in half a frame, so the next write replaces it."""
+        """Make the next write replace the file, which may end in half a frame."""
         self._file_bytes = None
 
     def read(self, file: bytes, clock_ahead_ms: int, *, is_signed: bool = True) -> JournalContents:
-        """The transactions in a file, in the order in which they were saved.
+        """Return the transactions in a file, in the order in which they were saved.
 
         `is_signed` is False for a development chain, whose accounts can be impersonated.
         """
@@ -138,11 +140,11 @@ class Journal:
                 continue
             for key in change.left:
                 found.pop(key, None)
-            found.update((each.hash, each) for each in change.come)
+            found.update((saved.hash, saved) for saved in change.come)
         stranded = []
-        for each in found.values():
+        for saved in found.values():
             try:
-                stranded.append(self._stranded(each, clock_ahead_ms, is_signed=is_signed))
+                stranded.append(self._stranded(saved, clock_ahead_ms, is_signed=is_signed))
             except (InvalidInput, Rejected):
                 is_damaged = True
         return JournalContents(stranded, is_damaged)
@@ -160,7 +162,7 @@ class Journal:
 
     def _note(self, come: Sequence[Waiting], left: Sequence[Hash32]) -> int:
         """Count the differences. Returns the size of what has come."""
-        sizes = {each.hash: len(_raw(each)) + _OVERHEAD_BYTES for each in come}
+        sizes = {item.hash: len(_raw(item)) + _OVERHEAD_BYTES for item in come}
         come_bytes = sum(sizes.values())
         self._waiting_bytes += come_bytes - sum(map(self._saved.pop, left))
         self._saved |= sizes
@@ -173,7 +175,7 @@ def _frames(
     yield header
     for start in range(0, len(come) or 1, FRAME_TRANSACTIONS_MAX):
         some = [
-            _saved(each, clock_ahead_ms) for each in come[start : start + FRAME_TRANSACTIONS_MAX]
+            _saved(item, clock_ahead_ms) for item in come[start : start + FRAME_TRANSACTIONS_MAX]
         ]
         encoded = msgpack.encode(_Change(some, () if start else left))
         yield _FRAME.pack(len(encoded), crc32(encoded)) + encoded
@@ -197,7 +199,7 @@ def _saved(waiting: Waiting, clock_ahead_ms: int) -> _Saved:
 
 
 def _changes(frames: memoryview) -> Iterator[_Change | None]:
-    """The contents of each frame; None for one that is damaged or incomplete."""
+    """Return the contents of each frame; None for one that is damaged or incomplete."""
     while frames:
         size_bytes, checksum = _FRAME.unpack_from(frames) if len(frames) > _FRAME.size else (0, 0)
         if not size_bytes:  # a power cut may leave zeros

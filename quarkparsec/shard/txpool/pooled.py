@@ -1,4 +1,15 @@
-"""A waiting transaction. Lane 1 orders and executes it in the same form."""
+"""A pooled transaction, which lane 1 orders and executes in the same form, and its label.
+
+The *label* declares, before the transaction runs, which keys of the shard's state it touches:
+
+    payment to an account       sender and recipient
+    call with an access list    sender, target, and the listed accounts and slots
+    anything else               the whole shard
+
+A key is a recipient (its account and code) or recipient ‖ slot. The coinbase and the precompiled contracts are warm
+in every transaction, so the journal doesn't record access to them. One key represents all their accounts, and every
+transaction that runs code under a label of keys has that key.
+"""
 
 from __future__ import annotations
 
@@ -77,25 +88,14 @@ class Pooled(TransactionCandidate, frozen=True, gc=False):
         return BodyEntry(transaction.raw, transaction.sender, self.candidate.frame_key)
 
 
-# Labels: which keys of the shard's state a transaction of lane 1 declares before it runs.
-#
-#     payment to an account       sender and recipient
-#     call with an access list    sender, target, and the listed accounts and slots
-#     anything else               the whole shard
-#
-# A key is a recipient (its account and code) or recipient ‖ slot. The coinbase and the precompiled contracts are warm
-# in every transaction, so the journal doesn't record access to them. One key represents all their accounts, and every
-# transaction that runs code under a label of keys has that key.
-#
-# A label is made when the transaction enters the pool, from nothing but the transaction and the chain's rules.
-# So it is a guess, and a wrong guess isn't punished: a transaction that touches more keys gets another place (R16),
-# and so does a payment whose recipient turns out to be a contract. As in Ethereum, an incomplete access list only
-# costs more gas. A block may have time for only one run, so a transaction that has missed keeps the whole shard as
-# its label.
-
-
 def label_of(candidate: Candidate, rules: AdmissionRules) -> Label:
-    """The label for a candidate's first run."""
+    """Return the label for the next run of `candidate`.
+
+    It is made from nothing but the candidate and the chain's rules. So it is a guess, and a wrong guess isn't
+    punished: a transaction that touches more keys gets another place (R16), and so does a payment whose recipient
+    turns out to be a contract. As in Ethereum, an incomplete access list only costs more gas. A block may have
+    time for only one run, so a transaction that has missed keeps the whole shard as its label.
+    """
     transaction, runs_code = candidate.transaction, candidate.runs_code
     to = transaction.to
     if to is None or transaction.authorizations or candidate.misses:
@@ -111,24 +111,24 @@ def label_of(candidate: Candidate, rules: AdmissionRules) -> Label:
 
 
 def is_payment(label: Label) -> bool:
-    """Whether no code may run under this label."""
+    """Return whether no code may run under this label."""
     return not label.is_whole and ALWAYS_WARM not in label.may
 
 
 def keys_beyond(journal: Journal, label: Label) -> Keys:
-    """The keys outside its label that the last transaction touched."""
+    """Return the keys outside its label that the last transaction touched."""
     if label.is_whole or not journal.accessed:
         return NO_KEYS
     return journal.accessed.difference(label.eager)
 
 
 def with_keys(label: Label, keys: Keys) -> Label:
-    """The label extended by these keys."""
+    """Return the label extended by these keys."""
     return label.join(_touching(keys))
 
 
 def _touching(keys: Keys) -> Label:
-    """A label for reading and perhaps writing these keys."""
+    """Return a label for reading and perhaps writing these keys."""
     return Label(eager=keys, may=keys)
 
 

@@ -9,7 +9,8 @@ missing gets all heavy calls of its pool ranked. Three orders give the places in
 - *newest first*: nor does a crowd that has come before it, whichever contracts that calls.
 
 A block may have time for only one call. So an order keeps the first place until the call in that place is served,
-and then the next order leads. Calls that want a turn have a line of their own, because turns are rarer than batches.
+and then the next order leads. Calls that want an escalation have a line of their own, because escalations are rarer
+than batches.
 
 Ranked transactions get every second place in lane 2 (`lanes.tickets.submitter`), so they can't shut out the others.
 """
@@ -30,7 +31,7 @@ CONTRACTS_MAX: Final = 4_096
 
 
 class Line:
-    """The order of ranked transactions that wait for the same thing: a batch, or a turn."""
+    """The order of ranked transactions that wait for the same thing: a batch, or an escalation."""
 
     def __init__(self) -> None:
         self._clock: Final = count(1)
@@ -41,7 +42,7 @@ class Line:
         self._first: Hash32 | None = None
 
     def arrange(self, waiting: Iterable[Pooled]) -> list[Hash32]:
-        """The transactions in the order in which the next block should try them."""
+        """Return the transactions in the order in which the next block should try them."""
         orders = self._orders(sorted(waiting, key=lambda item: item.arrival))
         rows = zip(*orders[self._lead :], *orders[: self._lead], strict=True)
         line = list(dict.fromkeys([item.hash for item in chain.from_iterable(rows)]))
@@ -49,7 +50,7 @@ class Line:
         return line
 
     def note_served(self, item: Pooled) -> None:
-        """A transaction has had a run, or has left this line."""
+        """Record that `item` has had a run or has left this line. If it was first, the next order takes the lead."""
         self._served[item.transaction.to] = next(self._clock)
         self._served.move_to_end(item.transaction.to)
         if len(self._served) > CONTRACTS_MAX:
@@ -61,7 +62,9 @@ class Line:
         seen = Counter[Recipient | None]()
 
         def share(item: Pooled) -> tuple[int, int, int]:
-            """Among new contracts, the call comes first that can waste least."""
+            """Return the sort key for round-robin by contract. Among new contracts, the lowest gas limit comes
+            first.
+            """
             to = item.transaction.to
             seen[to] += 1
             return seen[to], self._served.get(to, 0), item.transaction.gas_limit
@@ -74,10 +77,12 @@ class Ranking:
 
     def __init__(self) -> None:
         self._lines: Final = {False: Line(), True: Line()}
-        """By whether their transactions want a turn."""
+        """By whether their transactions want an escalation."""
 
     def ranks(self, ranked: Collection[Pooled], stuck: Set[Hash32]) -> dict[Hash32, int]:
-        """The place of each in its line. Those that are `stuck` come last, or they would keep the first one."""
+        """Return the priority of each of `ranked` in its line. The `stuck` ones come last, or they would keep the
+        first place.
+        """
         ranks = {item.hash: len(ranked) for item in ranked}
         free = [item for item in ranked if item.hash not in stuck]
         for wants_turn, line in self._lines.items():
@@ -86,16 +91,21 @@ class Ranking:
         return ranks
 
     def note_served(self, item: Pooled) -> None:
-        """A ranked transaction has had a run, or has left its line."""
+        """Record that the ranked transaction `item` has had a run, or has left its line."""
         self._lines[item.candidate.wants_turn].note_served(item)
 
 
 def ranked_with(learned: Iterable[Candidate], firsts: Iterable[Candidate]) -> Iterator[Candidate]:
-    """The first transactions of senders that become ranked because of what a block has learned about others."""
-    if any(_is_heavy(each) and (each.keeps_missing or each.wants_turn) for each in learned):
-        for each in firsts:
-            if not each.is_ranked and _is_heavy(each):
-                yield each.after(Finding.KEEPS_MISSING)
+    """Return the first transactions of senders that become ranked because of what a block has learned about
+    others.
+    """
+    if any(
+        _is_heavy(candidate) and (candidate.keeps_missing or candidate.wants_turn)
+        for candidate in learned
+    ):
+        for first in firsts:
+            if not first.is_ranked and _is_heavy(first):
+                yield first.after(Finding.KEEPS_MISSING)
 
 
 def _is_heavy(candidate: Candidate) -> bool:

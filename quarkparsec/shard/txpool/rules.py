@@ -48,8 +48,8 @@ class AdmissionRules(NamedTuple):
     """The recipient of the fees."""
     permissions: Permissions = USUAL_PERMISSIONS
     takes_unprotected: bool = False
-    """Whether transactions without a chain id may enter. Only true blocks take them, because older releases can't
-    read them."""
+    """Whether transactions without a chain id may enter. Only blocks of data format 6 and later take them, because
+    older releases can't read them."""
     spread_contracts: bool = False
     has_free_gas: bool = False
     least_base_fee: int = 0
@@ -59,7 +59,9 @@ class AdmissionRules(NamedTuple):
 def rules_of(
     genesis: Genesis, named: ChainRules | None = None, base_fee: int = 0
 ) -> AdmissionRules:
-    """The rules for a block that names these, or none. With its `base_fee`, they also know the usual lowest one."""
+    """Return the rules for a block that names these, or none. With its `base_fee`, they also know the usual lowest
+    one.
+    """
     rules = rules_in_force(named, genesis.rules)
     return AdmissionRules(
         genesis.chain_id,
@@ -77,14 +79,18 @@ def rules_of(
 
 
 def _asks_to_spread(transaction: Transaction) -> bool:
-    """A block would take it for an ordinary transaction, and a contract can't be spread later."""
+    """Return whether `transaction` asks for a spread contract. Without that feature, a block would run it as an
+    ordinary transaction, and the contract couldn't be spread later.
+    """
     if transaction.to == SPREAD_ADDRESS and transaction.data == SWITCH_ON:
         return True
     return any(recipient == SPREAD_ADDRESS for recipient, _ in transaction.access_list)
 
 
 def _check_switch(transaction: Transaction) -> None:
-    """A block would take anything else for a payment to an account without a key."""
+    """Raise Rejected unless `transaction` sets the switch for spread contracts. A block would take anything else
+    for a payment to an account without a key.
+    """
     if transaction.value or transaction.data not in (SWITCH_OFF, SWITCH_ON):
         raise Rejected("the switch for spread contracts takes the data 0x01 or 0x00, and no ether")
 
@@ -149,7 +155,7 @@ def check_roles(transaction: Transaction, rules: AdmissionRules, state: StateSou
 def _check_other_id(transaction: Transaction, rules: AdmissionRules) -> None:
     if not transaction.is_protected:
         if not rules.takes_unprotected:
-            raise Rejected(f"{UNPROTECTED} until the chain makes true blocks")
+            raise Rejected(f"{UNPROTECTED} until the chain uses data format 6")
     elif transaction.type == NATIVE or split_chain_id(transaction.chain_id)[0] != rules.chain_id:
         raise Rejected(
             f"invalid chain id for signer: have {transaction.chain_id} want {rules.chain_id}"
@@ -213,7 +219,7 @@ def check_replacement(
 
 
 def is_raised(held: Transaction, transaction: Transaction, limits: Limits) -> bool:
-    """Whether a transaction offers so much more than `held` that it replaces it on any chain."""
+    """Return whether a transaction offers so much more than `held` that it replaces it on any chain."""
     factor = 100 + limits.price_bump_percent
     return (
         transaction.max_fee_per_gas * 100 >= held.max_fee_per_gas * factor

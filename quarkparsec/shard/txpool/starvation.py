@@ -2,7 +2,7 @@
 
 A transaction *could run* if it is its sender's next one, is pending, and pays the base fee. Its wait counts from
 then, not from its arrival. So a nonce gap, a fee cap below the base fee, or a long queue that moves is no starvation.
-Nor is a long call that gets one turn after another: its wait counts from the last one.
+Nor is a long call that gets one escalation after another: its wait counts from the last one.
 
 The pool is sampled, about once a second. That costs admissions and commits nothing, and needs no blocks: a chain that
 has stalled is noticed, too.
@@ -26,26 +26,26 @@ class StarvationDetector:
 
     def __init__(self, pool: Pool) -> None:
         self._pool: Final = pool
-        self._looks: Final = deque[tuple[int, int]]()
-        """For each look that has seen new waits: the highest number of a wait then, and when those have begun."""
+        self._samples: Final = deque[tuple[int, int]]()
+        """For each sample that has seen new waits: the highest number of a wait then, and when those have begun."""
         self.longest_ms = 0
-        """The longest wait at the last look."""
+        """The longest wait at the last sample."""
 
     def look(self, now_ms: int, base_fee: Wei, next_block_ms: int) -> Starving | None:
         """Sample the pool. Returns the transaction that has waited longest, if it starves.
 
         `next_block_ms`: the chain's settings allow no block before this time, so no wait begins earlier.
         """
-        looks, found = self._looks, self._pool.longest_runnable(base_fee)
+        samples, found = self._samples, self._pool.longest_runnable(base_fee)
         if found is None:
             self.longest_ms = 0
             return None
         longest, number, last_number = found
-        if not looks or looks[-1][0] < last_number:
-            looks.append((last_number, max(now_ms, next_block_ms)))
-        while looks[0][0] < number:
-            looks.popleft()
-        self.longest_ms = max(0, now_ms - looks[0][1])
+        if not samples or samples[-1][0] < last_number:
+            samples.append((last_number, max(now_ms, next_block_ms)))
+        while samples[0][0] < number:
+            samples.popleft()
+        self.longest_ms = max(0, now_ms - samples[0][1])
         if self.longest_ms < STARVING_MS:
             return None
         is_stalled = now_ms - next_block_ms >= STARVING_MS

@@ -33,7 +33,7 @@ class Stranded(NamedTuple):
 
 
 def copy_of(waiting: Pooled | Stranded) -> TransactionCopy:
-    """The form in which a transaction is kept outside a pool, and sent."""
+    """Return the form in which a transaction is kept outside a pool, and sent."""
     candidate = waiting.candidate
     transaction = candidate.transaction
     return TransactionCopy(
@@ -62,21 +62,21 @@ def in_nonce_order(stranded: Iterable[Stranded]) -> list[Stranded]:
     """
     senders: list[Recipient] = []
     by_sender = defaultdict[Recipient, list[Stranded]](list)
-    for each in stranded:
-        senders.append(each.candidate.transaction.sender)
-        by_sender[senders[-1]].append(each)
+    for item in stranded:
+        senders.append(item.candidate.transaction.sender)
+        by_sender[senders[-1]].append(item)
     for own in by_sender.values():
-        own.sort(key=lambda each: -each.candidate.transaction.nonce)
+        own.sort(key=lambda item: -item.candidate.transaction.nonce)
     return [by_sender[sender].pop() for sender in senders]
 
 
 def is_new_to(pool: Pool, copy: TransactionCopy | Stranded) -> bool:
-    """Whether a pool neither has a transaction, nor has dropped it. Several slaves may bring copies."""
+    """Return whether a pool neither has a transaction, nor has dropped it. Several slaves may bring copies."""
     return pool.find(copy.hash) is None and pool.refusals.find(copy.hash) is None
 
 
 def is_superseded(stranded: Stranded, pool: Pool) -> bool:
-    """Whether the pool has another transaction with this nonce, and that one isn't known to be the earlier."""
+    """Return whether the pool has another transaction with this nonce, and that one isn't known to be the earlier."""
     transaction = stranded.candidate.transaction
     held = pool.with_nonce(transaction.sender, transaction.nonce)
     if held is None or held.hash in (transaction.hash, *stranded.replaced):

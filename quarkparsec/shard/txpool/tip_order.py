@@ -83,7 +83,7 @@ class TipOrder:
     def choose(
         self, base_fee: int, ranks: Mapping[AccountQueue, int], left: list[int], share_gas: int
     ) -> list[Pooled]:
-        """The transactions for a block in their order (`Pool.candidates`). They stay in the order.
+        """Return the transactions for a block in their order (`Pool.candidates`). They stay in the order.
 
         `ranks`: the queues with ranked heads. `left`: how many of each kind are wanted. `share_gas`: after so much
         gas, the calls of a contract come last among equal tips.
@@ -191,7 +191,7 @@ class TipOrder:
 
 
 def _later_offer(queue: AccountQueue, index: int, base_fee: int) -> _Offer | None:
-    """A sender's transaction behind its head; None if that doesn't pay the base fee."""
+    """Return a sender's transaction behind its head; None if that doesn't pay the base fee."""
     item, head = queue.pending[index], queue.pending[0].candidate
     transaction = item.transaction
     if transaction.max_fee_per_gas < base_fee:

@@ -37,7 +37,7 @@ CASES = {
     "an empty write set without a loan": ({0: written(), 1: call()}, ""),
     "another position": ({0: written(position=2), 1: call()}, "different positions"),
     "one ticket twice": ({0: call(), 1: call()}, "2 calls were executed under 1"),
-    "no call": ({0: written(AT_HOME), 1: Legs()}, "no other executed"),
+    "no call": ({0: written(AT_HOME), 1: Legs()}, "no other shard executed"),
     "no loan": ({0: written(AT_HOME), 1: call()}, "wasn't borrowed"),
     "an absent lender": ({1: Legs(), 2: call(AT_HOME)}, "took no part"),
     "no reference at home": ({0: Legs(), 1: call(AWAY), 2: Legs()}, "isn't the one at home"),

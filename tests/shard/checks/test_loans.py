@@ -119,7 +119,7 @@ def nothing(_: EntryCopy) -> None:
 def test_a_lie_of_the_lender_is_found(change: Callable[[EntryCopy], EntryCopy]) -> None:
     lying, ticket = _with_copy(ExecutionLeg, change)
     assert noted(loans_of(lying), LENDER) == [
-        f"ticket {ticket} borrowed account {FAR.hex()} as it never was here"
+        f"ticket {ticket} borrowed account {FAR.hex()} in a state that its lender never had"
     ]
 
 
@@ -137,7 +137,9 @@ def test_a_copy_that_says_nothing_is_no_lie() -> None:
 def test_a_wrong_write_set_is_found(change: Callable[[EntryCopy], EntryCopy | None]) -> None:
     wrong, ticket = _with_copy(WriteSet, change)
     found = [reasons for shard_id in blocks() for reasons in noted(loans_of(wrong), shard_id)]
-    assert found == [f"the call under ticket {ticket} returned something else than was taken back"]
+    assert found == [
+        f"the call under ticket {ticket} returned changes that differ from the lenders' write sets"
+    ]
 
 
 @pytest.mark.parametrize(
@@ -170,4 +172,8 @@ def test_a_copy_may_lack_only_new_words_and_only_if_its_leg_keeps_the_account(
     }
     reasons = list[str]()
     Loans(legs, SHARD_COUNT).of_shard(LENDER, reasons.append).watch(stage.working, None)
-    assert reasons == [f"ticket 7 borrowed account {part.hex()} as it never was here"] * is_lie
+    assert (
+        reasons
+        == [f"ticket 7 borrowed account {part.hex()} in a state that its lender never had"]
+        * is_lie
+    )

@@ -88,7 +88,7 @@ def refusal(block, **context):
 
 def test_a_call_that_goes_on_after_a_creation_is_refused():
     block = FourShards(CONTRACTS).run(*sent(CREATING, COUNTING)).block(HERE)
-    assert "goes on after an account was created or deleted" in refusal(with_one_call(block))
+    assert "continues after an account was created or deleted" in refusal(with_one_call(block))
 
 
 def test_a_leg_with_several_transactions_is_refused_before_revision_1():

@@ -115,7 +115,7 @@ def settle_together(pools, poisons, random):
             assert not quarantines[0].is_hopeless
             for each in quarantines[1:]:
                 if attempt or random.random() > 0.2:
-                    each.hear(0, now)
+                    each.receive(0, now)
             attempt += 1
             continue
         refused |= {each for each, ruling in rulings.items() if ruling is Ruling.REFUSE}
@@ -141,8 +141,8 @@ def test_a_suspect_is_only_refused_in_a_block_with_its_accuser():
     for attempt in (0, 4, 8):
         now = Round(1, 1, attempt)
         assert quarantine.probation(now, LaneRouter(1, 4, EVERY)).rule(7) is Ruling.TRY
-        quarantine.hear(2, now)
-        quarantine.hear(2, now)
+        quarantine.receive(2, now)
+        quarantine.receive(2, now)
     assert quarantine.probation(now, LaneRouter(1, 4, EVERY - {2})).rule(7) is Ruling.WAIT
     probation = quarantine.probation(now, LaneRouter(1, 4, EVERY))
     assert (probation.rule(7), probation.witnesses) == (Ruling.REFUSE, {2})

@@ -114,9 +114,9 @@ def test_a_random_pool_answers_as_a_scan_would(seed, stale_max, monkeypatch):
 @pytest.mark.parametrize(
     "plant",
     [
-        (heads.Heads, "_file_fee_cap"),
+        (heads.Heads, "_index_fee_cap"),
         (tip_order.TipOrder, "_put_back"),
-        (heads.Heads, "_line_up"),
+        (heads.Heads, "_replace_runnable_head"),
     ],
     ids=["the base fee is ignored", "a block takes the heads away", "no head is offered"],
 )

@@ -32,6 +32,7 @@ class Borrower:
         self._table: Final = table
         self._lane_router: Final = lane_router
         self._promised: Final[dict[bytes, int]] = {}
+        """The amount last promised for each key. Invariant: `_owners` has the same keys."""
         self._owners: Final[dict[bytes, ShardId]] = {}
         self._spread: Final[set[Recipient]] = set()
         self._code_bytes = 0
@@ -39,7 +40,9 @@ class Borrower:
     def promise(
         self, exchange: int, sums: Mapping[bytes, int], standing: Standing, owners: set[ShardId]
     ) -> dict[ShardId, Promise]:
-        """For each owner, what has changed. The `standing` is completed here."""
+        """Return for each of `owners` what has changed in the leg's `sums` since the last promise. Completes
+        `standing`.
+        """
         table, promised, has_changed = self._table, self._promised, False
         amounts = defaultdict[ShardId, dict[bytes, bytes]](dict)
         withdrawn, new_owners = defaultdict[ShardId, list[bytes]](list), set()
@@ -73,14 +76,14 @@ class Borrower:
             for owner in sorted(owners)
         }
 
-    def hear(self, answers: Iterable[Words]) -> set[bytes]:
+    def receive(self, answers: Iterable[Words]) -> set[bytes]:
         """Take the answers of all owners. Returns the accounts that have turned out to have code."""
         table, revised = self._table, set[bytes]()
         remembered = {*filter(table.contracts.get, table.guessed & table.contracts.keys())}
         for answer in answers:
             table.codes.update({keccak(code): code for code in answer.codes})
-            heard = answer.words.keys() & remembered | remembered.intersection(answer.refused)
-            for account in sorted({*heard, *answer.contracts}):
+            answered = answer.words.keys() & remembered | remembered.intersection(answer.refused)
+            for account in sorted({*answered, *answer.contracts}):
                 recipient = Recipient(account)
                 if self._revise(recipient, answer.contracts.get(recipient)):
                     revised.add(recipient)
@@ -113,7 +116,7 @@ class Borrower:
         insort(self._draft.ticket_legs, leg, key=attrgetter("position"))
 
     def _find(self, key: bytes, whole: dict[bytes, ShardId]) -> ShardId:
-        """The probable owner of a new key. `whole` gets the accounts whose keys all have one owner."""
+        """Return the probable owner of a new key. `whole` gets the accounts whose keys all have one owner."""
         holder, shard_key = self._table.place(key)
         owner = self._lane_router.shard_of_key(shard_key)
         if not key.startswith(holder):
@@ -127,7 +130,7 @@ class Borrower:
         self._table.guessed.discard(key)
 
     def _revise(self, recipient: Recipient, facts: ContractFacts | None) -> bool:
-        """Take an owner's word about an account's code. Returns whether the table had taken it for a user."""
+        """Apply an owner's `facts` about an account's code. Return whether the table had assumed a user account."""
         table, guess = self._table, self._table.contracts.get(recipient)
         if facts is None or (guess and facts != (guess.code_hash, guess.shard_key, guess.spread)):
             # The guess comes from a round that was aborted. Its slots may have been sought in wrong places.
@@ -146,7 +149,9 @@ class Borrower:
         return guess is None
 
     def _brings_code(self, contract: Entry) -> bool:
-        """Whether a replay lacks a borrowed contract's code, or might keep a reference. With the code, it does."""
+        """Return whether a replay lacks a borrowed contract's code, or might keep a forwarding pointer. With the
+        code, it does.
+        """
         shard = self._table.shard
         code = shard.code(contract)
         is_referable = contract.spread is Spread.STORAGE or is_portable(code)

@@ -25,7 +25,7 @@ _SERIAL: Final = "a leg has run on the words that the earlier legs leave"
 
 
 def agreeing_legs(standings: Sequence[Standing]) -> int:
-    """How many of the first legs have run on the words of the serial order."""
+    """Return how many of the first legs have run on the words of the serial order."""
     for index, standing in enumerate(standings):
         if not standing.is_complete:
             return index
@@ -41,31 +41,36 @@ class Owner:
         self._draft: Final = draft
         self._shard: Final = draft.state.shard
         self._promised: Final = [dict[bytes, int]() for _ in range(leg_count)]
-        self._told: Final = [dict[bytes, int]() for _ in range(leg_count)]
+        """By leg, the amount that it promises to add to each key."""
+        self._sent_words: Final = [dict[bytes, int]() for _ in range(leg_count)]
+        """By leg, the word last sent for each key: _first[key] + Σ _promised[earlier leg][key], modulo the key's
+        width."""
         self._first: Final[dict[bytes, int]] = {}
         """The words after lane 1."""
         self._rows: Final[dict[bytes, Entry]] = {}
         self._contracts: Final[dict[bytes, Entry]] = {}
         """The contracts that are known to have their slots here."""
         self._holders: Final[set[Recipient]] = set()
-        """The missing parts and rows whose slots a leg uses."""
+        """The missing partitions and rows whose slots a leg uses."""
         self._lent: Final[dict[Entry, bytes]] = {}
 
     def answer(self, promises: Sequence[Promise]) -> list[Words]:
-        """Take a promise of each leg, and say what is new for each."""
+        """Apply one promise from each leg, and return for each leg the words that have changed for it."""
         answers = [
             Words(promise.exchange, {}, {}, self._codes(promise), []) for promise in promises
         ]
         sums: dict[bytes, int] = {}
         for leg, (promise, answer) in enumerate(zip(promises, answers, strict=True)):
             sums |= self._note(leg, promise, answer)
-        for promised, told, answer in zip(self._promised, self._told, answers, strict=True):
+        for promised, sent_words, answer in zip(
+            self._promised, self._sent_words, answers, strict=True
+        ):
             # Whether a payment of nothing deletes such an account depends on its slots.
             answer.refused.extend(sorted(promised.keys() & self._holders))
             for key in filter(sums.__contains__, promised):
                 word = sums[key]
-                if told.get(key) != word:
-                    told[key], answer.words[key] = word, scalar_bytes(word) if word else b""
+                if sent_words.get(key) != word:
+                    sent_words[key], answer.words[key] = word, scalar_bytes(word) if word else b""
                 if amount := promised[key]:
                     sums[key] = (word + amount) & MASKS[len(key)]
         return answers
@@ -78,12 +83,16 @@ class Owner:
             by_row[self._rows[key]].append(key)
         lent, returned = [], []
         for row, keys in by_row.items():
-            came = b"" if is_own else self._encoded(row)
-            before, after, goes = self._write_row(leg, row, keys, is_own=is_own)
+            account_before = b"" if is_own else self._encoded(row)
+            before, after, account_after = self._write_row(leg, row, keys, is_own=is_own)
             if not is_own:
-                lent.append(EntryCopy(row.recipient, came, False, _scalars(before)))
-                if after or goes:
-                    returned.append(EntryCopy(row.recipient, goes or came, False, _scalars(after)))
+                lent.append(EntryCopy(row.recipient, account_before, False, _scalars(before)))
+                if after or account_after:
+                    returned.append(
+                        EntryCopy(
+                            row.recipient, account_after or account_before, False, _scalars(after)
+                        )
+                    )
         if returned:
             returned.sort(key=lambda copy: copy.recipient)
             self._draft.ticket_legs.append(
@@ -94,11 +103,17 @@ class Owner:
     def _write_row(
         self, leg: int, row: Entry, keys: list[bytes], *, is_own: bool
     ) -> tuple[dict[Slot, int], dict[Slot, int], bytes]:
-        """Returns the used words as they were, the changed ones, and the account if that goes back changed."""
-        promised, told, journal = self._promised[leg], self._told[leg], self._draft.journal
-        before, after, fields, goes = {}, {}, None, b""
+        """Write a leg's sums to `row`. Return the used words as they were, the changed words, and the encoded
+        account if it is returned changed.
+        """
+        promised, sent_words, journal = (
+            self._promised[leg],
+            self._sent_words[leg],
+            self._draft.journal,
+        )
+        before, after, fields, account_after = {}, {}, None, b""
         for key in keys:
-            slot, word, amount = Slot(key[RECIPIENT_BYTES:]), told[key], promised[key]
+            slot, word, amount = Slot(key[RECIPIENT_BYTES:]), sent_words[key], promised[key]
             if not slot:
                 invariant(word == row.nonce * NONCE + row.balance, _SERIAL)
                 fields = (word + amount) & MASKS[RECIPIENT_BYTES] if amount else None
@@ -112,12 +127,12 @@ class Owner:
         if fields is not None:
             journal.adopt_account(row, fields >> 256, fields & WORD_MAX)
             self._lent.pop(row, None)
-            goes = b"" if is_own else self._encoded(row)
+            account_after = b"" if is_own else self._encoded(row)
         if after:
             journal.adopt_words(row, after)
             if row.storage_root == EMPTY_TRIE_ROOT:
                 self._lent.pop(row, None)
-        return before, after, goes
+        return before, after, account_after
 
     def _encoded(self, row: Entry) -> bytes:
         if (encoded := self._lent.get(row)) is None:
@@ -129,7 +144,7 @@ class Owner:
         promised, first, concerned = self._promised[leg], self._first, {}
         spread, word_of = {*promise.spread}, self._shard.word
         for key in promise.withdrawn:
-            self._told[leg].pop(key, None)
+            self._sent_words[leg].pop(key, None)
             if promised.pop(key, 0):
                 concerned[key] = first[key]
         for key, amount in promise.amounts.items():

@@ -65,7 +65,9 @@ class Source:
         self.census: Census | None = None
 
     def hold_back(self, pooled: Sequence[Pooled]) -> Sequence[Pooled]:
-        """The candidates for lane 1. If there are enough calls for sums, all skip it, or other shards would wait."""
+        """Return the candidates for lane 1. If there are enough calls for sums, all skip it, or other shards would
+        wait.
+        """
         offered = self._summable([item.candidate for item in pooled]) if self._calls_min else []
         if not offered or len(offered) < self._calls_min:
             return pooled
@@ -76,7 +78,7 @@ class Source:
         return [item for item in pooled if item.hash not in held]
 
     def take_census(self) -> None:
-        """Count what lane 1 has left."""
+        """Count the calls and the gas that lane 1 has left, for the master's plan."""
         work, router = self._work, self._lane_router
         if not (self._calls_min and (work.deferred or work.draft.entries)):
             return
@@ -107,7 +109,7 @@ class Source:
         )
 
     def deal(self, plan: LegPlan) -> dict[ShardId, list[Call]]:
-        """The calls for each leg that the plan names. A sender's calls go to ascending legs."""
+        """Return the calls for each leg that the plan names. A sender's calls go to ascending legs."""
         grouped, free = Counter(plan.grouped_gas), Counter(plan.free_gas)
         dealt = {leg: list[Call]() for leg in plan.legs if leg in grouped or leg in free}
         # No other leg relies on the last one's promise, so that may fill its block.
@@ -185,7 +187,7 @@ class Source:
     # --- the census
 
     def _summable(self, candidates: Sequence[Candidate]) -> list[Candidate]:
-        """Each sender's first calls that sums can take, and the payments between them."""
+        """Return each sender's first calls that sums can take, and the payments between them."""
         last = {
             call.transaction.sender: call.transaction.nonce
             for call in candidates
@@ -284,6 +286,8 @@ def _join_groups(
 
 
 def _class_of(tip: int) -> int:
-    """A number that grows with the first five bits of a tip. Tips that differ by a tenth have different classes."""
+    """Return a number that grows with the first five bits of a tip. Tips that differ by a tenth have different
+    classes.
+    """
     shift = max(0, tip.bit_length() - 5)
     return (shift << 4) + (tip >> shift)

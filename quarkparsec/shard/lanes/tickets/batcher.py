@@ -9,7 +9,7 @@ sender. If a batch has executed nothing, the next one keeps its ticket, and so i
 
 If each transaction changes what the next one needs, as when they append to a list in another shard, only the first of
 a batch can succeed. So a batch ends early when too many miss for a second time, and the next one is smaller. If that
-goes on, they are left to a turn (`turn`), where each takes a round trip instead of a batch.
+continues, they are left to an escalation (`escalation`), where each takes a round trip instead of a batch.
 
 A batch pauses every few milliseconds. Otherwise the batches of other shards would wait for their locks here until it
 is over, and the shards would run one after the other.
@@ -61,7 +61,7 @@ Sender = tuple[ShardId, Recipient]
 
 @dataclass(slots=True, eq=False)
 class Submission:
-    """A Submit that this shard has heard."""
+    """A Submit that this shard has received."""
 
     source: ShardId
     number: int
@@ -92,7 +92,7 @@ class Batch:
     """The senders whose next transaction wasn't executed."""
     executed: int = 0
     missed_again: int = 0
-    has_rivals: bool = False
+    has_new_submission: bool = False
     """Whether a submission has arrived since the batch was formed."""
 
 
@@ -128,7 +128,7 @@ class Batcher:
         self._lone_slice_ms = SLICE_MS
         self._open: list[Submission] = []
         self._answers: Final[dict[tuple[ShardId, int], SubmitResponse | None]] = {}
-        """The answer to each submission that was heard, in case it gets lost; None until there is one."""
+        """The answer to each submission that was received, in case it gets lost; None until there is one."""
         self._waiting: list[WaitingCall] = []
         self._agent: Agent | None = None
         """The agent of the ticket under which nothing has been executed yet."""
@@ -140,48 +140,49 @@ class Batcher:
         """By contract, how many more calls have missed on a changed path than were executed."""
 
     def wake_ms(self, now_ms: int) -> int | None:
-        """When transactions that wait for other tickets have to be dismissed."""
+        """Return when transactions that wait for other tickets have to be dismissed."""
         if self._batch is not None or not self._waiting:
             return None
-        return max(now_ms + 1, min(each.submission.deadline_ms for each in self._waiting))
+        return max(now_ms + 1, min(call.submission.deadline_ms for call in self._waiting))
 
-    def hear(self, now_ms: int, source: ShardId, item: Submit) -> list[Outgoing]:
-        """Take transactions, or repeat the answer."""
+    def receive(self, now_ms: int, source: ShardId, item: Submit) -> list[Outgoing]:
+        """Queue the transactions of a submission, or repeat the answer to a submission that is already known."""
         if (source, item.number) in self._answers:
             answer = self._answers[source, item.number]
             return [] if answer is None else [(source, answer)]
         self._answers[source, item.number] = None
         tasks = [
-            Task(*each, self._draft.context.chain_id) for each in enumerate(item.transactions)
+            Task(*numbered, self._draft.context.chain_id)
+            for numbered in enumerate(item.transactions)
         ]
         self._decider.screen(tasks)
         deadline_ms = self._deadlines_ms.setdefault(source, now_ms + self._lane_ms)
         submission = Submission(source, item.number, tasks, deadline_ms)
         self._open.append(submission)
         self._waiting += [
-            WaitingCall(each, submission, (source, each.submitted.sender)) for each in tasks
+            WaitingCall(task, submission, (source, task.submitted.sender)) for task in tasks
         ]
         # The shards alternate, and those come first that the last blocks had no time for.
-        self._waiting.sort(key=lambda each: (each.task.index, -each.task.submitted.delays))
+        self._waiting.sort(key=lambda call: (call.task.index, -call.task.submitted.delays))
         if self._batch is not None:
-            self._batch.has_rivals = True
+            self._batch.has_new_submission = True
         return []
 
     def advance(self, now_ms: int) -> list[Outgoing]:
-        """Do whatever can be done now."""
-        said, wounds = list[Outgoing](), list[Outgoing]()
+        """Run, commit and begin batches until one must wait or pause. Return the messages to send."""
+        outgoing, wounds = list[Outgoing](), list[Outgoing]()
         while True:
             agent, batch = self._agent, self._batch
             if agent is not None and batch is not None and agent.stage is AgentStage.EXECUTING:
                 if not self._run(batch, agent, wounds):
                     break
-                said += self._commit(now_ms, batch, agent)
+                outgoing += self._commit(now_ms, batch, agent)
             elif agent is not None and agent.stage is not AgentStage.FINISHED:
                 break
-            said += self._begin(now_ms)
+            outgoing += self._begin(now_ms)
             if self._batch is None:
                 break
-        return said + wounds + self._answer()
+        return outgoing + wounds + self._answer()
 
     def end_leg(self) -> None:
         """End the leg of a paused batch, because something else is about to happen in this shard."""
@@ -193,22 +194,23 @@ class Batcher:
     def _begin(self, now_ms: int) -> list[Outgoing]:
         """Lock for the next batch, if there is one."""
         self._batch = None
-        self._dismiss(now_ms)
+        self._refuse_expired(now_ms)
         if self._agent is None and self._waiting:
             ticket = self._broker.oldest_number()
             self._agent = None if ticket is None else Agent(ticket)
         agent = self._agent
         if agent is None:
-            self._dismiss(now_ms, Obstacle.NO_ROOM)  # all tickets are used
+            self._refuse_expired(now_ms, Obstacle.NO_ROOM)  # all tickets are used
             return []
-        calls, wanted = self._gather(agent.ticket)
+        calls, wanted = self._select_calls(agent.ticket)
         if not calls:
             return agent.release(now_ms)
         self._batch = Batch(calls, self._time.left_ms(Kind.LIGHT))
-        deadline_ms = max(each.submission.deadline_ms for each in calls)
+        deadline_ms = max(call.submission.deadline_ms for call in calls)
         return self._broker.lock(now_ms, agent, wanted.by_shard(), deadline_ms)
 
-    def _gather(self, ticket: int) -> tuple[deque[WaitingCall], Wanted]:
+    def _select_calls(self, ticket: int) -> tuple[deque[WaitingCall], Wanted]:
+        """Choose the next batch's transactions, and return them with the locks that they are predicted to need."""
         calls, wanted = deque[WaitingCall](), Wanted(self._lane_router)
         held_back: set[Sender] = set()
         # The submission that arrives first mustn't fill the block, so each gets half of what is left.
@@ -278,9 +280,9 @@ class Batcher:
         return True
 
     def _ends_early(self, batch: Batch) -> bool:
-        """Whether too many have missed again, or the batch has had its half of the time while others wait."""
+        """Return whether too many have missed again, or the batch has had its half of the time while others wait."""
         if (
-            batch.has_rivals
+            batch.has_new_submission
             and batch.executed
             and 2 * self._time.left_ms(Kind.LIGHT) < batch.left_ms
         ):
@@ -288,7 +290,8 @@ class Batcher:
         return batch.missed_again > batch.executed + 1
 
     def _note_miss(self, task: Task) -> None:
-        """Remember a run that has lacked something. If calls of its contract disturb each other, they need a turn."""
+        """Remember a run that has lacked something. If calls of its contract disturb each other, they need an
+        escalation."""
         to = task.transaction.to
         self._changed_paths[to] += task.has_changed_path
         has_turns = self._draft.context.revision >= ONLY_GAS_DECIDES
@@ -314,6 +317,9 @@ class Batcher:
         return batch.loan
 
     def _commit(self, now_ms: int, batch: Batch, agent: Agent) -> list[Outgoing]:
+        """Adapt the batch size, and commit `batch` if it has executed anything. Otherwise the next batch reuses
+        the ticket.
+        """
         size = batch.executed + batch.missed_again if batch.calls else self._size
         self._size = max(BATCH_MIN, min(BATCH_MAX, 2 * size))
         if batch.loan is None or not batch.executed:
@@ -327,8 +333,10 @@ class Batcher:
 
     # --- between batches
 
-    def _dismiss(self, now_ms: int, obstacle: Obstacle | None = None) -> None:
-        """Keep only the transactions that can still be executed. With an obstacle, none can."""
+    def _refuse_expired(self, now_ms: int, obstacle: Obstacle | None = None) -> None:
+        """Refuse the waiting transactions that this block can no longer execute: all of them, if `obstacle` is
+        given.
+        """
         refused: set[Sender] = set()
         waiting = []
         for call in self._waiting:
@@ -351,12 +359,14 @@ class Batcher:
     def _answer(self) -> list[Outgoing]:
         """Answer the submissions that are decided. The lane may end then, so their commits must have arrived."""
         waiting = {call.submission for call in self._waiting}
-        said: list[Outgoing] = []
-        for each in [each for each in self._open if each not in waiting]:
-            if all(agent.stage is AgentStage.FINISHED for agent in each.commits):
-                refusals = tuple([it.refusal for it in each.tasks if it.refusal is not None])
-                answer = SubmitResponse(each.number, self._draft.gas_left, refusals)
-                self._answers[each.source, each.number] = answer
-                self._open.remove(each)
-                said.append((each.source, answer))
-        return said
+        outgoing: list[Outgoing] = []
+        for submission in [submission for submission in self._open if submission not in waiting]:
+            if all(agent.stage is AgentStage.FINISHED for agent in submission.commits):
+                refusals = tuple(
+                    [task.refusal for task in submission.tasks if task.refusal is not None]
+                )
+                answer = SubmitResponse(submission.number, self._draft.gas_left, refusals)
+                self._answers[submission.source, submission.number] = answer
+                self._open.remove(submission)
+                outgoing.append((submission.source, answer))
+        return outgoing

@@ -10,7 +10,7 @@ accessed:
 
 So a popular contract of this shard is never locked for a round trip. The transaction doesn't run again before the
 entries are free. A run that lacks something of other shards is undone, too, and a later batch borrows that. After
-too many such *misses*, the transaction needs a turn (`turn`).
+too many such *misses*, the transaction needs an escalation (`escalation`).
 
 Transactions that follow each other share an *execution leg* in the block, whose borrowed accounts stay in the journal
 until it ends. It ends before anything else happens in this shard, and after each run that is undone.
@@ -58,7 +58,7 @@ class Decision(Enum):
     EXECUTED = auto()
     REFUSED = auto()
     MISSED = auto()
-    """The run has lacked something of other shards, and a later batch borrows that, or its turn."""
+    """The run has lacked something of other shards, and a later batch or an escalation borrows that."""
     GAVE_WAY = auto()
     """Blocked by an older ticket; the transaction is left to a later batch."""
     WAITS = auto()
@@ -90,7 +90,7 @@ class Decider:
         """The position and the ticket of the leg that the next transaction joins."""
 
     def obstacle_to(self, task: Task) -> Obstacle | None:
-        """Why the block can't take a transaction any more, so that locking for it isn't worthwhile."""
+        """Return why the block can't take a transaction any more, so that locking for it isn't worthwhile."""
         time = self._time
         if time.puts_off(task.kind):
             return Obstacle.NO_ROOM
@@ -103,7 +103,7 @@ class Decider:
 
     def screen(self, tasks: Iterable[Task]) -> None:
         """Refuse the transactions whose contracts have other keys, and suspects, before a batch locks anything."""
-        # The journal is in the middle of a transaction while a turn fetches.
+        # The journal is in the middle of a transaction while an escalation fetches.
         can_read = LockType.WRITE not in self._locks.holders(WHOLE_SHARD_KEY).values()
         for task in tasks:
             if not (can_read and self._reroute(task)):
@@ -112,12 +112,12 @@ class Decider:
     def decide(
         self, task: Task, ticket: int, loan: Loan, wounds: list[Outgoing], *, is_first: bool = True
     ) -> Decision:
-        """Execute a transaction under the ticket of its batch or its turn.
+        """Execute a transaction under the ticket of its batch or escalation.
 
         `wounds` gets the messages to the tickets that lose their locks to it.
         `is_first`: whether no other transaction of its batch has run before it.
         """
-        # First of all, because the journal is in the middle of a transaction while a turn fetches.
+        # First of all, because the journal is in the middle of a transaction while an escalation fetches.
         if (verdict := self._locks.foresee(ticket, task.accessed)) is not Verdict.PROCEED:
             return _HELD_BACK[verdict]
         if self._reroute(task):
@@ -154,8 +154,10 @@ class Decider:
         return ruling is not Ruling.TRY
 
     def _is_out_of_time(self, task: Task) -> bool:
-        """Whether a transaction must wait for another block. If not, its time starts now."""
-        if task.kind is Kind.IN_TURN and task.has_missed:  # its turn decides how often it runs
+        """Return whether a transaction must wait for another block. If not, its time starts now."""
+        if (
+            task.kind is Kind.IN_TURN and task.has_missed
+        ):  # the escalation decides how often it runs
             self._time.switch_to(task.kind)
             return False
         is_unpaid = task.is_likely_unpaid and not self._time.has_unpaid_time
@@ -191,7 +193,7 @@ class Decider:
             )
             return Decision.REFUSED
         if isinstance(outcome, Done):
-            due_key, lacking = self._review(task, outcome, loan)
+            due_key, lacking = self._check_run(task, outcome, loan)
             if due_key is None and not lacking:
                 return self._judge(task, ticket, loan, outcome, wounds)
         else:
@@ -202,7 +204,7 @@ class Decider:
         if due_key is not None:
             task.refuse(Obstacle.ELSEWHERE, key=due_key)
             return Decision.REFUSED
-        # Callers of a popular contract change what the next one needs. That needs no turn: each will be first once.
+        # Callers of a popular contract change what the next one needs. No need to escalate: each gets to be first.
         misses = misses_of(outcome.gas_used, lacking, task.misses)
         if is_first or not task.has_missed:
             task.count_misses(misses)
@@ -235,8 +237,8 @@ class Decider:
             lender=loan,
         )
 
-    def _review(self, task: Task, done: Done, loan: Loan) -> tuple[ShardKey | None, Needs]:
-        """The other key that a finished run should have had, and what it lacks."""
+    def _check_run(self, task: Task, done: Done, loan: Loan) -> tuple[ShardKey | None, Needs]:
+        """Return the other key that a finished run should have had, and what it lacks."""
         try:
             key = self._work.keys.due_key(task.transaction, task.submitted.usual_key, loan)
         except KeysNeeded as needed:
@@ -244,7 +246,9 @@ class Decider:
         return key, self._lacking(task, done, loan)
 
     def _lacking(self, task: Task, done: Done, loan: Loan) -> Needs:
-        """What a run that has found everything still lacks: locks for writing, or shards that must take part."""
+        """Return what a run that has found everything still lacks: locks for writing, or shards that must take
+        part.
+        """
         if loan.away and not self._lane_router.can_reach(homes := self._homes(task, loan)):
             return homes
         if done.row_credits:
@@ -258,7 +262,9 @@ class Decider:
         )
 
     def _homes(self, task: Task, loan: Loan) -> Needs:
-        """The homes of the contracts without code that a run has borrowed. Only they can tell those from users."""
+        """Return the homes of the contracts without code that a run has borrowed. Only they can tell those from
+        users.
+        """
         away = loan.away - {task.transaction.sender} if self._draft.context.checks_places else ()
         return tuple([Need(recipient, home_key(recipient)) for recipient in sorted(away)])
 

@@ -1,4 +1,5 @@
-"""The loan of a turn (`turn`). All shards are locked, so it can fetch whatever a run asks for, when it asks."""
+"""The loan of an escalation (`escalation`). All shards are locked, so it can fetch whatever a run asks for, when it
+asks."""
 
 from __future__ import annotations
 
@@ -19,7 +20,7 @@ to carry that, and must fit in a frame."""
 Copies = Mapping[ShardId, Iterable[EntryCopy]]
 
 Fetcher = Callable[[Mapping[ShardId, Needs]], Copies | None]
-"""Gets copies from other shards, and returns when they have arrived. None if the run must use stand-ins."""
+"""Gets copies from other shards, and returns when they have arrived. None if the run must use placeholders."""
 
 
 class FetchingLoan(Loan):
@@ -36,9 +37,9 @@ class FetchingLoan(Loan):
         self._changed: Final[set[Recipient]] = set()
         """Accounts whose lenders have outdated values until the commit."""
         self._code_bytes = 0
-        """The code that the running transaction has taken before it got any stand-in."""
+        """The code that the running transaction has taken before it got any placeholder."""
         self._is_refused = False
-        """Whether the running transaction has got a stand-in."""
+        """Whether the running transaction has got a placeholder."""
 
     @property
     def taken(self) -> Set[bytes]:
@@ -64,12 +65,14 @@ class FetchingLoan(Loan):
     def account(
         self, recipient: Recipient, shard_key: ShardKey | None, slot: Slot | None = None
     ) -> EntryCopy | None:
-        """A transaction gets one copy of an account. So a reference is followed here, and not by the run."""
+        """Return the copy of an account, fetching it if necessary. A transaction gets one copy of an account, so a
+        forwarding pointer is followed here, and not by the run.
+        """
         if self._is_in_use(recipient):
             return super().account(recipient, shard_key)
         key = self._places.get(recipient, home_key(recipient)) if shard_key is None else shard_key
         if shard_key is None and self._lane_router.shard_of_key(key) == self._lane_router.shard_id:
-            key = home_key(recipient)  # a run on stand-ins has guessed wrong
+            key = home_key(recipient)  # a run on placeholders has guessed wrong
         keys: list[bytes] = [recipient] if slot is None else [recipient, recipient + slot]
 
         def ask(at: ShardKey) -> EntryCopy | None:
@@ -80,7 +83,7 @@ class FetchingLoan(Loan):
         return super().account(recipient, found.shard_key if found else shard_key)
 
     def has_word(self, recipient: Recipient, slot: Slot) -> bool:
-        """Any word can be fetched, so before revision 4 a turn sends no row credits.
+        """Return True: any word can be fetched. So before revision 4, an escalation sends no row credits.
 
         The transaction might read the row later. It would miss its own credit then, and a replay would not.
         """
@@ -108,7 +111,7 @@ class FetchingLoan(Loan):
     # --- after a run
 
     def unlocked(self, returned: Iterable[EntryCopy]) -> Needs:
-        """No lock is ever lacking, because a turn may write everywhere."""
+        """Return no needs: an escalated ticket may write everywhere."""
         return ()
 
     def settle(self, position: int, ticket: int, returned: Iterable[EntryCopy]) -> None:
@@ -123,7 +126,7 @@ class FetchingLoan(Loan):
         return lent is not None and (lent.is_contract or lent.shard_key == shard_key)
 
     def _is_in_use(self, recipient: Recipient) -> bool:
-        """Whether the loan's copy of an account mustn't be replaced by one from another place."""
+        """Return whether the loan's copy of an account mustn't be replaced by one from another place."""
         return recipient in self._taken or recipient in self._changed
 
     def _fetch_at(self, shard_key: ShardKey, keys: Iterable[bytes]) -> bool:

@@ -1,4 +1,5 @@
-"""The part of one shard in lane 2 of a round. It connects the submitter, the batcher, the turn and the participant.
+"""The part of one shard in lane 2 of a round. It connects the submitter, the batcher, the escalation and the
+participant.
 
 Each step takes messages from other shards and returns messages for them. Messages from the shard to itself stay
 inside the step. There is no concurrency.
@@ -19,10 +20,10 @@ from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.tickets.batcher import Batcher
 from quarkparsec.shard.lanes.tickets.decider import Decider
+from quarkparsec.shard.lanes.tickets.escalation import LockEscalation
 from quarkparsec.shard.lanes.tickets.paging import SlotsAfter
 from quarkparsec.shard.lanes.tickets.participant import Participant
 from quarkparsec.shard.lanes.tickets.submitter import Submitter
-from quarkparsec.shard.lanes.tickets.turn import Turn
 from quarkparsec.shard.lanes.worklist import Worklist
 from quarkparsec.types import Lane, ShardId
 from quarkparsec.wire import lanes
@@ -55,7 +56,7 @@ class TicketLane:
         self._batcher: Final = Batcher(
             work, lane_router, broker, participant.locks, decider, time, caches, lane_ms
         )
-        self._turn: Final = Turn(
+        self._escalation: Final = LockEscalation(
             work, lane_router, broker, participant.locks, decider, time, lane_ms
         )
         self._submitter: Final = Submitter(work, lane_router, lane_ms, caches)
@@ -93,36 +94,39 @@ class TicketLane:
         while True:
             while inbox:
                 self._batcher.end_leg()
-                self._route(self._hear(*inbox.popleft()), inbox, outbox)
+                self._route(self._receive(*inbox.popleft()), inbox, outbox)
             self._route(self._broker.wake(now_ms) + self._submitter.submit(now_ms), inbox, outbox)
             if not inbox:
-                self._route(self._turn.advance(now_ms), inbox, outbox)
+                self._route(self._escalation.advance(now_ms), inbox, outbox)
             if not inbox:
                 self._route(self._batcher.advance(now_ms), inbox, outbox)
             if not inbox:
                 return outbox
 
     def end_turn(self) -> None:
-        """End the run of a turn, because the round is dropped."""
-        self._turn.end_run()
+        """End the run of an escalation, because the round is dropped."""
+        self._escalation.end_run()
 
     def _route(
-        self, said: list[Outgoing], inbox: deque[tuple[ShardId, LaneItem]], outbox: list[Outgoing]
+        self,
+        messages: list[Outgoing],
+        inbox: deque[tuple[ShardId, LaneItem]],
+        outbox: list[Outgoing],
     ) -> None:
-        for each in said:
-            (inbox if each[0] == self._here else outbox).append(each)
+        for message in messages:
+            (inbox if message[0] == self._here else outbox).append(message)
 
-    def _hear(self, source: ShardId, item: Any) -> list[Outgoing]:
+    def _receive(self, source: ShardId, item: Any) -> list[Outgoing]:
         match item:
             case lanes.TryLock() | lanes.Prepare() | lanes.CommitTicket() | lanes.Rollback():
                 self._batcher.has_borrowers |= source != self._here
-                return self._participant.hear(source, item)
+                return self._participant.receive(source, item)
             case lanes.Submit():
-                taker = self._turn if item.is_turn else self._batcher
-                return taker.hear(self._now_ms, source, item)
+                receiver = self._escalation if item.is_turn else self._batcher
+                return receiver.receive(self._now_ms, source, item)
             case lanes.Fetch():
                 return self._participant.fetch(source, item)
             case lanes.SubmitResponse():
-                self._submitter.hear(source, item)
+                self._submitter.receive(source, item)
                 return []
-        return self._broker.hear(self._now_ms, source, item)
+        return self._broker.receive(self._now_ms, source, item)

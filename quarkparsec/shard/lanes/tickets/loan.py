@@ -91,7 +91,9 @@ class Loan:
     def account(
         self, recipient: Recipient, shard_key: ShardKey | None, slot: Slot | None = None
     ) -> EntryCopy | None:
-        """The copy of an account, once. A user may have several, and only the one under the wanted key will do."""
+        """Return the copy of an account, once. A user may have several, and only the one under the wanted key will
+        do.
+        """
         lent = self._lent.get(recipient)
         if lent is None or recipient in self._taken:
             return None
@@ -110,7 +112,7 @@ class Loan:
         return lent is not None and slot in lent.words
 
     def word(self, recipient: Recipient, slot: Slot) -> int | None:
-        """A word of an account that the leg has taken."""
+        """Return a word of an account that the leg has taken."""
         lent = self._lent[recipient]
         word = lent.words.get(slot)
         if word is not None:
@@ -118,7 +120,7 @@ class Loan:
         return word
 
     def code(self, recipient: Recipient) -> bytes:
-        """The code of an account that the leg has taken; b"" if the loan lacks it."""
+        """Return the code of an account that the leg has taken; b"" if the loan lacks it."""
         lent = self._taken.get(recipient)
         if lent is None:
             return b""
@@ -128,17 +130,18 @@ class Loan:
     # --- after a run
 
     def keep(self) -> None:
-        """The last transaction is in the block, so what it has taken belongs to the leg."""
+        """Add what the last transaction has taken to the leg, because the transaction is in the block."""
         self._kept = len(self._taken)
 
     def has_lent(self, needs: Iterable[Need]) -> bool:
-        """Whether the leg has taken any of these."""
+        """Return whether the leg has taken the account of any of `needs`."""
         return any(need.recipient in self._taken for need in needs)
 
     def used(
         self, accessed: Iterable[bytes], locks: Mapping[bytes, LockType] | None = None
     ) -> Needs:
-        """The locks with which the last transaction could take the same again, if it has accessed these keys.
+        """Return the locks with which the last transaction could take the same again, if it has accessed these
+        keys.
 
         Each is as strong as `locks` says, or else as in this loan.
         """
@@ -149,11 +152,11 @@ class Loan:
         return tuple([Need(key, taken[key].shard_key, locks.get(key, _READ)) for key in keys])
 
     def read_only(self, keys: Iterable[bytes]) -> set[bytes]:
-        """Which of these keys are locked only for reading."""
+        """Return those of `keys` that are locked only for reading."""
         return self._read_only.intersection(keys)
 
     def unlocked(self, returned: Iterable[EntryCopy]) -> Needs:
-        """What the leg has changed without a lock for writing."""
+        """Return what the leg has changed without a lock for writing."""
         lacking = []
         for copy in returned:
             lent = self._lent[copy.recipient]
@@ -168,7 +171,7 @@ class Loan:
     # --- after a leg
 
     def borrowed(self) -> tuple[EntryCopy, ...]:
-        """What the leg's included transactions have taken, as it was before."""
+        """Return what the leg's included transactions have taken, as it was before."""
         found: dict[bytes, EntryCopy] = {}
         words: dict[bytes, list[tuple[Slot, bytes]]] = defaultdict(list)
         for key in sorted(islice(self._taken, self._kept)):
@@ -197,7 +200,7 @@ class Loan:
 
 
 def lent_of(lender: ShardId, asked: ShardKey, copy: EntryCopy) -> Lent:
-    """The account of a loan for a copy that was asked for under this key."""
+    """Return the account of a loan for a copy that was asked for under this key."""
     account, is_delegated = account_of(copy), delegate_of(copy.code) is not None
     is_contract = bool(account and account.has_code) and not (is_delegated or copy.is_reference)
     return Lent(
@@ -267,7 +270,9 @@ class Wanted:
             self._locks[key] = lock_type
 
     def by_shard(self) -> dict[ShardId, Needs]:
-        """What to lock in each other shard that is present. A copy always has its account, so that is locked, too."""
+        """Return what to lock in each other shard that is present. A copy always has its account, so that is
+        locked, too.
+        """
         router, places = self._lane_router, self._places
         lenders = {recipient: router.shard_of_key(key) for recipient, key in places.items()}
         found: dict[ShardId, list[Need]] = {

@@ -1,4 +1,5 @@
-"""Read-ahead for a turn: a lender that is asked for slots of one account again and again sends a page of others, too.
+"""Read-ahead for an escalation: a lender that is asked for slots of one account again and again sends a page of
+others, too.
 
 A walk through a list asks for one link after the other. Pages go through the account's storage in the order of its
 slots, and each is longer than the last. So a contract with n slots is all there after about √n fetches. In a far
@@ -32,7 +33,7 @@ SlotsAfter = Callable[[Recipient, bytes, int], list[Slot]]
 
 
 class Pager:
-    """The pages that one shard sends in a turn."""
+    """The pages that one shard sends in an escalation."""
 
     def __init__(self, slots_after: SlotsAfter) -> None:
         self._slots_after: Final = slots_after
@@ -40,7 +41,7 @@ class Pager:
         self._last: Final[dict[Recipient, Slot]] = {}
 
     def with_page(self, needs: Needs) -> Needs:
-        """The keys of a fetch. If it asks for a single slot, a page of that account may follow them."""
+        """Return the keys of a fetch. If it asks for a single slot, a page of that account may follow them."""
         slots = [need for need in needs if is_slot(need.key)]
         if len(slots) != 1 or needs[-1].recipient != slots[0].recipient:
             return needs

@@ -3,8 +3,8 @@
 The lock table decides which ticket holds a key. The participant sends its replies to the tickets' agents. A granted
 lock comes with a copy of what it covers, and a commit brings back the copies that the transaction has changed.
 
-Every ticket also takes a shared lock on the whole shard: an *intention lock*. So a turn (`turn`) excludes all other
-tickets by locking that one key for writing. Then it can fetch copies of anything.
+Every ticket also takes a shared lock on the whole shard: an *intention lock*. So an escalation (`escalation`)
+excludes all other tickets by locking that one key for writing. Then it can fetch copies of anything.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ from quarkparsec.wire.lanes import (
 )
 
 FETCHED_CODE_BYTES_MAX: Final = 4 * 2**20
-"""Code in the answer to one fetch, which must fit in a frame. The turn asks again for what is left out."""
+"""Code in the answer to one fetch, which must fit in a frame. The escalation asks again for what is left out."""
 
 _INTENTION: Final = Need(WHOLE_SHARD_KEY, ShardKey(0), LockType.READ)
 
@@ -56,7 +56,7 @@ class Participant:
         """The shard of each ticket's agent."""
         self._committed: Final[set[int]] = set()
 
-    def hear(self, source: ShardId, command: TicketCommand) -> list[Outgoing]:
+    def receive(self, source: ShardId, command: TicketCommand) -> list[Outgoing]:
         """Carry out a command of a ticket's agent."""
         self._agents[command.ticket] = source
         if isinstance(command, TryLock):
@@ -107,7 +107,7 @@ class Participant:
 
 
 def copies(lender: ShardReader, needs: Needs) -> Iterator[EntryCopy]:
-    """One copy for each account. The keys are sorted, so those of an account are next to each other."""
+    """Return one copy for each account. The keys are sorted, so those of an account are next to each other."""
     for recipient, keys in groupby(needs, key=attrgetter("recipient")):
         wanted = list(keys)
         slots = [Slot(need.key[RECIPIENT_BYTES:]) for need in wanted if is_slot(need.key)]

@@ -7,11 +7,11 @@ A sender's next transactions for another destination wait for the answer, so its
 other shards are only submitted if a call follows them; the others are left to lane 3, which needs no locks. If a
 transaction isn't executed, it and the later ones of its sender wait for another epoch.
 
-If the shard has the epoch's turn (`turn`), one more submission follows all others. It has the transactions that want
-a turn and share their destination with the first of them.
+If the shard has the epoch's escalation (`escalation`), one more submission follows all others. It has the
+transactions that want an escalation and share their destination with the first of them.
 
-Neither tips nor the shuffle count for a transaction that wants a turn or may never pay, or some would never be first.
-The pool has given those their places in line (`txpool.ranking`).
+Neither tips nor the shuffle count for a transaction that wants an escalation or may never pay, or some would never be
+first. The pool has given those their places in line (`txpool.ranking`).
 """
 
 from __future__ import annotations
@@ -65,7 +65,7 @@ class _Sent:
 
     item: Submit
     candidates: list[Candidate]
-    said_ms: int
+    sent_ms: int
 
 
 class Submitter:
@@ -86,60 +86,64 @@ class Submitter:
         self._ready: Final = defaultdict[ShardId, deque[Recipient]](deque)
         """By destination, the senders whose next transaction can be submitted."""
         self._sent: Final[dict[ShardId, _Sent]] = {}
+        """The unanswered submission to each destination. Invariant: a sender has transactions in at most one of
+        them."""
         self._gas_left: Final = defaultdict[ShardId, int](lambda: work.draft.context.gas_limit)
         """What each destination's block had left at its last answer."""
         self._executed: Final = Counter[tuple[ShardId, Kind]]()
         """How many transactions of each kind a destination has executed for this shard."""
-        self._for_turn: Final = deque[Recipient]()
+        self._escalating_senders: Final = deque[Recipient]()
 
-    def _line_up_all(self) -> None:
-        """Only when the first submission is due, because sums may take transactions until then."""
+    def _enqueue_all(self) -> None:
+        """Queue all senders by destination. This waits for the first submission, because sums may take
+        transactions until then.
+        """
         ranks, queues = self._work.ranks, self._work.deferred
-        by_rank = sorted(ranks.keys() & queues.keys(), key=lambda each: (ranks[each], each))
+        by_rank = sorted(ranks.keys() & queues.keys(), key=lambda sender: (ranks[sender], sender))
         for sender in by_rank if self._work.has_turn else ():
-            if self._joins_turn(queues[sender]):
-                self._for_turn.append(sender)
-        ranked = [each for each in by_rank if queues[each][0].is_ranked]
-        in_turn = set(self._for_turn)
+            if self._joins_escalation(queues[sender]):
+                self._escalating_senders.append(sender)
+        ranked = [sender for sender in by_rank if queues[sender][0].is_ranked]
+        escalating = set(self._escalating_senders)
         for sender in _alternating(ranked, queues) if ranked else queues:
-            if sender not in in_turn:
-                self._line_up(sender)
+            if sender not in escalating:
+                self._enqueue(sender)
 
     @property
     def is_idle(self) -> bool:
         """Whether everything has been submitted and answered."""
-        return not (self._sent or self._ready or self._for_turn)
+        return not (self._sent or self._ready or self._escalating_senders)
 
     @property
     def wake_ms(self) -> int | None:
         """When a submission is to be repeated."""
-        return min((each.said_ms + RESEND_MS for each in self._sent.values()), default=None)
+        return min((sent.sent_ms + RESEND_MS for sent in self._sent.values()), default=None)
 
     def submit(self, now_ms: int) -> list[Outgoing]:
         """Submit what is ready, and repeat what has had no answer for too long."""
-        said: list[Outgoing] = []
+        outgoing: list[Outgoing] = []
         if self._deadline_ms is None:
             self._deadline_ms = now_ms + self._lane_ms
-            self._line_up_all()
+            self._enqueue_all()
         for destination, sent in self._sent.items():
-            if now_ms - sent.said_ms >= RESEND_MS:
-                sent.said_ms = now_ms
-                said.append((destination, sent.item))
+            if now_ms - sent.sent_ms >= RESEND_MS:
+                sent.sent_ms = now_ms
+                outgoing.append((destination, sent.item))
         while free := self._ready.keys() - self._sent.keys():
             senders = self._ready.pop(destination := min(free))
             if now_ms < self._deadline_ms and (candidates := self._choose(destination, senders)):
-                said.append(self._send(now_ms, destination, candidates))
+                outgoing.append(self._send(now_ms, destination, candidates))
             else:
                 while senders:
                     self._overflow(senders.popleft(), destination)
             if senders:
                 self._ready[destination] = senders
-        if self._for_turn and not (self._sent or self._ready):
-            said += self._submit_turn(now_ms)
-        return said
+        if self._escalating_senders and not (self._sent or self._ready):
+            outgoing += self._submit_escalation(now_ms)
+        return outgoing
 
-    def hear(self, source: ShardId, answer: SubmitResponse) -> None:
-        """Take an answer. The senders whose transactions were all executed can go on."""
+    def receive(self, source: ShardId, answer: SubmitResponse) -> None:
+        """Handle the `answer` to a submission, and queue the next transactions of its senders."""
         sent = self._sent.get(source)
         if sent is None or sent.item.number != answer.number:
             return
@@ -150,8 +154,8 @@ class Submitter:
         refused = {refusal.index for refusal in answer.refusals}
         self._executed.update(
             [
-                (source, kind_of(each.transaction))
-                for index, each in enumerate(sent.candidates)
+                (source, kind_of(submitted.transaction))
+                for index, submitted in enumerate(sent.candidates)
                 if index not in refused
             ]
         )
@@ -167,24 +171,30 @@ class Submitter:
             else:
                 self._put_off(source, sent, refusal, is_behind=sender in put_off)
                 put_off.add(sender)
-        for sender in dict.fromkeys([each.transaction.sender for each in sent.candidates]):
-            self._line_up(sender)
+        for sender in dict.fromkeys(
+            [submitted.transaction.sender for submitted in sent.candidates]
+        ):
+            self._enqueue(sender)
 
-    def _joins_turn(self, queue: Sequence[Candidate]) -> bool:
-        """Whether a sender's next transaction is submitted for the turn."""
+    def _joins_escalation(self, queue: Sequence[Candidate]) -> bool:
+        """Return whether a sender's next transaction is submitted for the escalation."""
         router = self._lane_router
         if not (takes_tickets(queue, router) and queue[0].wants_turn):
             return False
-        first = self._work.deferred[self._for_turn[0]][0] if self._for_turn else queue[0]
+        first = (
+            self._work.deferred[self._escalating_senders[0]][0]
+            if self._escalating_senders
+            else queue[0]
+        )
         joins = router.destination_of(queue[0]) == router.destination_of(first)
         if not joins:
             self._work.ask_for_turn()
         return joins
 
-    def _submit_turn(self, now_ms: int) -> list[Outgoing]:
-        senders = self._for_turn
+    def _submit_escalation(self, now_ms: int) -> list[Outgoing]:
+        senders = self._escalating_senders
         destination = self._lane_router.destination_of(self._work.deferred[senders[0]][0])
-        self._gas_left.pop(destination, None)  # the destination must hear if it lacks the gas
+        self._gas_left.pop(destination, None)  # the destination must find out if it lacks the gas
         candidates = self._choose(destination, senders, is_turn=True)
         if senders:
             self._work.ask_for_turn()
@@ -204,7 +214,7 @@ class Submitter:
         self._sent[destination] = _Sent(item, candidates, now_ms)
         return destination, item
 
-    def _line_up(self, sender: Recipient) -> None:
+    def _enqueue(self, sender: Recipient) -> None:
         queue = self._work.deferred[sender]
         if not takes_tickets(queue, self._lane_router):
             return
@@ -249,7 +259,9 @@ class Submitter:
         return chosen
 
     def _overflow(self, sender: Recipient, destination: ShardId) -> None:
-        """A destination takes no more calls. A sender's next ones run here if they can, and otherwise wait."""
+        """Handle a `sender` whose `destination` takes no more calls: its next calls run here if they can, and
+        otherwise wait.
+        """
         queue = self._work.deferred[sender]
         if self._can_overflow(queue[0], destination):
             queue[0] = queue[0].pinned(queue[0].transaction.origin_key)
@@ -258,7 +270,7 @@ class Submitter:
             queue.clear()
 
     def _can_overflow(self, candidate: Candidate, destination: ShardId) -> bool:
-        """Whether this is a factory's call that may run in any shard, and its destination lacks the gas."""
+        """Return whether this is a factory's call that may run in any shard, and its destination lacks the gas."""
         call = candidate.transaction
         return (
             destination != self._lane_router.shard_id
@@ -295,9 +307,9 @@ class Submitter:
         known = _with_findings(candidate, refusal)
         if obstacle is Obstacle.NEEDS_TURN:
             known = known.after(Finding.DEFEATS_BATCHES)
-            # The later ones of a turn had only the time that was left.
+            # The later ones of an escalation had only the time that was left.
             if sent.item.is_turn and not refusal.index:
-                known = _after_turn(known, refusal.progress)
+                known = _after_escalation(known, refusal.progress)
         elif obstacle is Obstacle.OUT_OF_TIME:
             self._busy.update([source] * _is_plain_call(candidate))
             known = _late(known, is_served=self._executed[source, kind_of(transaction)] > 0)
@@ -325,14 +337,16 @@ def _is_plain_call(candidate: Candidate) -> bool:
 
 
 def _alternating(ranked: Sequence[Recipient], senders: Iterable[Recipient]) -> list[Recipient]:
-    """All senders in their order, except that the ranked ones get every second place."""
+    """Return all senders in their order, except that the ranked ones get every second place."""
     apart = set(ranked)
-    others = [each for each in senders if each not in apart]
-    return [each for pair in zip_longest(ranked, others) for each in pair if each is not None]
+    others = [sender for sender in senders if sender not in apart]
+    return [
+        sender for pair in zip_longest(ranked, others) for sender in pair if sender is not None
+    ]
 
 
 def _with_findings(candidate: Candidate, refusal: NotExecuted) -> Candidate:
-    """The candidate with what its runs in the destination have found, if it has had any."""
+    """Return the candidate with what its runs in the destination have found, if it has had any."""
     if not refusal.needs and refusal.misses <= candidate.misses:
         return candidate
     return candidate.counted(
@@ -342,7 +356,9 @@ def _with_findings(candidate: Candidate, refusal: NotExecuted) -> Candidate:
 
 
 def _late(candidate: Candidate, *, is_served: bool) -> Candidate:
-    """The candidate after a lane without time for it. `is_served`: whether that had time for others like it."""
+    """Return the candidate after a lane without time for it. `is_served`: whether that had time for others like
+    it.
+    """
     if not is_served:
         return candidate.counted(delays=candidate.delays + 1)
     if not candidate.delays:
@@ -352,24 +368,24 @@ def _late(candidate: Candidate, *, is_served: bool) -> Candidate:
 
 
 def _without_room(candidate: Candidate) -> Candidate:
-    """The candidate after a block that had no room for it.
+    """Return the candidate after a block that had no room for it.
 
-    Few epochs may take heavy calls. The others count as delays, but only one that takes them leads to a turn.
+    Few epochs may take heavy calls. The others count as delays, but only one that takes them leads to an escalation.
     """
     counts = kind_of(candidate.transaction) is Kind.HEAVY and candidate.delays < DELAYS_MAX - 1
     return candidate.counted(delays=candidate.delays + 1) if counts else candidate
 
 
-def _after_turn(candidate: Candidate, progress: int) -> Candidate:
-    """The candidate after a turn without a result."""
+def _after_escalation(candidate: Candidate, progress: int) -> Candidate:
+    """Return the candidate after an escalation without a result."""
     if progress > candidate.progress:
         return replace(candidate, progress=progress)
     return candidate.counted(progress=progress, setbacks=candidate.setbacks + 1)
 
 
 def takes_tickets(queue: Sequence[Candidate], lane_router: LaneRouter) -> bool:
-    """Whether a sender's next transaction belongs to lane 2. If it is a transfer to another shard, and only transfers
-    follow it, lane 3 has them all.
+    """Return whether a sender's next transaction belongs to lane 2. If it is a transfer to another shard, and only
+    transfers follow it, lane 3 has them all.
 
     Lane 3 also has those that move money between two accounts of the same recipient, because code sees only one.
     """

@@ -12,7 +12,7 @@ from quarkparsec.wire.borrowing import WHOLE_SHARD_KEY, Need, is_slot
 from quarkparsec.wire.lanes import Needs, NotExecuted, Obstacle, Submitted
 
 _NOTHING_YET: Final = {WHOLE_SHARD_KEY: LockType.READ}
-"""What every run accesses. So none begins while a turn has locked the shard."""
+"""What every run accesses. So none begins while an escalation has locked the shard."""
 
 
 class Task:
@@ -72,7 +72,7 @@ class Task:
             del self.needs[key]
 
     def need(self, needs: Iterable[Need]) -> None:
-        """Add to what it needs. Each key keeps its strongest lock."""
+        """Add `needs` to the transaction's known needs. Each key keeps its strongest lock."""
         for need in needs:
             self.places[need.recipient] = need.shard_key
             if self.needs.get(need.key) is not LockType.WRITE:
@@ -81,7 +81,10 @@ class Task:
     def known_needs(self) -> Needs:
         places, locks = self.places, self.needs.items()
         return tuple(
-            [Need(key, places[Recipient(key[:RECIPIENT_BYTES])], it) for key, it in locks]
+            [
+                Need(key, places[Recipient(key[:RECIPIENT_BYTES])], lock_type)
+                for key, lock_type in locks
+            ]
         )
 
     def refuse(
@@ -89,7 +92,7 @@ class Task:
     ) -> None:
         """Leave the transaction out of this block. Its pool keeps what its runs have found.
 
-        `progress`: how many of the keys that were known before its turn it has used again.
+        `progress`: how many of the keys that were known before its escalation it has used again.
         """
         self.refusal = NotExecuted(
             self.index,

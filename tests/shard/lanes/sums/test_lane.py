@@ -257,8 +257,8 @@ def test_an_owner_that_answers_only_once_is_found(monkeypatch):
     def play(seed):
         SummingShards().play((ANN, PAYMENT), random=Random(seed), lost=0.3)
 
-    usual, heard = lane.SumLane._hear, set()
+    usual, heard = lane.SumLane._receive, set()
     monkeypatch.setattr(shuffling, "STEPS_MAX", 1_000)
     play(0)
-    monkeypatch.setattr(lane.SumLane, "_hear", hear)
+    monkeypatch.setattr(lane.SumLane, "_receive", hear)
     expect(Symptom("the lanes never end", AssertionError), play, range(5))

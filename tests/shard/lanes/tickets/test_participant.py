@@ -39,23 +39,25 @@ class Home:
         self.participant = Participant(self.draft, no_slots)
 
     def lock(self, ticket: int, *keys: bytes, source: ShardId = ONE) -> list[Outgoing]:
-        return self.participant.hear(source, lanes.TryLock(ticket, 1, write(*keys)))
+        return self.participant.receive(source, lanes.TryLock(ticket, 1, write(*keys)))
 
     def copies(self, *keys: bytes) -> tuple[EntryCopy, ...]:
         """What a ticket that only reads these keys gets."""
-        ((_, locked),) = self.participant.hear(ONE, lanes.TryLock(99, 1, read(*keys)))
+        ((_, locked),) = self.participant.receive(ONE, lanes.TryLock(99, 1, read(*keys)))
         assert isinstance(locked, lanes.Locked)
         return locked.copies
 
     def prepare(self, ticket: int) -> list[Outgoing]:
-        return self.participant.hear(ONE, lanes.Prepare(ticket, 1))
+        return self.participant.receive(ONE, lanes.Prepare(ticket, 1))
 
     def rollback(self, ticket: int) -> list[Outgoing]:
-        return self.participant.hear(ONE, lanes.Rollback(ticket, 1))
+        return self.participant.receive(ONE, lanes.Rollback(ticket, 1))
 
     def commit(self, ticket: int, *returned: EntryCopy, position: int = 5) -> list[Outgoing]:
         writes = lanes.CallWrites(position, ticket, returned)
-        return self.participant.hear(ONE, lanes.CommitTicket(ticket, 1, position, (), (writes,)))
+        return self.participant.receive(
+            ONE, lanes.CommitTicket(ticket, 1, position, (), (writes,))
+        )
 
     def prepared(self, ticket: int, *keys: bytes) -> Home:
         self.lock(ticket, *keys)
@@ -130,7 +132,7 @@ def test_a_waiting_ticket_gets_the_current_balance_with_the_lock() -> None:
 def test_readers_share_an_account_and_a_writer_waits_for_them() -> None:
     home = Home()
     for ticket in (1, 2):
-        ((_, locked),) = home.participant.hear(ONE, lanes.TryLock(ticket, 1, read(CONTRACT)))
+        ((_, locked),) = home.participant.receive(ONE, lanes.TryLock(ticket, 1, read(CONTRACT)))
         assert isinstance(locked, lanes.Locked)
     assert home.lock(3, CONTRACT, source=TWO) == []
     home.rollback(1)
@@ -141,7 +143,7 @@ def test_slots_of_one_contract_are_locked_separately() -> None:
     home = Home()
     for ticket, slot in enumerate(SLOTS):
         needs = (*read(CONTRACT), *write(CONTRACT + slot))
-        ((_, locked),) = home.participant.hear(ONE, lanes.TryLock(ticket, 1, needs))
+        ((_, locked),) = home.participant.receive(ONE, lanes.TryLock(ticket, 1, needs))
         assert isinstance(locked, lanes.Locked)
 
 
@@ -226,6 +228,6 @@ def test_an_account_under_an_explicit_key_is_lent_to_who_names_that_key() -> Non
     home, key = Home(), ShardKey(0x14)
     home.scene.state.put(STRANGER, 9, shard_key=key)
     named = (Need(STRANGER, key, LockType.WRITE),)
-    ((_, locked),) = home.participant.hear(ONE, lanes.TryLock(1, 1, named))
+    ((_, locked),) = home.participant.receive(ONE, lanes.TryLock(1, 1, named))
     assert isinstance(locked, lanes.Locked)
     assert locked.copies == (EntryCopy(STRANGER, home.scene.state.accounts[STRANGER].encode()),)

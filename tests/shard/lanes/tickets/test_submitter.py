@@ -70,7 +70,7 @@ def test_calls_of_a_full_factory_move_to_their_senders_shard_in_the_order_of_the
         ((destination, item),) = submitter.submit(0)
         assert destination == shard_id
         assert [call.raw for call in item.transactions] == [calls[nonce].raw]
-        submitter.hear(destination, SubmitResponse(item.number, gas_left, refusals))
+        submitter.receive(destination, SubmitResponse(item.number, gas_left, refusals))
     assert submitter.is_idle
 
 
@@ -92,7 +92,7 @@ class Source:
         ((_, item),) = submitter.submit(0)
         late = range(executed, len(item.transactions))
         refusals = tuple([NotExecuted(index, obstacle) for index in late])
-        submitter.hear(1, SubmitResponse(item.number, 10**7, refusals))
+        submitter.receive(1, SubmitResponse(item.number, 10**7, refusals))
         assert not submitter.submit(0)
         self.waiting = [work.newest(each) for each in self.waiting]
         return len(item.transactions)

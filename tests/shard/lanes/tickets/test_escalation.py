@@ -1,4 +1,4 @@
-"""Turns on real states: what no batch can finish gets the result of one plain EVM, or is dropped unpaid."""
+"""Lock escalation on real states: what no batch can finish gets the result of one plain EVM, or is dropped unpaid."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.in_shard import run_in_shard
 from quarkparsec.shard.lanes.lane_router import LaneRouter
-from quarkparsec.shard.lanes.tickets import fetching_loan, turn_run
+from quarkparsec.shard.lanes.tickets import escalated_run, fetching_loan
 from quarkparsec.shard.lanes.tickets.batcher import Batcher
+from quarkparsec.shard.lanes.tickets.escalated_run import FETCHES, TOO_MUCH_CODE
+from quarkparsec.shard.lanes.tickets.escalation import LockEscalation
 from quarkparsec.shard.lanes.tickets.submitter import ALWAYS_NEW, Submitter
-from quarkparsec.shard.lanes.tickets.turn import Turn
-from quarkparsec.shard.lanes.tickets.turn_run import FETCHES, TOO_MUCH_CODE
 from quarkparsec.shard.lanes.worklist import Worklist
 from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.types import Demand, Epoch, Recipient, ShardId
@@ -83,7 +83,7 @@ def test_a_walk_in_a_turn_takes_a_few_runs_and_fetches_each_key_once(runs):
 
 @pytest.mark.slow
 def test_a_chain_of_reads_that_is_too_long_for_one_turn_ends_after_several(monkeypatch):
-    monkeypatch.setattr(turn_run, "FETCHES", 16)
+    monkeypatch.setattr(escalated_run, "FETCHES", 16)
     links = (SETBACKS_MAX + 4) * 16
     shards = FourShards({TABLE: VISITING, contract_at(0): walking(links)})
     assert statuses(shards, [sign(ALICE, 0, contract_at(0), gas_limit=6_000_000)], **SLOW) == [1]
@@ -92,7 +92,7 @@ def test_a_chain_of_reads_that_is_too_long_for_one_turn_ends_after_several(monke
 
 @pytest.mark.slow
 def test_a_long_chain_that_changes_once_near_its_end_is_walked_again(monkeypatch):
-    monkeypatch.setattr(turn_run, "FETCHES", 16)
+    monkeypatch.setattr(escalated_run, "FETCHES", 16)
     turns = SETBACKS_MAX + 4
     walk = walking(16 * (turns + 2), f"{turns} NUMBER GT")
     shards = FourShards({TABLE: VISITING, contract_at(0): walk})
@@ -185,13 +185,13 @@ def test_the_turn_goes_by_rank_and_then_by_arrival_whatever_others_pay(old_place
     submitter = Submitter(work, router, 200, LaneCaches())
     ((destination, item),) = submitter.submit(0)
     assert (destination, item.is_turn) == (2, False)
-    submitter.hear(destination, lanes.SubmitResponse(item.number, 0, ()))
+    submitter.receive(destination, lanes.SubmitResponse(item.number, 0, ()))
     assert [(to, each.is_turn) for to, each in submitter.submit(0)] == [(1, True)]
 
 
 def test_a_shard_hears_its_own_submission_before_a_turn_may_go_on(monkeypatch):
     """The sender's second call is submitted to its own shard in the middle of a step."""
-    events, submit, hear, advance = [], Submitter.submit, Batcher.hear, Turn.advance
+    events, submit, hear, advance = [], Submitter.submit, Batcher.receive, LockEscalation.advance
 
     def submitting(*arguments):
         messages = submit(*arguments)
@@ -199,8 +199,10 @@ def test_a_shard_hears_its_own_submission_before_a_turn_may_go_on(monkeypatch):
         return messages
 
     monkeypatch.setattr(Submitter, "submit", submitting)
-    monkeypatch.setattr(Batcher, "hear", lambda *it: events.append("heard") or hear(*it))
-    monkeypatch.setattr(Turn, "advance", lambda *it: events.append("turn") or advance(*it))
+    monkeypatch.setattr(Batcher, "receive", lambda *it: events.append("heard") or hear(*it))
+    monkeypatch.setattr(
+        LockEscalation, "advance", lambda *it: events.append("turn") or advance(*it)
+    )
     shards = FourShards(relay(contract_at(0), contract_at(1)))
     shards.run(sign(ALICE, 0, contract_at(1)), sign(ALICE, 1, contract_at(0)))
     assert events[events.index("submitted") + 1] == "heard"
@@ -280,7 +282,7 @@ LOOK = keccak(b"look(address)")[:4] + deciding.AWAY.rjust(32, b"\0")
 def test_a_turn_whose_round_is_dropped_ends_its_run_in_the_thread_of_the_jobs(language):
     with ThreadPoolExecutor(1) as thread:
         shard = thread.submit(stopped_in_a_turn, None if language == "EVM" else LUA).result()
-        _, coroutine = shard.lane._turn._running
+        _, coroutine = shard.lane._escalation._running
         assert not coroutine.dead
         thread.submit(shard.lane.end_turn).result()
     assert coroutine.dead

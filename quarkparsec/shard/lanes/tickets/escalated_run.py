@@ -1,16 +1,17 @@
-"""Executes the transactions of a turn (`turn`), and chooses how each gets what it lacks of other shards.
+"""Executes the transactions of an escalation (`escalation`), and chooses how each gets what it lacks of other shards.
 
-A run that lacks a key has two ways. It can *wait* for that key, which takes a round trip. Or it can *scout*: go on
-with stand-ins (`state.missing`), fetch all that it has lacked in one round trip, and run again. Nothing changes
-during a turn, so scouting finds all reads that don't depend on each other, however many they are. Waiting is better
-for a chain of reads, where scouting finds only the next link.
+A run that lacks a key has two ways. It can *wait* for that key, which takes a round trip. Or it can *scout*, in a
+reconnaissance run: continue
+with placeholders (`state.missing`), fetch all that it has lacked in one round trip, and run again. Nothing changes
+during an escalation, so scouting finds all reads that don't depend on each other, however many they are. Waiting is
+better for a chain of reads, where scouting finds only the next link.
 
 So a transaction scouts first, and again for as long as the next run confirms what that has found. Otherwise it waits
 for some keys before it scouts again, and for more each time. The lenders add pages of storage to a long row of
 fetches (`paging`).
 
-All shards wait for a turn, so it is short. Only its first transaction gets more than that time: a fixed number of
-fetches and of scouting runs, which are the same on any host.
+All shards wait for an escalation, so it is short. Only its first transaction gets more than that time: a fixed number
+of fetches and of scouting runs, which are the same on any host.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ from quarkparsec.types import Recipient, ShardId
 from quarkparsec.wire.lanes import Needs, Obstacle, Outgoing
 
 FETCHES: Final = 128
-"""The fetches that a turn's first transaction gets even if the time is up."""
+"""The fetches that an escalation's first transaction gets even if the time is up."""
 
 SCOUTING_RUNS: Final = 3
 """The scouting runs that it gets then, and one more for its last fetch. It gets none once they have lacked
@@ -41,16 +42,17 @@ WAITS_MIN: Final = 8
 """After scouting in vain, a run waits for this many keys. Each further time, that number is multiplied by this."""
 
 KEPT_KEYS_MAX: Final = 1_024
-"""Further keys that a transaction without a result keeps for its next turn. They wait in its pool's memory."""
+"""Further keys that a transaction without a result keeps for its next escalation. They wait in its pool's memory."""
 
 TURN_MS_MAX: Final = 20_000
-"""No turn fetches for longer, however slow the network is. The master trusts a working shard three times as long."""
+"""No escalation fetches for longer, however slow the network is. The master trusts a working shard three times as
+long."""
 
 TOO_MUCH_CODE: Final = "dropped unpaid: it needs more code of other shards than a block can carry"
 
 
 class Scouting:
-    """When the runs of one transaction scout."""
+    """Decides when the runs of one transaction are reconnaissance runs."""
 
     def __init__(self) -> None:
         self.runs = 0
@@ -63,7 +65,9 @@ class Scouting:
         """The keys for which the present run has waited."""
 
     def is_due(self, used: Set[bytes]) -> bool:
-        """Whether a run that has used these keys, and lacks another one, should scout."""
+        """Count a missing key, and return whether a run that has `used` these keys should scout instead of waiting
+        for it.
+        """
         if self._found:
             # In a chain whose links have several keys each, scouting looks useful, too. But not for long.
             is_confirmed = len(self._found & used) > self.runs
@@ -73,14 +77,14 @@ class Scouting:
         return self._waits > self._waits_max
 
     def ended(self, lacking: Needs) -> None:
-        """A run has scouted, and lacked this."""
+        """Record a reconnaissance run that found the keys in `lacking`."""
         self._found, self._waits = {need.key for need in lacking}, 0
         self.runs += 1
         self.keys += len(lacking)
 
 
-class TurnRun:
-    """The transactions of one turn on its loan."""
+class EscalatedRun:
+    """The transactions of one escalation on its loan."""
 
     def __init__(
         self,
@@ -96,22 +100,22 @@ class TurnRun:
         self._lane_router: Final = lane_router
         self._missing: Final = missing
         self._fetcher: Final = fetcher
-        self._turn_ms: Final = turn_ms
+        self._budget_ms: Final = turn_ms
         self.loan: Final = FetchingLoan(lane_router, self._wait_for)
         self.wounds: Final[list[Outgoing]] = []
         """Messages to the tickets that the runs have wounded."""
         self.took_ms = 0
-        """The time from the turn's beginning to the last answer of a lender."""
+        """The time from the escalation's beginning to the last answer of a lender."""
         self._fetches = 0
         self._is_first = True
-        """Whether the turn's first transaction is running."""
+        """Whether the escalation's first transaction is running."""
         self._is_over = False
         self._scouting = Scouting()
         self._used: Sequence[bytes] | None = None
-        """The keys that the present run had used when it got its first stand-in; None until then."""
+        """The keys that the present run had used when it got its first placeholder; None until then."""
 
     def run(self, tasks: Sequence[Task], ticket: int) -> None:
-        """Execute the transactions in their order, for as long as the turn can fetch."""
+        """Execute the transactions in their order, for as long as the escalation can fetch."""
         wanted = Wanted(self._lane_router)
         for task in tasks:
             if not wanted.is_full:
@@ -166,13 +170,13 @@ class TurnRun:
             self.loan.extend(needs, self._fetcher(needs))
 
     def _wait_for(self, needs: Mapping[ShardId, Needs]) -> Copies | None:
-        """Fetch what the present run lacks. None if it must go on with stand-ins."""
-        if self._missing:  # what it asks for may follow from a stand-in
+        """Fetch what the present run lacks. None if it must continue with placeholders."""
+        if self._missing:  # what it asks for may follow from a placeholder
             return None
         fetches_left = self._fetches_left()
         if fetches_left <= 0:
             self._is_over = True
-        elif self._scouts(is_last_fetch=fetches_left == 1):
+        elif self._should_scout(is_last_fetch=fetches_left == 1):
             self._missing.is_limited = False
         else:
             self._fetches += 1
@@ -181,17 +185,19 @@ class TurnRun:
         return None
 
     def _fetches_left(self) -> int:
-        if self.took_ms < self._turn_ms:
+        if self.took_ms < self._budget_ms:
             return FETCHES
-        # One fetch brings what was known. Without a second one, the turn would find out nothing.
+        # One fetch brings what was known. Without a second one, the escalation would find out nothing.
         owed = 1 + (FETCHES if self.took_ms < TURN_MS_MAX else 1)
         return owed - self._fetches if self._is_first else 0
 
-    def _scouts(self, *, is_last_fetch: bool) -> bool:
-        """Whether the present run goes on with stand-ins, instead of waiting for the key that it lacks."""
+    def _should_scout(self, *, is_last_fetch: bool) -> bool:
+        """Return whether the present run continues with placeholders, instead of waiting for the key that it
+        lacks.
+        """
         scouting = self._scouting
         is_due = scouting.is_due(self.loan.taken)
-        if self.took_ms < self._turn_ms:
+        if self.took_ms < self._budget_ms:
             return is_due
         is_owed = is_last_fetch or (is_due and scouting.runs < SCOUTING_RUNS)
         return is_owed and scouting.keys < SCOUTED_KEYS

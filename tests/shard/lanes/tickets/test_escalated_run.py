@@ -7,7 +7,7 @@ import pytest
 from quarkparsec.chain.creation import create_address
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.shard.lanes.tickets import fetching_loan, participant
-from quarkparsec.shard.lanes.tickets.turn_run import FETCHES, KEPT_KEYS_MAX, TOO_MUCH_CODE
+from quarkparsec.shard.lanes.tickets.escalated_run import FETCHES, KEPT_KEYS_MAX, TOO_MUCH_CODE
 from quarkparsec.types import Recipient
 from quarkparsec.wire import lanes
 from tests.runners.assembler import assemble
