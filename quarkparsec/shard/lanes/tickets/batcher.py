@@ -9,7 +9,7 @@ sender. If a batch has executed nothing, the next one keeps its ticket, and so i
 
 If each transaction changes what the next one needs, as when they append to a list in another shard, only the first of
 a batch can succeed. So a batch ends early when too many miss for a second time, and the next one is smaller. If that
-continues, they are left to an escalation (`escalation`), where each takes a round trip instead of a batch.
+continues, they are left to a lock `escalation`, where each takes a round trip instead of a batch.
 
 A batch pauses every few milliseconds. Otherwise the batches of other shards would wait for their locks here until it
 is over, and the shards would run one after the other.

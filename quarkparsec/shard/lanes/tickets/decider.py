@@ -10,7 +10,7 @@ accessed:
 
 So a popular contract of this shard is never locked for a round trip. The transaction doesn't run again before the
 entries are free. A run that lacks something of other shards is undone, too, and a later batch borrows that. After
-too many such *misses*, the transaction needs an escalation (`escalation`).
+too many such *misses*, the transaction needs a lock `escalation`.
 
 Transactions that follow each other share an *execution leg* in the block, whose borrowed accounts stay in the journal
 until it ends. It ends before anything else happens in this shard, and after each run that is undone.

@@ -1,10 +1,9 @@
-"""Executes the transactions of an escalation (`escalation`), and chooses how each gets what it lacks of other shards.
+"""Executes the transactions of a lock `escalation`, and chooses how each gets what it lacks of other shards.
 
 A run that lacks a key has two ways. It can *wait* for that key, which takes a round trip. Or it can *scout*, in a
-reconnaissance run: continue
-with placeholders (`state.missing`), fetch all that it has lacked in one round trip, and run again. Nothing changes
-during an escalation, so scouting finds all reads that don't depend on each other, however many they are. Waiting is
-better for a chain of reads, where scouting finds only the next link.
+reconnaissance run: continue with placeholders (`state.missing`), fetch all that it has lacked in one round trip, and
+run again. Nothing changes during an escalation, so scouting finds all reads that don't depend on each other, however
+many they are. Waiting is better for a chain of reads, where scouting finds only the next link.
 
 So a transaction scouts first, and again for as long as the next run confirms what that has found. Otherwise it waits
 for some keys before it scouts again, and for more each time. The lenders add pages of storage to a long row of

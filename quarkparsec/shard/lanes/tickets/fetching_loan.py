@@ -1,4 +1,4 @@
-"""The loan of an escalation (`escalation`). All shards are locked, so it can fetch whatever a run asks for, when it
+"""The loan of a lock `escalation`. All shards are locked, so it can fetch whatever a run asks for, when it
 asks."""
 
 from __future__ import annotations

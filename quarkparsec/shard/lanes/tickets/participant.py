@@ -3,7 +3,7 @@
 The lock table decides which ticket holds a key. The participant sends its replies to the tickets' agents. A granted
 lock comes with a copy of what it covers, and a commit brings back the copies that the transaction has changed.
 
-Every ticket also takes a shared lock on the whole shard: an *intention lock*. So an escalation (`escalation`)
+Every ticket also takes a shared lock on the whole shard: an *intention lock*. So a lock `escalation`
 excludes all other tickets by locking that one key for writing. Then it can fetch copies of anything.
 """
 

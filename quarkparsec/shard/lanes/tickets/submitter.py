@@ -7,7 +7,7 @@ A sender's next transactions for another destination wait for the answer, so its
 other shards are only submitted if a call follows them; the others are left to lane 3, which needs no locks. If a
 transaction isn't executed, it and the later ones of its sender wait for another epoch.
 
-If the shard has the epoch's escalation (`escalation`), one more submission follows all others. It has the
+If the shard has the epoch's lock `escalation`, one more submission follows all others. It has the
 transactions that want an escalation and share their destination with the first of them.
 
 Neither tips nor the shuffle count for a transaction that wants an escalation or may never pay, or some would never be
