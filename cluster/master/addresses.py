@@ -1,4 +1,4 @@
-"""Slaves whose address or zone was changed in cluster.json.
+"""Updates the topology when a slave's address or zone was changed in cluster.json.
 
 The topology has the address at which the others reach a slave, and each slave reports where it listens. They may
 differ for a good reason, such as a forwarded port. So the master records the reported address only if the slave
@@ -26,17 +26,17 @@ log = logging.getLogger("master")
 
 
 class SlaveAddresses:
-    """The checks of one leading master, at most one at a time for each slave."""
+    """Verifies the addresses that slaves report, with at most one check at a time for each slave."""
 
     def __init__(self, machine: RootMachine, driver: Driver, credentials: Credentials) -> None:
         self._machine: Final = machine
         self._driver: Final = driver
         self._credentials: Final = credentials
         self._checks: Final[dict[str, asyncio.Task[None]]] = {}
-        """A check that has ended stays until its slave leaves, so that it isn't repeated."""
+        """The check of each slave. A finished check stays until its slave disconnects, so that it isn't repeated."""
 
-    def hear(self, name: str, host: str, port: int, zone: str | None = None) -> None:
-        """A slave has reported where it listens, and perhaps its zone."""
+    def handle_report(self, name: str, host: str, port: int, zone: str | None = None) -> None:
+        """Start a check if slave `name` reports another address or zone than the topology has."""
         recorded = self._machine.topology.slave(name)
         if recorded is None or name in self._checks:
             return
@@ -45,33 +45,36 @@ class SlaveAddresses:
         if reported != recorded:
             self._checks[name] = asyncio.create_task(self._check(recorded, reported))
 
-    def lose(self, name: str) -> None:
-        """A slave has left. It may come back anywhere."""
+    def handle_disconnect(self, name: str) -> None:
+        """Cancel the check of a slave that has disconnected. It may reconnect from any address."""
         if (check := self._checks.pop(name, None)) is not None:
             check.cancel()
 
     def close(self) -> None:
         """End all checks."""
         for name in list(self._checks):
-            self.lose(name)
+            self.handle_disconnect(name)
 
     async def _check(self, old: SlavePlace, new: SlavePlace) -> None:
-        was_said = False
+        """Probe both addresses until one answers. Record `new` if only that does, and otherwise only its zone."""
+        has_warned = False
         while not await self._answers(old):
             if await self._answers(new):
                 # The slave may have been removed meanwhile, or this master may have stopped.
                 with contextlib.suppress(Rejected, Unavailable):
                     self._driver.run(lambda: self._machine.readdress(now_ms(), new))
-                    log.info("%s has moved from %s to %s", new.name, _shown(old), _shown(new))
+                    log.info(
+                        "%s has moved from %s to %s", new.name, _address_of(old), _address_of(new)
+                    )
                 return
-            if not was_said:
-                was_said = True
+            if not has_warned:
+                has_warned = True
                 log.warning(
                     "%s answers neither at %s nor at its new address, %s; "
                     "check its cluster.json and the firewall",
                     new.name,
-                    _shown(old),
-                    _shown(new),
+                    _address_of(old),
+                    _address_of(new),
                 )
             await asyncio.sleep(REPORT_MS / 1000)
         if new.zone != old.zone:
@@ -91,12 +94,12 @@ class SlaveAddresses:
 
 
 def _is_wildcard(host: str) -> bool:
-    """Whether a host means all addresses of a machine, so that nobody else can connect to it."""
+    """Return whether `host` is a wildcard address such as 0.0.0.0, to which others can't connect."""
     try:
         return ip_address(host).is_unspecified
     except ValueError:
         return not host
 
 
-def _shown(place: SlavePlace) -> str:
+def _address_of(place: SlavePlace) -> str:
     return f"{place.host}:{place.port}"

@@ -1,4 +1,4 @@
-"""The autopilot in the master's process: begins its steps, logs them, and tells it how they have ended."""
+"""The autopilot's driver in the leading master: starts its steps, logs them, and reports their results to it."""
 
 from __future__ import annotations
 
@@ -43,9 +43,9 @@ from quarkparsec.wire.operations import (
 )
 
 POLL_MS: Final = 20
-"""How often the master looks whether a move has ended, or new settings are durable."""
+"""How often the master polls whether a move has ended, or new settings are durable."""
 
-CHANGE_REST_MS: Final = 100
+CHANGE_PAUSE_MS: Final = 100
 """The pause after a change of the control plane. The next one is usually due at once."""
 
 log = logging.getLogger("autopilot")
@@ -64,7 +64,9 @@ class MasterAutopilot:
         health: HealthMonitor,
         left_ms: Callable[[], int],
     ) -> None:
-        """`health` has what the last leading master has told. `left_ms` says for how long this one surely leads."""
+        """`health` has the previous leading master's last status. `left_ms` returns how long this master's lease
+        lasts.
+        """
         defaults, before = identity.config.autopilot_defaults, health.latest.autopilot
         self._autopilot: Final = Autopilot(now_ms(), defaults, machine.minute, before)
         self.hear: Final = self._autopilot.hear
@@ -74,13 +76,13 @@ class MasterAutopilot:
         self._driver: Final = driver
         self._moves: Final = moves
         self._splits: Final = splits
-        told = before.spreading if before else None
-        self._spreading: Final = MasterSpreading(machine, driver, told, self._until)
+        inherited = before.spreading if before else None
+        self._spreading: Final = MasterSpreading(machine, driver, inherited, self._until)
         self._changing: Final = asyncio.Lock()
         self._health: Final = health
         self._control_plane: Final = MasterControlPlane(identity, health, left_ms)
-        self._tending: asyncio.Task[None] | None = None
-        """Looks after the control plane, once there are several hosts."""
+        self._reconciler: asyncio.Task[None] | None = None
+        """The task that reconciles the control plane. It starts once there are several hosts."""
         self._situation: Situation | None = None
         self._tasks: Final[dict[Step | Split, asyncio.Task[None]]] = {}
         """The task that carries out each step that is under way."""
@@ -88,13 +90,16 @@ class MasterAutopilot:
 
     @property
     def view(self) -> AutopilotView:
-        """What operators and the standbys are told."""
+        """The autopilot's status for operators and standbys."""
         view = self._autopilot.view(self._machine.topology, self._moves.movers.copies)
         return replace(view, spreading=self._spreading.view)
 
     def committed(self, block: RootBlock) -> None:
         """Count the transactions of a new root block."""
-        counts = {each: block.summaries[each].transaction_count for each in block.participants}
+        counts = {
+            shard_id: block.summaries[shard_id].transaction_count
+            for shard_id in block.participants
+        }
         self._autopilot.committed(counts)
         self._spreading.committed(block)
 
@@ -114,12 +119,15 @@ class MasterAutopilot:
         )
         if step := self._autopilot.look(now_ms(), int(time.time()), situation):
             log.info("the autopilot will %s, because %s", step.action, step.reason)
-            self._start(step, self._take(step))
-        self._keep_tending()
+            self._start(step, self._carry_out(step))
+        self._keep_reconciling()
         self._spreading.tick(status.full_slaves, has_backlog=self._autopilot.has_backlog)
 
     async def give_way(self, order: MoveShard | RemoveSlave | Reshard) -> None:
-        """Make way for an operator's order. Raises Rejected instead of cancelling a copy for one that must fail."""
+        """Cancel the autopilot's moves, so that an operator's `order` can run.
+
+        Raises Rejected, and cancels nothing, if `order` would be refused anyway.
+        """
         if isinstance(order, Reshard):
             self._splits.check(order.shard_count)
         elif self._tasks:
@@ -128,7 +136,8 @@ class MasterAutopilot:
         await self._end_steps([*self._tasks], "an operator's request goes first")
 
     async def change(self, order: AutopilotOrder) -> None:
-        """Change the settings, and wait until they are durable. A pause also ends the moves that serve no wish."""
+        """Apply `order`, and wait until it is durable. Pausing also cancels all moves but those off retiring
+        hosts."""
         if not isinstance(order, SetAutopilot):
             await self._spreading.obey(order)
             return
@@ -139,12 +148,14 @@ class MasterAutopilot:
         log.info("the autopilot is %s", settings.text)
         if not settings.is_on:
             topology = self._machine.topology
-            own = [step for step in self._tasks if not self._autopilot.is_wished(step, topology)]
+            own = [
+                step for step in self._tasks if not self._autopilot.is_requested(step, topology)
+            ]
             await self._end_steps(own, "the autopilot was paused")
 
     def close(self) -> None:
         """Stop waiting for the steps, and change nothing more."""
-        for task in (*self._tasks.values(), *filter(None, [self._tending])):
+        for task in (*self._tasks.values(), *filter(None, [self._reconciler])):
             task.cancel()
         self._control_plane.close()
 
@@ -158,9 +169,10 @@ class MasterAutopilot:
                 self._start(step, self._until_moved(step))
 
     def _start(self, step: Step | Split, work: Awaitable[None]) -> None:
-        self._tasks[step] = asyncio.create_task(self._see_through(step, work))
+        self._tasks[step] = asyncio.create_task(self._run_step(step, work))
 
-    async def _see_through(self, step: Step | Split, work: Awaitable[None]) -> None:
+    async def _run_step(self, step: Step | Split, work: Awaitable[None]) -> None:
+        """Wait for `work`, which carries out `step`, and report the result to the autopilot."""
         reason = ""
         try:
             await work
@@ -182,8 +194,8 @@ class MasterAutopilot:
                     self._moves.cancel(step.move.shard_id, reason)
             await asyncio.wait([self._tasks[step] for step in left], timeout=POLL_MS / 1000)
 
-    async def _take(self, step: Step | Split) -> None:
-        """Raises QuarkparsecError if the step fails. A replica that only has to lead does so later."""
+    async def _carry_out(self, step: Step | Split) -> None:
+        """Carry out `step`. A mere leader transfer is only requested, not awaited. Raises QuarkparsecError."""
         if isinstance(step, Split):
             await self._splits.split(step.shard_count)
             return
@@ -192,7 +204,7 @@ class MasterAutopilot:
             await self._until_moved(step)
 
     async def _until_moved(self, step: Step) -> None:
-        """Raises Rejected if the move fails."""
+        """Wait until the move of `step` has ended. Raises Rejected if it has failed."""
         movers, shard_id = self._moves.movers, step.move.shard_id
         await self._until(lambda: shard_id not in movers.moves)
         reasons = [status.reason for status in movers.statuses if status.move.shard_id == shard_id]
@@ -201,27 +213,34 @@ class MasterAutopilot:
 
     # --- masters and etcd members
 
-    def _has_hosts(self) -> bool:
+    def _has_several_hosts(self) -> bool:
+        """Return whether the cluster has several hosts, or its hosts have ever changed."""
         config = self._health.config
         hosts = {*config.hosts, *(place.host for place in self._machine.topology.slaves)}
         return len(hosts) > 1 or bool(config.host_changes)
 
-    def _keep_tending(self) -> None:
-        """A bug in the planner mustn't stop the chain, or end the healing unnoticed."""
-        if self._tending is None and self._has_hosts():
-            self._tending = asyncio.create_task(self._tend_control_plane(0))
-        elif self._tending is not None and self._tending.done():
-            log.error(
-                "the planner has failed; please report this", exc_info=self._tending.exception()
-            )
-            self._tending = asyncio.create_task(self._tend_control_plane(HOST_CHANGE_MS))
+    def _keep_reconciling(self) -> None:
+        """Start the task that reconciles the control plane, or log its error and restart it.
 
-    async def _tend_control_plane(self, after_ms: int) -> None:
-        """Make one change after the other. One that fails is decided anew, because it may have been made."""
+        A bug in the planner must neither stop the chain nor end the repairs unnoticed.
+        """
+        if self._reconciler is None and self._has_several_hosts():
+            self._reconciler = asyncio.create_task(self._reconcile_control_plane(0))
+        elif self._reconciler is not None and self._reconciler.done():
+            log.error(
+                "the planner has failed; please report this", exc_info=self._reconciler.exception()
+            )
+            self._reconciler = asyncio.create_task(self._reconcile_control_plane(HOST_CHANGE_MS))
+
+    async def _reconcile_control_plane(self, after_ms: int) -> None:
+        """Reconcile the control plane for ever, one change at a time, starting after `after_ms`.
+
+        After an error, the next change is planned from a fresh read, because the failed one may have taken effect.
+        """
         await asyncio.sleep(after_ms / 1000)
-        said = ""
+        logged_error = ""
         while True:
-            rest_ms = REPORT_MS
+            pause_ms = REPORT_MS
             try:
                 control = await self._control_plane.read()
                 situation = self._situation and self._situation._replace(
@@ -231,16 +250,16 @@ class MasterAutopilot:
                     due := self._autopilot.look_at_control_plane(now_ms(), situation, control)
                 ):
                     await self._change_control_plane(*due)
-                    rest_ms, said = CHANGE_REST_MS, ""
+                    pause_ms, logged_error = CHANGE_PAUSE_MS, ""
             except (QuarkparsecError, OSError) as error:
-                if said != (said := str(error)):
-                    log.info("the masters and etcd members stay as they are for now: %s", error)
-            await asyncio.sleep(rest_ms / 1000)
+                if logged_error != (logged_error := str(error)):
+                    log.info("can't update the masters and etcd members, will retry: %s", error)
+            await asyncio.sleep(pause_ms / 1000)
 
     async def _change_control_plane(
-        self, change: ControlChange, words: Description | None
+        self, change: ControlChange, description: Description | None
     ) -> None:
-        """Raises QuarkparsecError, OSError."""
+        """Make and log `change`, and report it to the autopilot. Raises QuarkparsecError, OSError."""
         error = ""
         try:
             if isinstance(change, DismissSlave):
@@ -249,16 +268,18 @@ class MasterAutopilot:
                 await self._control_plane.make(change)
         except PortBlocked as refusal:
             error = str(refusal)
-        if words is None:
+        if description is None:
             log.info("%s", outcome_text(change))
         elif error:
-            log.warning("the autopilot could not %s: %s", words.action, error)
+            log.warning("the autopilot could not %s: %s", description.action, error)
         else:
-            log.info("the autopilot will %s, because %s", *words)
-        self._autopilot.changed_control_plane(now_ms(), int(time.time()), change, words, error)
+            log.info("the autopilot will %s, because %s", *description)
+        self._autopilot.changed_control_plane(
+            now_ms(), int(time.time()), change, description, error
+        )
 
     async def _dismiss(self, slave: str) -> None:
-        """Raises Rejected if the slave stays."""
+        """Drain and remove `slave`, and wait for that. Raises Rejected if it fails."""
         movers = self._moves.movers
         self._moves.dismiss(slave, host_leaves=True)
         await self._until(lambda: not movers.is_draining)
@@ -268,15 +289,15 @@ class MasterAutopilot:
     # --- within
 
     async def _until(self, is_done: Callable[[], bool]) -> None:
-        """Raises Unavailable if this master stops first."""
+        """Poll until `is_done` returns True. Raises Unavailable if this master stops first."""
         while not is_done():
             if self._driver.failed.done():
                 raise Unavailable("this master doesn't lead any more")
             await asyncio.sleep(POLL_MS / 1000)
 
-    def _why_no_split(self) -> str:
+    def _why_no_split(self) -> str | None:
         try:
             self._splits.check(2 * self._machine.head.shard_count)
         except Rejected as refusal:
             return str(refusal)
-        return ""
+        return None

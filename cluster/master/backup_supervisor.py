@@ -32,7 +32,7 @@ from quarkparsec.root.store import RootStore
 from quarkparsec.wire.health import BackupStatus, ClusterHealth
 
 SILENCE_MS: Final = 30_000
-"""A writer that reports nothing for this long is said to hang."""
+"""After this long without a report from the writer, the backup's status shows an error."""
 
 HANGING_MS: Final = 600_000
 """A writer that reports nothing for this long is killed. The next one starts once it has gone."""
@@ -40,11 +40,11 @@ HANGING_MS: Final = 600_000
 FINISH_MS: Final = 3_000
 """How long a master that is stopped lets the writer store the last blocks."""
 
-WARNING_REST_MS: Final = 60_000
+WARNING_INTERVAL_MS: Final = 60_000
 """While the backup fails, a further reason is logged after this time. Each attempt may name another file."""
 
 USED_PLACE_FILE: Final = "backup-place.txt"
-"""Has a hash of the place to which this data directory's cluster has written."""
+"""The file with a hash of the backup destination that this data directory's cluster has written to."""
 
 log = logging.getLogger("backup")
 
@@ -60,37 +60,37 @@ class BackupSupervisor:
         chain: RootStore,
         before: ClusterHealth = NOBODY,
     ) -> None:
-        """Call this before the machine starts. `before`: what the last leading master has told."""
+        """Call this before the machine starts. `before`: the previous leading master's last status."""
         self._settings: Final = None if identity.genesis.development else identity.config.backup
         self._identity: Final = identity
         self._name: Final = name
         self._machine: Final = machine
         self._chain: Final = chain
         self._status = BackupStatus()
-        self._began_ms = self._heard_ms = now_ms()
+        self._began_ms = self._reported_ms = now_ms()
         self._writer: asyncio.subprocess.Process | None = None
         self._is_finishing = False
         self._place: Final = (
             sha256(self._settings.to.encode()).hexdigest()[:16] if self._settings else ""
         )
-        self._note: Final = identity.folder / USED_PLACE_FILE
-        told = (process.upkeep.backup for process in before.processes)
+        self._marker_file: Final = identity.folder / USED_PLACE_FILE
+        statuses = (process.upkeep.backup for process in before.processes)
         self._has_begun = any(
-            status is not None and status.place == self._place for status in told
+            status is not None and status.place == self._place for status in statuses
         )
-        """Whether the cluster is known to have written to the place."""
-        self._warned_ms = -WARNING_REST_MS
+        """Whether the cluster is known to have written to this destination."""
+        self._warned_ms = -WARNING_INTERVAL_MS
         if self._settings:
             machine.window.wait_for_backup(parse_period_s(self._settings.wait))
 
     def status(self) -> BackupStatus | None:
-        """How far the backup is now; None if there is none."""
+        """Return the backup's status for clients, without paths; None if no backup is configured."""
         if not self._settings:
             return None
         status = replace(
             self._status, lag_s=self._lag_s(), place=self._place if self._has_begun else ""
         )
-        if not status.fault and now_ms() - self._heard_ms > SILENCE_MS:
+        if not status.fault and now_ms() - self._reported_ms > SILENCE_MS:
             return replace(status, fault="its folder or bucket is slow, or hangs")
         # Every client of JSON-RPC may read this. The log has the names.
         folder, place = self._identity.folder, self._settings.to
@@ -104,24 +104,28 @@ class BackupSupervisor:
         """Keep a writer running. If the task is cancelled, as by Ctrl-C, that still stores the last blocks."""
         if not self._settings:
             with suppress(OSError):  # so that a later backup may begin anew in the same place
-                self._note.unlink(missing_ok=True)
+                self._marker_file.unlink(missing_ok=True)
             yield
             return
-        keeping = asyncio.create_task(self._keep())
+        supervising = asyncio.create_task(self._supervise())
         try:
             yield
         except asyncio.CancelledError:
             self._is_finishing = True
             if self._writer is not None and self._writer.stdin is not None:
                 self._writer.stdin.close()
-                await asyncio.wait([keeping], timeout=FINISH_MS / 1000)
+                await asyncio.wait([supervising], timeout=FINISH_MS / 1000)
             raise
         finally:
-            keeping.cancel()
-            self._signal_end()
+            supervising.cancel()
+            self._terminate_writer()
 
     def _lag_s(self) -> int:
-        """Until the repository has been reached, its end is unknown, so the lag counts from this term's start."""
+        """Return the age of the oldest block that isn't backed up.
+
+        Until the repository has been reached, its last block is unknown, so the lag counts from the start of this
+        term.
+        """
         stored, machine = self._status.block, self._machine
         if not self._status.timeline:
             return (now_ms() - self._began_ms) // 1_000
@@ -130,10 +134,13 @@ class BackupSupervisor:
         oldest = self._chain.header(max(stored + 1, self._chain.oldest()))
         return max(0, machine.clock.time_ms(now_ms()) // 1_000 - oldest.timestamp)
 
-    async def _keep(self) -> None:
+    async def _supervise(self) -> None:
+        """Run the writer, and restart it with a back-off whenever it exits."""
         restarts = Restarts()
         with suppress(OSError, InvalidInput):
-            self._has_begun |= bounded.read_file(self._note, bounded.NOTE) == self._place.encode()
+            self._has_begun |= (
+                bounded.read_file(self._marker_file, bounded.NOTE) == self._place.encode()
+            )
         while True:
             started_ms = now_ms()
             try:
@@ -142,7 +149,7 @@ class BackupSupervisor:
                 reason = f"its process can't be started: {explain(error, None)}"
             if self._is_finishing:
                 return
-            self._take(replace(self._status, fault=self._status.fault or reason))
+            self._update_status(replace(self._status, fault=self._status.fault or reason))
             await asyncio.sleep(restarts.delay_ms(now_ms() - started_ms, is_own_fault=True) / 1000)
 
     async def _run_writer(self) -> int:
@@ -154,7 +161,7 @@ class BackupSupervisor:
             stdout=asyncio.subprocess.PIPE,
             env=child_environment(),
         )
-        is_noted = False
+        is_marked = False
         try:
             while writer.stdout is not None:
                 async with asyncio.timeout(HANGING_MS / 1000):
@@ -162,29 +169,32 @@ class BackupSupervisor:
                 if not line:
                     break
                 report = read_typed_json(line, WriterReport)
-                self._heard_ms = now_ms()
-                if report.status.timeline and not is_noted:
-                    self._has_begun = is_noted = True
+                self._reported_ms = now_ms()
+                if report.status.timeline and not is_marked:
+                    self._has_begun = is_marked = True
                     with suppress(OSError):
-                        await asyncio.to_thread(write_file, self._note, self._place.encode())
+                        await asyncio.to_thread(
+                            write_file, self._marker_file, self._place.encode()
+                        )
                 if report.status.timeline:
                     self._machine.window.needed_from = report.needed_from
-                    self._take(report.status)
+                    self._update_status(report.status)
                 else:
-                    self._take(replace(self._status, fault=report.status.fault))
+                    self._update_status(replace(self._status, fault=report.status.fault))
         except (TimeoutError, ValueError, *MALFORMED):
             with suppress(ProcessLookupError):
                 writer.kill()
         return await writer.wait()
 
-    def _signal_end(self) -> None:
-        """The next leading master starts its own writer. This one deletes its draft, unless it hangs."""
+    def _terminate_writer(self) -> None:
+        """Terminate the writer, which then deletes its draft unless it hangs. The next leading master starts its
+        own."""
         if self._writer is not None:
             with suppress(ProcessLookupError):
                 self._writer.terminate()
 
-    def _take(self, status: BackupStatus) -> None:
-        """Log what has changed."""
+    def _update_status(self, status: BackupStatus) -> None:
+        """Store `status`, and log what has changed."""
         before, self._status = self._status, status
         if status.timeline != before.timeline and status.timeline:
             log.info(
@@ -192,10 +202,10 @@ class BackupSupervisor:
                 status.block,
                 status.timeline,
             )
-        is_rested = not before.fault or now_ms() >= self._warned_ms + WARNING_REST_MS
-        if status.fault != before.fault and status.fault and is_rested:
+        may_warn = not before.fault or now_ms() >= self._warned_ms + WARNING_INTERVAL_MS
+        if status.fault != before.fault and status.fault and may_warn:
             self._warned_ms = now_ms()
-            log.warning("the continuous backup fails: %s; it is tried again", status.fault)
+            log.warning("the continuous backup has failed: %s; retrying", status.fault)
         elif before.fault and not status.fault:
             log.info("the continuous backup works again")
         if status.gap_end > before.gap_end:

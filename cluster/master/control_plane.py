@@ -46,21 +46,23 @@ class PortBlocked(Rejected):
     """A firewall drops what is sent to a port that a master or an etcd member would need."""
 
 
-class EtcdWatch(Protocol):
-    """Knows which etcd members work."""
+class EtcdMonitor(Protocol):
+    """The part of the health monitor that knows which etcd members work."""
 
     def follow(self, config: ClusterConfig, members: Mapping[str, Endpoint] | None) -> None:
         """Watch the processes of `config`. `members`: etcd's voters by their names, if they are known."""
 
     def etcd_works_on(self, host: str) -> bool:
-        """Whether the etcd member on `host` commits writes, and reaches the others."""
+        """Return whether the etcd member on `host` commits writes, and reaches the others."""
 
 
 class MasterControlPlane:
-    """One leading master's access. Each change builds on the last `read`."""
+    """Reads and changes the control plane for one leading master. Each change builds on the last `read`."""
 
-    def __init__(self, identity: Identity, health: EtcdWatch, left_ms: Callable[[], int]) -> None:
-        """`left_ms` says for how long this master surely leads."""
+    def __init__(
+        self, identity: Identity, health: EtcdMonitor, left_ms: Callable[[], int]
+    ) -> None:
+        """`left_ms` returns how long this master's lease lasts."""
         self._identity: Final = identity
         self._health: Final = health
         self._left_ms: Final = left_ms
@@ -78,13 +80,13 @@ class MasterControlPlane:
 
     async def read(self) -> ControlPlane:
         """Return the control plane as it is now, and tell the health monitor. Raises QuarkparsecError, OSError."""
-        self._roster = await self._do(self._store.read)
+        self._roster = await self._in_thread(self._store.read)
         self._config = self._roster.applied_to(self._identity.present_config())
         control = self._roster.control_plane(self._config)
         voters, awaited = None, self._roster.awaited(self._config)
         if is_placed_by_planner(self._config):
             # The member that has just served a linearizable read knows all earlier changes.
-            listed = await self._do(etcd_membership.list_members, self._etcd)
+            listed = await self._in_thread(etcd_membership.list_members, self._etcd)
             spelled = {host.lower(): host for host in (*control.former_hosts, *control.launchers)}
             self._listed = {
                 spelled.get(member.endpoint.host, member.endpoint.host): member
@@ -105,7 +107,7 @@ class MasterControlPlane:
         return control
 
     async def make(self, change: MembershipChange | RosterChange) -> None:
-        """Make one change. Raises PortBlocked, and other QuarkparsecErrors if it should be decided anew."""
+        """Make `change`. Raises PortBlocked, or another QuarkparsecError if the planner should decide again."""
         if isinstance(change, BeginMove):
             await _check_ports(
                 change.learner.host, etcd_port(self._config), etcd_port(self._config) + 1
@@ -117,7 +119,7 @@ class MasterControlPlane:
         if isinstance(change, MembershipChange):
             await self._change_membership(change)
         else:
-            await self._do(
+            await self._in_thread(
                 self._store.write, self._roster, self._roster.after(self._config, change)
             )
 
@@ -137,9 +139,11 @@ class MasterControlPlane:
             url = Endpoint(change.host, etcd_port(self._config) + 1).url.replace(
                 "http", "https", 1
             )
-            await self._do(lambda: etcd_membership.add_member(self._etcd, url, is_learner=True))
+            await self._in_thread(
+                lambda: etcd_membership.add_member(self._etcd, url, is_learner=True)
+            )
         elif isinstance(change, Promote):
-            await self._do(etcd_membership.promote, self._etcd, self._listed[change.host])
+            await self._in_thread(etcd_membership.promote, self._etcd, self._listed[change.host])
         else:
             staying = [
                 member
@@ -148,7 +152,7 @@ class MasterControlPlane:
             ]
             if not staying:
                 raise Unavailable("no other etcd member is known to work")
-            await self._do(
+            await self._in_thread(
                 etcd_membership.dismiss, self._etcd, self._listed[change.host], staying[0]
             )
 
@@ -158,7 +162,7 @@ class MasterControlPlane:
             raise Rejected("this cluster has no etcd")
         return etcd
 
-    async def _do(self, work: Callable[..., Result], *arguments: object) -> Result:
+    async def _in_thread(self, work: Callable[..., Result], *arguments: object) -> Result:
         return await asyncio.get_running_loop().run_in_executor(self._thread, work, *arguments)
 
 

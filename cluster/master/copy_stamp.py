@@ -1,7 +1,7 @@
-"""Copy detection: tells the database of a member's master from one that has come back from a file backup.
+"""Copy detection: notices that the database of a member's master was restored from a file backup.
 
 The database names an empty file beside its tables, the *stamp*, and what no copy of that file keeps: its inode and
-its birth time. Where the system tells no birth time, the time of the inode's last change has to do.
+its birth time. Where the system has no birth time, the time of the inode's last change has to do.
 
 A restore over the same folder leaves alone the files that are still there. So while the member signs, the stamp is
 replaced now and then by one with another name, and a restore has to create its own anew.
@@ -43,7 +43,7 @@ log = logging.getLogger("members")
 class _Inode(NamedTuple):
     number: int
     born_ns: int
-    """0 if the system doesn't tell."""
+    """The birth time; 0 if the system doesn't provide it."""
     changed_ns: int
 
     def is_same(self, other: _Inode) -> bool:
@@ -60,7 +60,7 @@ class _Stamp(NamedTuple):
 
 
 def copied_term(reader: Reader) -> int | None:
-    """The term in which a master's files were last copied; None if no copy was noticed. Raises Corrupt."""
+    """Return the term in which the master's files were last found to be a copy, or None. Raises Corrupt."""
     stamp = _read(reader)
     return None if stamp is None else stamp.copied_term
 
@@ -82,7 +82,7 @@ class CopyStamp:
         self._write(stamp._replace(copied_term=RootStore(database).term()))
 
     async def run(self) -> None:
-        """Keep the stamp new until the task is cancelled, and once more then."""
+        """Renew the stamp regularly until the task is cancelled, and once more then."""
         try:
             while True:
                 if not self._is_due:

@@ -1,7 +1,7 @@
-"""Keeps the master's Bloom filter of the directory (quarkparsec/root/contract_filter.py), which gateways copy.
+"""Caches the master's Bloom filter of the directory (quarkparsec/root/contract_filter.py), which gateways copy.
 
 The filter is built when a gateway first asks for it. A directory may have millions of contracts, so that is done in
-slices, between which the master goes on with its epochs.
+slices, between which the master continues with its epochs.
 """
 
 from __future__ import annotations
@@ -22,17 +22,17 @@ SLICE_PAUSE_MS: Final = 2
 """The pause after a slice. A million contracts take ten seconds."""
 
 
-class FilterKeeper:
-    """The filter of one leading master."""
+class ContractFilterCache:
+    """Builds and updates the contract filter of one leading master."""
 
     def __init__(self, directory: Directory) -> None:
         self._directory: Final = directory
         self._filter: ContractFilter | None = None
         self._next_slice: asyncio.TimerHandle | None = None
-        """Set while the filter lacks contracts."""
+        """The timer for the next slice. While it is set, the filter is incomplete, and isn't served."""
 
     def answer(self) -> FilterOfContracts | Nothing:
-        """The filter, or Nothing while it is being built. Raises Damaged."""
+        """Return the filter, or Nothing while it is being built. The first call starts the build. Raises Damaged."""
         if self._filter is None:
             self._build(ContractFilter(self._directory.head()), b"")
         elif self._filter.is_outgrown and self._next_slice is None:
@@ -42,7 +42,7 @@ class FilterKeeper:
         return self._filter.message()
 
     def take(self, block: RootBlock) -> None:
-        """Follow the directory by one block."""
+        """Add the contracts that `block` has created to the filter."""
         if self._filter is not None:
             self._filter.take(block)
 
@@ -52,6 +52,8 @@ class FilterKeeper:
             self._next_slice.cancel()
 
     def _build(self, growing: ContractFilter, after: bytes) -> None:
+        """Add the next slice of contracts after the address `after` to `growing`, and schedule the following
+        slice."""
         if growing.is_outgrown:
             growing, after = growing.larger(), b""
         self._filter = self._next_slice = None  # a filter that lacks contracts must never be sent

@@ -19,7 +19,7 @@ from cluster.configuration.cluster_file import ClusterConfig, Endpoint
 from cluster.limits import SCRAPE_RELAY_MS
 from cluster.master.consensus.etcd_client import Access
 from cluster.master.consensus.etcd_health import EtcdHealth
-from cluster.master.loss_watch import LossWatch
+from cluster.master.loss_watch import PacketLossMonitor
 from cluster.metrics.measuring import measure_peer
 from cluster.runtime.driver import now_ms
 from quarkparsec.root.failover.leader_transfer import hosts_to_avoid
@@ -41,7 +41,7 @@ log = logging.getLogger("master")
 
 
 class HealthMonitor:
-    """What one leading master knows of the others."""
+    """The leading master's view of the health of all other processes."""
 
     def __init__(
         self,
@@ -49,12 +49,12 @@ class HealthMonitor:
         master: str,
         access: Access | None = None,
         before: ClusterHealth = NOBODY,
-        watch: LossWatch | None = None,
+        watch: PacketLossMonitor | None = None,
         etcd_prefix: str = "",
     ) -> None:
-        """`access`: how to reach etcd, if there is one. `before`: what the last leading master said.
+        """`access`: how to reach etcd, if there is one. `before`: the previous leading master's last status.
 
-        `watch`: the losses that this master has seen so far. `etcd_prefix`: the beginning of the chain's keys.
+        `watch`: the packet loss that this master has measured so far. `etcd_prefix`: the prefix of the chain's keys.
         """
         self._tracker: Final = HealthTracker(now_ms(), before)
         self._master: Final = ProcessId("master", master)
@@ -64,10 +64,12 @@ class HealthMonitor:
         """The configuration with the roster as this master has read it last. cluster.json gets that later."""
         self._members = _members_of(config)
         self._reporters: Final[dict[Connection, ProcessId]] = {}
-        """Who has reported over each connection. A replaced host that returns has the names of its successor."""
+        """The process that has reported over each connection. A replaced host that reconnects uses its successor's
+        names.
+        """
         self.hear_of_links: Final = self._tracker.hear_of_links
         self.hear_of_upkeep: Final = self._tracker.hear_of_upkeep
-        self._watch: Final = watch or LossWatch()
+        self._loss_monitor: Final = watch or PacketLossMonitor()
         host = config.master(master).host
         self._etcd: Final = access and EtcdHealth(self._tracker, access, host, etcd_prefix)
         if self._etcd:
@@ -85,25 +87,26 @@ class HealthMonitor:
             self._etcd.follow(self._members)
 
     def etcd_works_on(self, host: str) -> bool:
-        """Whether the etcd member on `host` commits writes, and reaches the others."""
+        """Return whether the etcd member on `host` commits writes, and reaches the others."""
         return self._etcd is not None and self._etcd.works_on(host)
 
     def close(self) -> None:
-        """Ask nobody any more."""
+        """Stop probing etcd."""
         if self._etcd:
             self._etcd.close()
 
     @property
     def latest(self) -> ClusterHealth:
-        """The result of the last look."""
+        """The status as of the last `tick`."""
         return self._tracker.latest
 
     def hear(
         self, connection: Connection, message: Message, head: Epoch, time_ms: int = 0
     ) -> None:
-        """A process has reported, or asked to follow this master. `head` is the last root block.
+        """Record a report of a slave or a standby, or a gateway's `Follow`. `head` is the last root block.
 
-        `time_ms` is the time with which a standby is to go on.
+        A standby gets the latest status in return, with `time_ms`, the chain's time that it continues from if it
+        takes over.
         """
         role, name = connection.peer
         process = ProcessId("gateway", name)
@@ -125,60 +128,68 @@ class HealthMonitor:
         self._reporters[connection] = process
 
     def lose(self, connection: Connection) -> None:
-        """A connection was lost."""
+        """Mark the process of a closed `connection` as disconnected, unless it has reported over another one."""
         process = self._reporters.pop(connection, None)
         if process is not None and process not in self._reporters.values():
             self._tracker.lose(process)
 
     def is_lossy(self, connection: Connection) -> bool:
-        """Whether the way to a slave loses packets. Ask at each of its reports."""
-        self._watch.loss.hear(now_ms(), connection.peer.name, connection.take_packets())
-        return connection.peer.name in self._watch.loss.lossy
+        """Sample a slave's `connection`, and return whether it loses packets. Call this at each of the slave's
+        reports.
+        """
+        self._loss_monitor.loss.hear(now_ms(), connection.peer.name, connection.take_packets())
+        return connection.peer.name in self._loss_monitor.loss.lossy
 
     def avoid(self, topology: Topology, lossy: Set[str]) -> None:
         """Keep etcd's leader away from lossy links: those of these connected slaves, and those seen before.
 
         A slave behind one may need seconds to connect to a new leading master.
         """
-        self._watch.topology = topology
+        self._loss_monitor.topology = topology
         if self._etcd:
-            self._etcd.avoided = hosts_to_avoid(topology, self._watch.lossy() | lossy)
+            self._etcd.avoided = hosts_to_avoid(topology, self._loss_monitor.lossy() | lossy)
 
     def tick(self, topology: Topology, autopilot: AutopilotView | None = None) -> bool:
-        """See who is there now. Returns whether anything has changed since the last look."""
+        """Update the status of all processes, and log new outages. Returns whether the status has changed."""
         before = self.latest
         self._tracker.latest = replace(before, autopilot=autopilot)
         self._tracker.hear(self._master, leads=True, release=RELEASE)
-        slaves = {ProcessId("slave", it.name): Site(it.host, it.zone) for it in topology.slaves}
+        slaves = {
+            ProcessId("slave", slave.name): Site(slave.host, slave.zone)
+            for slave in topology.slaves
+        }
         if self._followed is None:
             self._members = _members_of(self.config)
         if self._etcd:
             self._etcd.follow(self._members)
         sites = _sites(self.config, self._members) | slaves
         now = self._tracker.tick(now_ms(), int(time.time()), sites, topology.groups)
-        _log_absences(before, now)
+        _log_disconnects(before, now)
         _log_faults(before, now)
         return now != before
 
     async def measure_others(self, asker: Connection) -> list[Measurement]:
-        """The metrics of the standbys and the gateways, which the gateway that asks can't reach."""
+        """Collect the metrics of the standbys and the other gateways, which the gateway `asker` can't reach
+        itself."""
         latest = {process: connection for connection, process in self._reporters.items()}
         others = [
             measure_peer(connection.request, SCRAPE_RELAY_MS)
             for process, connection in latest.items()
             if process.kind != "slave" and connection is not asker
         ]
-        return [each for some in await asyncio.gather(*others) for each in some or ()]
+        return [
+            measurement for answer in await asyncio.gather(*others) for measurement in answer or ()
+        ]
 
 
 def _members_of(config: ClusterConfig) -> Mapping[str, Endpoint]:
-    """Where the etcd members listen that have a host."""
+    """Return the endpoints of the etcd members that aren't vacant, by name."""
     members = zip(config.etcd.names, config.etcd.endpoints, strict=True) if config.etcd else ()
     return {name: place for name, place in members if name not in (config.vacant or ())}
 
 
 def _sites(config: ClusterConfig, members: Mapping[str, Endpoint]) -> dict[ProcessId, Site]:
-    """Where the masters, the etcd `members` and the gateways run."""
+    """Return the host and zone of each master, gateway and etcd member."""
     masters = [master for master in config.masters if master.name not in (config.vacant or ())]
     hosts = {ProcessId("master", master.name): master.host for master in masters}
     hosts |= {ProcessId("etcd", name): place.host for name, place in members.items()}
@@ -189,16 +200,22 @@ def _sites(config: ClusterConfig, members: Mapping[str, Endpoint]) -> dict[Proce
 
 
 def _log_faults(before: ClusterHealth, now: ClusterHealth) -> None:
-    """Name the processes that have ceased to make progress. Their own logs may be on the faulty disks."""
+    """Log the processes that have stopped making progress. Their own logs may be on the faulty disks."""
     known = {process.name: process.fault for process in before.processes}
     for process in now.processes:
         if process.fault and process.fault != known.get(process.name):
             log.warning("%s doesn't work: %s; run quarkparsec status", process.name, process.fault)
 
 
-def _log_absences(before: ClusterHealth, now: ClusterHealth) -> None:
-    """Name the processes that have left. The master does that for slaves, at once."""
-    were_there = {each.name for each in before.processes if each.away_since_s is None}
-    for each in now.processes:
-        if each.kind != "slave" and each.name in were_there and each.away_since_s is not None:
-            log.warning("%s is away; unless it returns, read its log and restart it", each.name)
+def _log_disconnects(before: ClusterHealth, now: ClusterHealth) -> None:
+    """Log the processes that have disconnected, except slaves, which the master logs at once."""
+    were_connected = {process.name for process in before.processes if process.away_since_s is None}
+    for process in now.processes:
+        if (
+            process.kind != "slave"
+            and process.name in were_connected
+            and process.away_since_s is not None
+        ):
+            log.warning(
+                "%s disconnected; unless it reconnects, read its log and restart it", process.name
+            )

@@ -28,7 +28,7 @@ from cluster.master.autopilot import MasterAutopilot
 from cluster.master.backup_supervisor import BackupSupervisor
 from cluster.master.consensus.etcd_log import Deposed
 from cluster.master.copy_stamp import copied_term
-from cluster.master.filter_keeper import FilterKeeper
+from cluster.master.filter_keeper import ContractFilterCache
 from cluster.master.health import HealthMonitor
 from cluster.master.moves import MasterMoves
 from cluster.master.root_reads import read_root
@@ -118,7 +118,7 @@ from quarkparsec.wire.root_queries import (
 from quarkparsec.wire.session import Peer, Role
 
 STRANGE_SLAVES_MAX: Final = 16
-"""Slaves that are connected to the master and wait to be added. Operators add one at a time."""
+"""The most slaves that may be connected without being in the topology. Operators add one at a time."""
 
 CLOCK_READ_MS: Final = 500
 """How often the master reads the wall clock. After a suspension, block timestamps follow within their resolution."""
@@ -128,7 +128,7 @@ log = logging.getLogger("master")
 _Order = Operation | Reshard | ChangeRules | NetworkOrder | ClockOrder | ClearPools
 
 _FOREVER_MS: Final = 2**31
-"""For how long a single master leads: until it ends, and then it can't say so."""
+"""The lease time that a single master reports. It leads for as long as it runs."""
 
 
 class Master:
@@ -143,8 +143,10 @@ class Master:
         left_ms: Callable[[], int] = lambda: _FOREVER_MS,
         health: HealthMonitor | None = None,
     ) -> None:
-        """`credentials` are those of its port. `store` has a root chain. `left_ms` says for how long this master
-        surely leads. `health`: who is there, unless it is the only master."""
+        """`credentials` are those of the master's port. `store` must have a root chain.
+
+        `left_ms` returns how long this master's lease lasts. A single master passes neither that nor `health`.
+        """
         name, config = credentials.me.name, identity.config
         self._folder: Final = identity.folder / name
         self._genesis: Final = identity.genesis
@@ -157,13 +159,13 @@ class Master:
         """Set once the term is durable, so that no other master can have the same one."""
         self._chain: Final = RootStore(store)
         self._directory: Final = Directory(self._store, identity.genesis)
-        self._filter: Final = FilterKeeper(self._directory)
+        self._filter: Final = ContractFilterCache(self._directory)
         self._slaves: Final[dict[str, Connection]] = {}
-        self._waiting_slaves: Final[dict[str, Connection]] = {}
+        self._unknown_slaves: Final[dict[str, Connection]] = {}
         """Slaves that are connected but not added, at most STRANGE_SLAVES_MAX."""
         self._clearings: Final = Clearings()
         self._gateways: Final[set[Connection]] = set()
-        self._next_look: asyncio.TimerHandle | None = None
+        self._next_tick: asyncio.TimerHandle | None = None
         """The next check of the wall clock and the disk."""
         self._trouble = ""
         """Why no new work is accepted; "" if it is."""
@@ -174,21 +176,25 @@ class Master:
         driver = self._driver_of(machine)
         self.machine: Final = machine
         self.driver: Final = driver
-        asking = identity.credentials(Role.GATEWAY, name)  # it asks slaves, and gives no orders
+        client_credentials = identity.credentials(
+            Role.GATEWAY, name
+        )  # it asks slaves, and gives no orders
         self._rule_orders: Final = RuleOrders(identity, credentials, machine, driver)
         self._signing: Final = Signing(identity, machine, driver, store, self._rule_orders)
-        self._time: Final = Timekeeping(machine, driver, self._tell_trouble)
+        self._time: Final = Timekeeping(machine, driver, self._publish_trouble)
         self._poller: Final = SourcePoller(
-            identity, machine, driver, store, self._signing, self._tell_gateways
+            identity, machine, driver, store, self._signing, self._notify_gateways
         )
-        self.moves: Final = MasterMoves(machine, driver, asking, self._tell, self._lacking_room)
+        self.moves: Final = MasterMoves(
+            machine, driver, client_credentials, self._send_to_slave, self._lacking_room
+        )
         self._splits: Final = MasterSplits(machine, driver, self.moves, self._slaves)
         self._autopilot: Final = MasterAutopilot(
             identity, machine, driver, self.moves, self._splits, self._health, left_ms
         )
         before = self._health.latest
         self.backup: Final = BackupSupervisor(identity, name, machine, self._chain, before)
-        self._addresses: Final = SlaveAddresses(machine, driver, asking)
+        self._addresses: Final = SlaveAddresses(machine, driver, client_credentials)
         self._eligibility: Final = Eligibility(REPORT_MS)
         self._failover: Final = ShardFailover(
             machine, driver, self.moves, self._slaves, self._eligibility, self._health
@@ -196,7 +202,7 @@ class Master:
 
     @property
     def reach(self) -> Reach:
-        """What this master can do with the slaves that are connected."""
+        """How well this master reaches the slaves, by which it is compared with standbys."""
         return reach_of(self._topology, self._slaves.keys(), self._eligibility.lossy)
 
     def start(self, time_offset: int | None = None) -> None:
@@ -213,22 +219,22 @@ class Master:
         if (copied := copied_term(self._store)) is not None:
             machine, hold = self.machine, self.machine.role.attester.hold_keys_of_copy
             self.driver.run(lambda: machine.request(now_ms(), hold, copied, machine.term))
-        self._look_around()
+        self._tick()
 
     async def pause(self, reason: str) -> None:
         """Tell the gateways why the chain has stopped, before this master is closed."""
-        if self._next_look is not None:
-            self._next_look.cancel()
+        if self._next_tick is not None:
+            self._next_tick.cancel()
         self._trouble = reason
-        self._tell_trouble()
+        self._publish_trouble()
         # closing drops messages that are still to be sent
         await asyncio.sleep(DISK_LOOK_MS / 1000)
 
     def close(self) -> None:
         """Stop, and close every connection. The store isn't used any more."""
-        if self._next_look is not None:
-            self._next_look.cancel()
-        for peer in (*self._slaves.values(), *self._waiting_slaves.values(), *self._gateways):
+        if self._next_tick is not None:
+            self._next_tick.cancel()
+        for peer in (*self._slaves.values(), *self._unknown_slaves.values(), *self._gateways):
             peer.close()
         self._autopilot.close()
         self.moves.close()
@@ -249,7 +255,7 @@ class Master:
         connection.notify(Leading(self.machine.term))
         peer = connection.peer
         if peer.role is Role.SLAVE:
-            self._meet(peer.name, connection)
+            self._register_slave(peer.name, connection)
 
     def notice(self, connection: Connection, message: Message) -> None:
         peer = connection.peer
@@ -272,18 +278,18 @@ class Master:
         if self._topology.slave(peer.name) is None or not self._left_ms():
             return  # not added yet, or just removed; or another master may lead
         if isinstance(message, SlaveReport):
-            self._hear_slave(connection, message)
+            self._handle_slave_report(connection, message)
         elif isinstance(message, MoveReport):
-            self.moves.hear(peer.name, message)
+            self.moves.handle_report(peer.name, message)
         elif self._topology.is_led_by(message.shard_id, peer.name):
             self.driver.step(message)  # otherwise the shard has just moved away
 
     async def handle(self, connection: Connection, message: Message) -> Message:
-        self._check_may_ask(connection.peer, message)
+        self._check_may_request(connection.peer, message)
         if not self._left_ms():
             raise Unavailable("this master doesn't lead any more")
         if isinstance(message, _Order):
-            return await self._obey(message)
+            return await self._handle_order(message)
         if isinstance(message, MemberQuery | ShareLandmarkSignatures):
             return self._poller.answer(message)
         if isinstance(message, SigningQuery):
@@ -291,7 +297,7 @@ class Master:
         return await self._answer(connection, message)
 
     async def _answer(self, connection: Connection, message: Message) -> Message:
-        """Answer what the master knows itself. Raises InvalidInput for any other message."""
+        """Answer a query from the master's own state. Raises InvalidInput for any other message."""
         match message:
             case ShowSuccession():
                 await self._poller.hear(message.packed)
@@ -309,16 +315,16 @@ class Master:
                 return report_load(minute, now_ms(), self._topology, rules, away, spreads=spreads)
             case Follow():
                 self._health.hear(connection, message, self.machine.head.number)
-                self._follow(connection)
+                self._subscribe_gateway(connection)
                 return Nothing()
         return read_root(self._store, self._chain, self._directory, message)
 
-    async def _obey(self, message: _Order) -> Message:
-        """Do what an operator wants. Raises Rejected."""
+    async def _handle_order(self, message: _Order) -> Message:
+        """Carry out an operator's order. Raises Rejected."""
         if isinstance(message, ClockOrder):
             return self._time.obey(message)
         if isinstance(message, ClearPools):
-            self._tell_gateways(self._clearings.note(now_ms(), message.sender))
+            self._notify_gateways(self._clearings.note(now_ms(), message.sender))
             return Cleared()
         if isinstance(message, HandOverTo):
             self._hide_secrets([message.url])
@@ -345,14 +351,14 @@ class Master:
             return await self._splits.split(message.shard_count)
         if isinstance(message, AutopilotOrder):
             await self._autopilot.change(message)
-            self._tell_health()
+            self._publish_health()
         return await self.moves.handle(message)
 
     def _lacking_room(self, shard_id: ShardId) -> set[str]:
         return self._autopilot.lacking_room(self._topology, shard_id)
 
     def _hide_secrets(self, urls: Iterable[str]) -> None:
-        """The role in the database names sources. If their URLs may hold a secret, only this user may read it."""
+        """Make the master's folder private if one of `urls` may hold a secret, because the database stores them."""
         if any(map(may_have_secret, urls)):
             self._folder.chmod(0o700)
 
@@ -361,13 +367,13 @@ class Master:
         self._health.lose(connection)
         self._rule_orders.closed(connection)
         name = connection.peer.name
-        if self._waiting_slaves.get(name) is connection:
-            del self._waiting_slaves[name]
+        if self._unknown_slaves.get(name) is connection:
+            del self._unknown_slaves[name]
         if self._slaves.get(name) is connection:
             del self._slaves[name]
             self._eligibility.lose(name)
-            self._addresses.lose(name)
-            self._report_loss(name)
+            self._addresses.handle_disconnect(name)
+            self._log_disconnect(name)
             self.moves.slave_down(name)
             for shard_id in self._topology.shards_of(name):
                 self.driver.step(LinkDown(shard_id))
@@ -385,7 +391,7 @@ class Master:
             stepped=self._stepped,
         )
 
-    def _hear_slave(self, connection: Connection, report: SlaveReport) -> None:
+    def _handle_slave_report(self, connection: Connection, report: SlaveReport) -> None:
         name, me, eligibility = connection.peer.name, self._folder.name, self._eligibility
         is_lossy = self._health.is_lossy(connection)
         lossy = {*report.condition.lossy, *([me] if is_lossy else [])}
@@ -394,62 +400,63 @@ class Master:
         self._health.hear_of_links(name, eligibility.unreachable(name), tuple(sorted(lossy)))
         self._autopilot.hear(name, report)
         if report.address is not None:
-            self._addresses.hear(name, *report.address, report.zone)
+            self._addresses.handle_report(name, *report.address, report.zone)
         if report.cores is not None:
             self.machine.minute.cores.hear(name, report.cores, self._topology)
 
-    def _look_around(self) -> None:
-        """Look at the time, at the disk, and who is there. Repeat that regularly.
+    def _tick(self) -> None:
+        """Check the clock, the disk and the other processes, tick all components, and schedule the next check.
 
-        If the disk fills up or fails while this master leads, another one gets its turn. If none takes over, one
+        If the disk fills up or fails while this master leads, it steps down. If none takes over, one
         with a full disk leads again (see cluster/master/standby.py), and accepts no new work.
         """
         self._time.tick()
         if not self._folder.exists():
             self.driver.fail(Corrupt(f"{self._folder} was moved or deleted"))
             return
-        reason, is_first_look = disk_monitor.hindrance(self._folder), self._next_look is None
-        if reason and not self._trouble and self._has_standbys and not is_first_look:
+        reason, is_first_tick = disk_monitor.hindrance(self._folder), self._next_tick is None
+        if reason and not self._trouble and self._has_standbys and not is_first_tick:
             self.driver.fail(Deposed(reason))
             return
-        self._take_shortage(reason)
+        self._set_disk_error(reason)
         self._rule_orders.tick()
         self._signing.tick()
         self._poller.tick()
         self._health.hear_of_upkeep(self._folder.name, master_upkeep(self._folder, self.backup))
         self._health.avoid(self._topology, self._eligibility.lossy)
-        self._tell_health()
+        self._publish_health()
         self._autopilot.tick(self._health.latest, self._eligibility)
         loop = asyncio.get_running_loop()
-        self._next_look = loop.call_later(CLOCK_READ_MS / 1000, self._look_around)
+        self._next_tick = loop.call_later(CLOCK_READ_MS / 1000, self._tick)
 
-    def _tell_health(self) -> None:
+    def _publish_health(self) -> None:
         if self._health.tick(self._topology, self._autopilot.view):
-            self._tell_gateways(self._health.latest)
+            self._notify_gateways(self._health.latest)
 
-    def _take_shortage(self, reason: str) -> None:
+    def _set_disk_error(self, reason: str) -> None:
+        """Stop or resume accepting new work. `reason` is what is wrong with the disk, or "" if nothing is."""
         if reason == self._trouble:
             return
         self._trouble = reason
         if reason:
-            log.warning("%s; make room or mend the disk, and the chain resumes", reason)
+            log.warning("%s; free some space or repair the disk, and the chain resumes", reason)
         else:
-            log.info("the disk takes new work again")
+            log.info("the disk is usable again, and the chain resumes")
         self.driver.step(RoomRead(has_room=not reason))
-        self._tell_trouble()
+        self._publish_trouble()
 
-    def _tell_trouble(self) -> None:
-        self._tell_gateways(self._trouble_message())
+    def _publish_trouble(self) -> None:
+        self._notify_gateways(self._trouble_message())
 
     def _trouble_message(self) -> TroubleChanged:
-        away = {one.shard_id: one.absence for one in self.machine.shards if not one.joined}
+        away = {shard.shard_id: shard.absence for shard in self.machine.shards if not shard.joined}
         return TroubleChanged(self._trouble, away, self._time.warning)
 
     @property
     def _topology(self) -> Topology:
         return self.machine.topology
 
-    def _check_may_ask(self, peer: Peer, message: Message) -> None:
+    def _check_may_request(self, peer: Peer, message: Message) -> None:
         """Raise Rejected for a query that a slave or another master may not send.
 
         A slave that hasn't been added may send none.
@@ -463,51 +470,55 @@ class Master:
         if not isinstance(message, ReadRootBlock | ReadRootHashes):
             raise Rejected(f"{peer.name} may not ask for {type(message).__name__}")
 
-    def _meet(self, name: str, connection: Connection) -> None:
-        """A slave has connected: send it the topology, and start its shards. Raises Rejected."""
+    def _register_slave(self, name: str, connection: Connection) -> None:
+        """Send a newly connected slave the topology, and start its shards. Raises Rejected."""
         if self._topology.slave(name) is None:
-            self._let_wait(name, connection)
+            self._keep_unknown_slave(name, connection)
             return
         connection.notify(_topology_message(self._topology))
         before, self._slaves[name] = self._slaves.get(name), connection
-        if before is not None:  # if its slave still runs, it has to connect again to be heard
+        if before is not None:  # if its slave still runs, it has to reconnect
             before.close()
-        self._addresses.lose(name)  # its last connection may not have been seen to end
+        self._addresses.handle_disconnect(
+            name
+        )  # its last connection may not have been seen to end
         self._meter.disconnects.setdefault(name, 0)
         log.info("%s connected", name)
         self.moves.slave_up(name)
         for shard_id in self._topology.shards_of(name):
             self.driver.step(LinkUp(shard_id))
 
-    def _let_wait(self, name: str, connection: Connection) -> None:
+    def _keep_unknown_slave(self, name: str, connection: Connection) -> None:
         """Keep the connection of an unknown slave until it is added. Raises Rejected."""
-        before = self._waiting_slaves.pop(name, None)
+        before = self._unknown_slaves.pop(name, None)
         if before is not None:
             before.close()
-        if len(self._waiting_slaves) >= STRANGE_SLAVES_MAX:
+        if len(self._unknown_slaves) >= STRANGE_SLAVES_MAX:
             raise Rejected(
                 f"{name} is not part of this cluster, and too many others are waiting to be added"
             )
-        self._waiting_slaves[name] = connection
+        self._unknown_slaves[name] = connection
         connection.notify(_topology_message(self._topology))
         log.info("%s is connected, but not added yet; admin_addSlave adds it", name)
 
-    def _report_loss(self, name: str) -> None:
+    def _log_disconnect(self, name: str) -> None:
         if self.driver.failed.done():  # it is this master that leaves
             return
         self._meter.disconnects[name] += 1
         led = list(self._topology.shards_of(name))
-        effect = f", and its shards {led} wait for it or for another replica" if led else ""
+        effect = (
+            f", so shards {led} are unavailable until it reconnects or fails over" if led else ""
+        )
         log.warning(
-            "%s disconnected%s; unless it returns, read its log and restart it", name, effect
+            "%s disconnected%s; unless it reconnects, read its log and restart it", name, effect
         )
 
-    def _report_exclusion(self, effect: Excluded) -> None:
+    def _log_exclusion(self, effect: Excluded) -> None:
         slave = self._topology.holder(effect.shard_id)
         is_unexpected = slave in self._slaves and not self.machine.shards[effect.shard_id].is_held
         log.log(
             logging.WARNING if is_unexpected else logging.INFO,
-            "shard %d is excluded from new epochs: %s; unless it returns, read the log of %s",
+            "shard %d is excluded from new epochs: %s; unless it rejoins, read the log of %s",
             effect.shard_id,
             effect.reason,
             slave,
@@ -516,28 +527,28 @@ class Master:
     def _to_shard(self, message: FromMaster) -> None:
         holder = self._topology.holder(message.shard_id)
         if isinstance(message, Preview):  # the small orders of the same step leave first
-            asyncio.get_running_loop().call_soon(self._tell, holder, message)
+            asyncio.get_running_loop().call_soon(self._send_to_slave, holder, message)
         else:
-            self._tell(holder, message)
+            self._send_to_slave(holder, message)
 
-    def _tell(self, name: str, message: Message) -> None:
+    def _send_to_slave(self, name: str, message: Message) -> None:
         connection = self._slaves.get(name)
         if connection is not None:
             connection.notify(message)
 
     def _announced(self, effect: Any) -> None:
         if isinstance(effect, Excluded):
-            self._report_exclusion(effect)
-            self._tell_trouble()
+            self._log_exclusion(effect)
+            self._publish_trouble()
         elif isinstance(effect, Joined):
             log.info("shard %d takes part in new epochs", effect.shard_id)
-            self._tell_trouble()
+            self._publish_trouble()
         elif isinstance(effect, EpochCommitted):
             self._store.write(self._directory.take(effect.block), sync=False)
             self._filter.take(effect.block)
             block, first_kept = effect.block.encode(), self._chain.first_kept()
             pace = self.machine.pace
-            self._tell_gateways(RootCommitted(block, first_kept, pace.backlog_ms, pace.lingers))
+            self._notify_gateways(RootCommitted(block, first_kept, pace.backlog_ms, pace.lingers))
             self._splits.committed(effect.block)
             self._autopilot.committed(effect.block)
             self._rule_orders.committed(effect.block)
@@ -551,25 +562,26 @@ class Master:
             self._poller.attesting.announced(effect)
         elif isinstance(effect, Rearranged | Held):
             if isinstance(effect, Rearranged):
-                self._tell_topology(effect.topology)
+                self._publish_topology(effect.topology)
             self.moves.follow(effect)
 
-    def _tell_gateways(self, message: Message) -> None:
+    def _notify_gateways(self, message: Message) -> None:
         for gateway in self._gateways:
             gateway.notify(message)
 
-    def _tell_topology(self, topology: Topology) -> None:
+    def _publish_topology(self, topology: Topology) -> None:
         """Send a new topology. Slaves may have been added or removed."""
         for peer in (*self._slaves.values(), *self._gateways):
             peer.notify(_topology_message(topology))
         for name in [name for name in self._slaves if topology.slave(name) is None]:
-            self._waiting_slaves[name] = self._slaves.pop(name)
+            self._unknown_slaves[name] = self._slaves.pop(name)
             self._eligibility.lose(name)
             self.moves.slave_down(name)
-        for name in [name for name in self._waiting_slaves if topology.slave(name) is not None]:
-            self._meet(name, self._waiting_slaves.pop(name))
+        for name in [name for name in self._unknown_slaves if topology.slave(name) is not None]:
+            self._register_slave(name, self._unknown_slaves.pop(name))
 
-    def _follow(self, connection: Connection) -> None:
+    def _subscribe_gateway(self, connection: Connection) -> None:
+        """Send a gateway the present state, and subscribe it to all changes."""
         for cleared in self._clearings.missed(now_ms()):  # before anything that makes it resubmit
             connection.notify(cleared)
         connection.notify(_topology_message(self._topology))
@@ -580,7 +592,7 @@ class Master:
         self._gateways.add(connection)
 
     async def _measure(self, asker: Connection) -> Measurements:
-        busy = sum(one.joined and one.work is Work.READY for one in self.machine.shards)
+        busy = sum(shard.joined and shard.work is Work.READY for shard in self.machine.shards)
         own = [Metric.SHARDS_WITH_WORK.at(busy), *self._time.measure(), *self._meter.measure()]
         return Measurements(own + await self._health.measure_others(asker))
 

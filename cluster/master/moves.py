@@ -29,9 +29,9 @@ from quarkparsec.replication.moves.states import (
     RejectedByRoot,
     ReleaseShard,
     Reported,
+    SendOrder,
     SlaveDown,
     SlaveUp,
-    Tell,
 )
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.states import Held, Rearranged
@@ -53,7 +53,7 @@ SETTLE_MS: Final = 6_000
 """The longest wait of an operator's request for shards to settle. That is more than a leader transfer may take."""
 
 SETTLE_POLL_MS: Final = 10
-"""How often a waiting request looks whether the shards have settled."""
+"""How often a waiting request polls whether the shards have settled."""
 
 log = logging.getLogger("moves")
 
@@ -73,7 +73,7 @@ class MasterMoves:
         self._credentials: Final = credentials
         self._machine: Final = machine
         self._driver: Final = driver
-        self._tell: Final = tell
+        self._send_order: Final = tell
         self._timer: asyncio.TimerHandle | None = None
         self._removal: asyncio.Task[None] | None = None
 
@@ -96,7 +96,9 @@ class MasterMoves:
         """Raise Rejected if an order would be refused even with no move under way."""
         if isinstance(order, RemoveSlave):
             check_drain(self.movers.fleet, order.name, order.host_leaves)
-        elif not self._only_leads(move := Move(order.shard_id, order.slave, order.instead_of)):
+        elif not self._is_leader_transfer(
+            move := Move(order.shard_id, order.slave, order.instead_of)
+        ):
             check_move(self.movers.fleet, move)
 
     async def settle(self) -> None:
@@ -117,7 +119,7 @@ class MasterMoves:
         """
         if self._machine.splits:
             raise Rejected("the shards are being split; move them afterwards")
-        if self._only_leads(move):
+        if self._is_leader_transfer(move):
             self._driver.run(lambda: self._machine.prefer(now_ms(), move.shard_id, move.slave))
             log.info("%s will lead shard %d", move.slave, move.shard_id)
             return
@@ -125,13 +127,13 @@ class MasterMoves:
         log.info("moving shard %d to %s", move.shard_id, move.slave)
 
     def resume(self, copies: Iterable[CopyView]) -> None:
-        """Go on with the copies that the last leading master has begun."""
+        """Resume the `copies` that the previous leading master has started."""
         self._carry_out(self.movers.resume(now_ms(), copies))
         for move in self.movers.moves.values():
-            log.info("shard %d goes on moving to %s", move.shard_id, move.target)
+            log.info("resuming the move of shard %d to %s", move.shard_id, move.target)
 
     def cancel(self, shard_id: ShardId, reason: str) -> None:
-        """End the move of a shard, unless it is too late for that."""
+        """Fail the move of `shard_id` with `reason`, unless its topology is already being written."""
         self._carry_out(self.movers.cancel(now_ms(), shard_id, reason))
 
     def dismiss(self, name: str, host_leaves: bool = False) -> None:
@@ -140,7 +142,9 @@ class MasterMoves:
         log.info("%s is being removed", name)
 
     def fill_up(self, replicas: int) -> bool:
-        """Begin to change a group that has more or fewer replicas than it should. Returns whether one has begun."""
+        """Start to grow a group that has fewer than `replicas`, or to shrink one if `replicas` is 1. Returns whether
+        it did.
+        """
         if self._machine.is_rearranging:
             return False
         groups = self._machine.topology.groups
@@ -155,13 +159,13 @@ class MasterMoves:
         self.begin(move)
         return True
 
-    def check_rest(self) -> None:
+    def check_no_move(self) -> None:
         """Raise Rejected while a shard is moving."""
         if self.movers.under_way:
             raise Rejected(f"{self.movers.under_way}: the shards can be split afterwards")
 
     async def _add(self, place: SlavePlace) -> None:
-        """Add a slave to the cluster, once it has proved to be one. Raises Rejected, Unavailable."""
+        """Add a slave to the topology, after a handshake has verified it. Raises Rejected, Unavailable."""
         self._machine.topology.joined(place)
         try:
             link = PeerLink(place.name)
@@ -179,7 +183,9 @@ class MasterMoves:
         log.info("%s is being added", place.name)
 
     async def _remove(self, name: str) -> None:
-        """Remove a slave once its waiting transactions are elsewhere, or if it can't say."""
+        """Remove slave `name` once the leaders have fetched its pending transactions, or at once if it is
+        unreachable.
+        """
         place = self._machine.topology.slave(name)
         try:
             if place is not None and name in self.movers.fleet.connected:
@@ -192,7 +198,7 @@ class MasterMoves:
         except Rejected as refusal:
             self._step(RejectedByRoot(str(refusal)))
         else:
-            self._ask(self._machine.remove_slave, name, None)
+            self._request_of_root(self._machine.remove_slave, name, None)
 
     # --- events
 
@@ -202,7 +208,7 @@ class MasterMoves:
     def slave_down(self, name: str) -> None:
         self._step(SlaveDown(name))
 
-    def hear(self, name: str, report: MoveReport) -> None:
+    def handle_report(self, name: str, report: MoveReport) -> None:
         self._step(Reported(name, report))
 
     def follow(self, event: Held | Rearranged) -> None:
@@ -217,7 +223,8 @@ class MasterMoves:
 
     # --- within
 
-    def _only_leads(self, move: Move) -> bool:
+    def _is_leader_transfer(self, move: Move) -> bool:
+        """Return whether `move` is just a leader transfer, because its target already has a secondary."""
         return not move.instead_of and move.shard_id in self._machine.topology.followed_by(
             move.slave
         )
@@ -228,25 +235,27 @@ class MasterMoves:
     def _carry_out(self, effects: list[Effect]) -> None:
         for effect in effects:
             match effect:
-                case Tell():
-                    self._tell(effect.name, effect.order)
+                case SendOrder():
+                    self._send_order(effect.name, effect.order)
                 case HoldShard():
-                    self._ask(self._machine.hold, effect.shard_id, effect.shard_id)
+                    self._request_of_root(self._machine.hold, effect.shard_id, effect.shard_id)
                 case ReleaseShard():
-                    self._ask(self._machine.release, effect.shard_id, effect.shard_id)
+                    self._request_of_root(self._machine.release, effect.shard_id, effect.shard_id)
                 case Rearrange():
-                    self._ask(self._machine.move, effect.move, effect.move.shard_id)
+                    self._request_of_root(self._machine.move, effect.move, effect.move.shard_id)
                 case Dismiss():
                     self._removal = asyncio.create_task(self._remove(effect.name))
                 case WakeAt():
                     self._wake_at(effect.at_ms)
 
-    def _ask(
-        self, step: Callable[[int, Any], list[Any]], what: Any, shard_id: ShardId | None
+    def _request_of_root(
+        self, step: Callable[[int, Any], list[Any]], argument: Any, shard_id: ShardId | None
     ) -> None:
-        """Have the root machine take a step. If it refuses, tell the mover of `shard_id`, or that of the drain."""
+        """Call the root machine's `step` with `argument`. Report a refusal to the mover of `shard_id`, or of the
+        drain.
+        """
         try:
-            self._driver.run(lambda: step(now_ms(), what))
+            self._driver.run(lambda: step(now_ms(), argument))
         except (Rejected, Unavailable) as refusal:
             self._step(RejectedByRoot(str(refusal), shard_id))
 

@@ -27,7 +27,7 @@ from cluster.master.consensus.leadership import Leadership
 from cluster.master.copy_stamp import CopyStamp
 from cluster.master.health import HealthMonitor
 from cluster.master.leading import Master
-from cluster.master.loss_watch import LossWatch
+from cluster.master.loss_watch import PacketLossMonitor
 from cluster.master.standby import Standby
 from cluster.metrics.master_meter import MasterMeter
 from cluster.runtime.driver import now_ms
@@ -57,16 +57,16 @@ log = logging.getLogger("master")
 
 
 SLAVE_WAIT_MS: Final = 20_000
-"""How long a slave may be away in all. The launcher starts it together with the master."""
+"""How long the master waits in total for a slave to connect. The launcher starts both together."""
 
 BUILDING_TIMEOUT_MS: Final = 3_600_000
-"""How long a connected slave may take: enough for the largest genesis file."""
+"""How long a connected slave may take to build its genesis states: enough for the largest genesis file."""
 
 _POLL_MS: Final = 50
 
 
 class _Term(NamedTuple):
-    """What one of several masters begins to lead with."""
+    """The state with which one of several masters starts a term as the leader."""
 
     leadership: Leadership
     transfer: LeaderTransfer
@@ -86,12 +86,12 @@ async def run_master(identity: Identity, name: str, stop: asyncio.Event) -> None
 
 
 async def _run_masters(identity: Identity, name: str, begun: asyncio.Event) -> None:
-    """Run one master after the other. Raises the errors that stop it for good.
+    """Run the master, and restart it after errors of the disk. Raises all other errors.
 
-    After a failed write, the next one starts when the disk works. If the database is damaged, but there are other
-    masters, the next one begins with an empty one, and copies the chain from them.
+    After a failed write, it restarts when the disk works. If the database is damaged, but there are other
+    masters, it restarts with an empty database, and copies the chain from them.
     """
-    access = check_succession(identity, name)
+    access = checked_etcd_access(identity, name)
     meter = MasterMeter(identity.folder / name)
     await asyncio.to_thread(delete_draft, identity.folder, name)
     while True:
@@ -108,14 +108,16 @@ async def _run_masters(identity: Identity, name: str, begun: asyncio.Event) -> N
                     check_alone(database)
                     works = [_lead(identity, name, database, meter, begun)]
                 else:
-                    watch = LossWatch()
+                    loss_monitor = PacketLossMonitor()
                     works = [
-                        _take_turns(identity, name, database, access, meter, begun, watch),
-                        watch.run(access, identity.config.master(name).host),
+                        _alternate_roles(
+                            identity, name, database, access, meter, begun, loss_monitor
+                        ),
+                        loss_monitor.run(access, identity.config.master(name).host),
                     ]
                 await until_one_ends([*works, _prune(database), stamp.run()])
         except DiskFault as fault:
-            log.error("%s", _standstill(fault))
+            log.error("%s", _halt_message(fault))
             begun.set()
             await disk_monitor.until_usable(identity.folder / name)
         except Damaged as damage:
@@ -126,15 +128,19 @@ async def _run_masters(identity: Identity, name: str, begun: asyncio.Event) -> N
 
 
 async def _prune(database: LevelDBStore) -> None:
-    """Prune the root chain's database. Raises Corrupt. A full disk is left to the master's next write, which tells
-    the gateways."""
+    """Prune the root chain's database. Raises Corrupt.
+
+    A full disk is ignored here. The master's next write notices it, and notifies the gateways.
+    """
     with suppress(DiskFault):
         await Pruning(database, RootPruner(database)).run()
     await asyncio.Event().wait()
 
 
-def check_succession(identity: Identity, name: str) -> Access | None:
-    """How this master reaches etcd; None if it needs none. Raises InvalidInput."""
+def checked_etcd_access(identity: Identity, name: str) -> Access | None:
+    """Check the configuration of master `name`, and return how it reaches etcd; None without etcd. Raises
+    InvalidInput.
+    """
     config = identity.config
     config.master(name)
     if config.etcd is None and len(config.masters) > 1:
@@ -142,29 +148,31 @@ def check_succession(identity: Identity, name: str) -> Access | None:
     return etcd_access(identity)
 
 
-def _standstill(fault: DiskFault) -> str:
-    """Why the chain has stopped."""
+def _halt_message(fault: DiskFault) -> str:
+    """Return the message that says why `fault` has stopped the chain, and when it resumes."""
     remedy = "there is enough free space" if isinstance(fault, DiskFull) else "the disk works"
     return f"{fault}; the chain resumes once {remedy}"
 
 
-async def _take_turns(
+async def _alternate_roles(
     identity: Identity,
     name: str,
     database: LevelDBStore,
     access: Access,
     meter: MasterMeter,
     begun: asyncio.Event,
-    watch: LossWatch,
+    loss_monitor: PacketLossMonitor,
 ) -> None:
-    """Be a standby until this master leads, then lead until another one may. Raises all errors but Deposed."""
+    """Alternate for ever between being a standby and leading. Raises all errors but Deposed."""
     transfer, known, prefix = LeaderTransfer(name), NOBODY, prefix_of(identity.genesis.hash)
     while True:
-        with closing(Standby(identity, name, database, access, meter, transfer, watch)) as standby:
-            standby.link.heard = known  # it may lead again before any other master does
+        with closing(
+            Standby(identity, name, database, access, meter, transfer, loss_monitor)
+        ) as standby:
+            standby.link.last_health = known  # it may lead again before any other master does
             leadership = await standby.until_leading()
         health = HealthMonitor(
-            identity.present_config, name, access, standby.link.heard, watch, prefix
+            identity.present_config, name, access, standby.link.last_health, loss_monitor, prefix
         )
         etcd = Etcd(standby.access)
         store = LogStore(database, EtcdLog(etcd, identity.genesis.hash), leadership.claim)
@@ -214,7 +222,7 @@ async def _lead(
             end.result()
     except DiskFault as fault:
         if term is None:  # otherwise another master takes over
-            await master.pause(_standstill(fault))
+            await master.pause(_halt_message(fault))
         raise
     finally:
         if bus is not None:
@@ -235,14 +243,12 @@ async def _serve(identity: Identity, begun: asyncio.Event) -> None:
         await serve(identity, config, asyncio.Event(), has_public=not config.own_process)
 
 
-# Gets the state roots of block 0 from the slaves, if a new chain has a large genesis file.
-#
-# The slaves build their first states side by side (cluster/slave/first_state.py), and the master needs only the
-# roots. It computes a root itself, without any rows, if the shard's slave is away or refuses.
-
-
 async def first_roots(identity: Identity, name: str) -> dict[ShardId, Hash32]:
-    """The first state root of every shard; none if they are quickly computed. Raises InvalidInput."""
+    """Return the genesis state root of every shard, or an empty dict unless the genesis file is large.
+
+    The slaves build their states in parallel (cluster/slave/first_state.py), and the master needs only the roots. It
+    computes a root itself, without storing rows, if the shard's slave is unreachable or refuses. Raises InvalidInput.
+    """
     genesis, config = identity.genesis, identity.config
     if genesis.migration is not None or not is_large(identity.folder / config.genesis):
         return {}
@@ -250,27 +256,37 @@ async def first_roots(identity: Identity, name: str) -> dict[ShardId, Hash32]:
     credentials = identity.credentials(Role.MASTER, name)
     with closing(SlaveLinks(credentials, lambda _: BUILDING_TIMEOUT_MS)) as links:
         links.follow(topology)
-        asked = (_ask(links, topology, each) for each in sorted(set(topology.holders)))
-        roots = {shard: root for some in await asyncio.gather(*asked) for shard, root in some}
-    missing = [each for each in map(ShardId, range(genesis.shard_count)) if each not in roots]
+        requests = (
+            _request_roots(links, topology, slave) for slave in sorted(set(topology.holders))
+        )
+        roots = {
+            shard: root for answer in await asyncio.gather(*requests) for shard, root in answer
+        }
+    missing = [
+        shard_id for shard_id in map(ShardId, range(genesis.shard_count)) if shard_id not in roots
+    ]
     part = genesis.for_shards(missing)
-    return roots | {each: first_root(part, each) for each in missing}
+    return roots | {shard_id: first_root(part, shard_id) for shard_id in missing}
 
 
-async def _ask(links: SlaveLinks, topology: Topology, slave: str) -> list[tuple[ShardId, Hash32]]:
-    """The roots of a slave's shards; none if it doesn't give them."""
+async def _request_roots(
+    links: SlaveLinks, topology: Topology, slave: str
+) -> list[tuple[ShardId, Hash32]]:
+    """Request the genesis state roots of the shards of `slave`. Returns an empty list if it is unreachable or
+    refuses.
+    """
     shards, reason = topology.held_by(slave), "it can't be reached"
     for _ in range(SLAVE_WAIT_MS // _POLL_MS):
         if (link := links.link(slave)) is not None and link.connected:
             try:
                 answer = answer_of(slave, await link.request(BuildFirstStates(shards)), FirstRoots)
             except QuarkparsecError as error:
-                await asyncio.sleep(0)  # the link hears if its connection is lost
+                await asyncio.sleep(0)  # let the link notice a closed connection
                 if link.connected:
                     reason = str(error)
                     break
             else:
                 return list(zip(shards, answer.roots, strict=True))
         await asyncio.sleep(_POLL_MS / 1000)
-    log.info("the master computes the first state roots of %s itself: %s", slave, reason)
+    log.info("the master computes the genesis state roots of %s itself: %s", slave, reason)
     return []

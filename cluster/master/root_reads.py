@@ -37,7 +37,9 @@ def read_root(store: Store, chain: RootStore, directory: Directory, query: Messa
         case ReadRootHashes():
             return _read_hashes(chain, query)
         case Locate():
-            return Located([directory.locate(Recipient(one)) for one in query.recipients])
+            return Located(
+                [directory.locate(Recipient(recipient)) for recipient in query.recipients]
+            )
     raise InvalidInput(f"the master doesn't answer {type(query).__name__}")
 
 

@@ -1,7 +1,7 @@
-"""The leading master's part in changes of rules: the switch to the latest ones, and the requests of operators.
+"""The leading master's part in changes of rules: the upgrade to the latest rules, and operators' requests.
 
 A chain of an older release switches once every process of the configuration is connected, and knows those rules. One
-that is away may be old, and would be locked out. From the switch on, the handshake refuses older processes.
+that is disconnected may be old, and would be locked out. From the switch on, the handshake refuses older processes.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ NEW_FEE_WAIT_MS: Final = 3_000
 
 
 class RuleOrders:
-    """Which processes are connected to one leading master, and the request that waits for its block."""
+    """Tracks the releases of the connected processes for the upgrade, and records operators' changes of rules."""
 
     def __init__(
         self,
@@ -51,14 +51,14 @@ class RuleOrders:
         self._driver: Final = driver
         self._peers: Final[set[Connection]] = set()
         self.last = machine.head
-        """The root block that the next one is compared with."""
+        """The last committed root block, with which the next one is compared."""
         self._recording: Final[dict[Epoch, asyncio.Future[RootBlock]]] = {}
-        """What requests wait for, by the number of a root block that is still to come."""
+        """The futures of the requests that wait for a root block, by its number."""
 
     # --- the upgrade
 
     def opened(self, connection: Connection) -> None:
-        """A process has connected. Raises Rejected if it is too old for the chain."""
+        """Register a new `connection`. Raises Rejected if its process is too old for the chain."""
         if self._machine.is_upgraded:  # a new chain is upgraded during the first handshakes
             self._credentials.versions = ONLY_UPGRADED
         if conflict := self._credentials.versions.conflict(connection.versions):
@@ -67,37 +67,41 @@ class RuleOrders:
         self.tick()
 
     def closed(self, connection: Connection) -> None:
-        """A connection was lost."""
+        """Forget a closed `connection`."""
         self._peers.discard(connection)
 
     def tick(self) -> None:
-        """Switch to the latest rules if nothing speaks against it any more."""
+        """Upgrade to the latest rules once all processes are connected and support them."""
         if self._credentials.versions == ONLY_UPGRADED:
             return
-        if self._machine.is_upgraded or not self._obstacle():
+        if self._machine.is_upgraded or not self._why_no_upgrade():
             self._credentials.versions = ONLY_UPGRADED
             self._driver.step(AllUpgraded())
 
-    def _obstacle(self) -> str:
-        """Why the chain can't switch to the latest rules; "" if it can."""
+    def _why_no_upgrade(self) -> str | None:
+        """Return the outdated and the disconnected processes that block the upgrade, as text, or None if none
+        does."""
         old = {
-            f"{each.peer.name} runs release {each.release}"
-            for each in self._peers
-            if each.versions.protocol < UPGRADED_PROTOCOL
+            f"{connection.peer.name} runs release {connection.release}"
+            for connection in self._peers
+            if connection.versions.protocol < UPGRADED_PROTOCOL
         }
         config = self._config()
-        expected = {each.name for each in self._machine.topology.slaves}
-        expected |= {*(each.name for each in config.masters), *config.gateway_names}
+        expected = {slave.name for slave in self._machine.topology.slaves}
+        expected |= {*(master.name for master in config.masters), *config.gateway_names}
         expected -= {self._credentials.me.name, *(config.vacant or ())}
-        away = {f"{name} is away" for name in expected - {each.peer.name for each in self._peers}}
-        return ", ".join([*sorted(old), *sorted(away)])
+        disconnected = {
+            f"{name} is disconnected"
+            for name in expected - {connection.peer.name for connection in self._peers}
+        }
+        return ", ".join([*sorted(old), *sorted(disconnected)]) or None
 
     # --- changes
 
     async def change(self, order: ChangeRules) -> RulesChanged:
         """Check a change, and unless it is a dry run, wait for the root block that records it. Raises Rejected."""
         is_true = self._machine.is_upgraded or self._machine.head.is_true
-        if not is_true and (obstacle := self._obstacle()):
+        if not is_true and (obstacle := self._why_no_upgrade()):
             raise Rejected(
                 f"rules can change once every process runs release {RELEASE} or a later one, but {obstacle}"
             )
@@ -107,16 +111,18 @@ class RuleOrders:
         return await self.record(change, is_dry_run=order.is_dry_run)
 
     async def record(self, change: RuleChange, *, is_dry_run: bool) -> RulesChanged:
-        """Check and record a change on a chain of true blocks, whoever has the key of a new producer. Raises
-        Rejected."""
+        """Check `change`, and unless `is_dry_run`, wait for the root block that records it. Raises Rejected.
+
+        The chain must have data format 6 or later. Unlike `change()`, this doesn't require the key of a new producer.
+        """
         block, before, after, recorded_by, proposal = self._machine.check_change(change)
         if before.members and before.quorum != after.quorum:
             self._machine.role.certifier.check_can_change_members(now_ms())
         if not is_dry_run:
             self._driver.run(lambda: self._machine.change_rules(now_ms(), change))
             recording = await self._until(recorded_by)
-            if fault := expiry_fault(change, recording.header.timestamp):
-                raise Rejected(fault)
+            if error := expiry_fault(change, recording.header.timestamp):
+                raise Rejected(error)
             # Wallets take their price from the latest block, so they can only pay once that has the new fee.
             if is_outdated(self.last.header.base_fee, self.last.next_rules):
                 with contextlib.suppress(TimeoutError):
@@ -135,7 +141,7 @@ class RuleOrders:
             recorded.set_result(block)
         before, self.last = self.last, block
         if block.rules and (not before.rules or _values(block.rules) != _values(before.rules)):
-            news = "the rules have changed" if before.is_true else "the chain makes true blocks"
+            news = "the rules have changed" if before.is_true else "rules in force"
             log.info("from block %d on, %s: %s", block.rules.since, news, _describe(block.rules))
         if block.revision > before.revision:
             log.info(
@@ -144,16 +150,16 @@ class RuleOrders:
                 block.revision,
             )
         if before.rules and not (block.rules and block.rules.members):
-            for one in before.upcoming[len(until_members(before.rules, before.upcoming)) :]:
-                if one not in block.upcoming:
+            for change in before.upcoming[len(until_members(before.rules, before.upcoming)) :]:
+                if change not in block.upcoming:
                     log.warning(
                         "the change for block %d is withdrawn, because it needs the members' approval: %s",
-                        one.block,
-                        _describe(one),
+                        change.block,
+                        _describe(change),
                     )
-        upcoming = [one._replace(approval=None) for one in block.upcoming if one.values]
-        if upcoming != [one for one in before.upcoming if one.block > block.number]:
-            changes = [f"{_describe(one)} from block {one.block}" for one in upcoming]
+        upcoming = [change._replace(approval=None) for change in block.upcoming if change.values]
+        if upcoming != [change for change in before.upcoming if change.block > block.number]:
+            changes = [f"{_describe(change)} from block {change.block}" for change in upcoming]
             log.info(
                 "block %d records these changes of rules: %s",
                 block.number,
@@ -162,7 +168,7 @@ class RuleOrders:
 
 
 def _values(rules: ChainRules | RuleChange) -> dict[str, Any]:
-    """The rules that an operator can change, by name."""
+    """Return the values in `rules` that an operator can change, by name."""
     names = (
         name for name in RuleChange._fields[1:] + RuleChange.named_only if hasattr(rules, name)
     )
@@ -170,8 +176,11 @@ def _values(rules: ChainRules | RuleChange) -> dict[str, Any]:
 
 
 def _describe(rules: ChainRules | RuleChange) -> str:
+    """Return the values in `rules` for the log, with lists of addresses shortened to their lengths."""
     values = _values(rules)
-    shown = {name: data(one) if isinstance(one, bytes) else one for name, one in values.items()}
+    shown = {
+        name: data(value) if isinstance(value, bytes) else value for name, value in values.items()
+    }
     for name in ("senders", "deployers"):
         shown[name] = None if values[name] is None else len(values[name]) or "everybody"
     for name in ("denied_senders", "role_admins", "members"):

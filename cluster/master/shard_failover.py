@@ -1,4 +1,5 @@
-"""Shard failover: replaces the leaders that are away or unable, and lets the first replicas lead again later.
+"""Shard failover: replaces the leaders that are disconnected or ineligible, and lets the first replicas lead again
+later.
 
 quarkparsec/root/failover/promotions.py decides when a shard needs another leader, and who that is.
 This module asks the replicas what they have, and runs the timer.
@@ -59,17 +60,17 @@ class ShardFailover:
         self._driver: Final = driver
         self._slaves: Final = slaves
         self._promotions: Final = Promotions(now_ms(), machine, eligibility)
-        self._asking: Final[set[asyncio.Task[None]]] = set()
+        self._queries: Final[set[asyncio.Task[None]]] = set()
         self._loop: Final = asyncio.get_running_loop()
-        self._timer = self._loop.call_later(FAILOVER_POLL_MS / 1000, self._look_around)
+        self._timer = self._loop.call_later(FAILOVER_POLL_MS / 1000, self._tick)
 
     def close(self) -> None:
-        """Promote nobody any more."""
+        """Stop the timer, and cancel the open queries to replicas."""
         self._timer.cancel()
-        for task in self._asking:
+        for task in self._queries:
             task.cancel()
 
-    def _look_around(self) -> None:
+    def _tick(self) -> None:
         groups = self._machine.topology.groups
         if self._health.config.replicas > 1 or any(len(group.replicas) > 1 for group in groups):
             self._step(LookAround(is_moving=bool(self._moves.movers.under_way)))
@@ -90,11 +91,11 @@ class ShardFailover:
             case RootStepped(effects):
                 self._driver.run(lambda: effects)
             case AskReplica():
-                self._asking.add(task := self._loop.create_task(self._ask(effect)))
-                task.add_done_callback(self._asking.discard)
+                self._queries.add(task := self._loop.create_task(self._query_replica(effect)))
+                task.add_done_callback(self._queries.discard)
             case WakeAt(at_ms):
                 self._timer.cancel()
-                self._timer = self._loop.call_later((at_ms - now_ms()) / 1000, self._look_around)
+                self._timer = self._loop.call_later((at_ms - now_ms()) / 1000, self._tick)
             case Resize():
                 self._fill_up()
             case ReplicaPromoted(shard_id, slave, ""):
@@ -116,16 +117,14 @@ class ShardFailover:
                 self._step(Resized(has_failed=False))
         except QuarkparsecError as failure:
             log.warning(
-                "a shard has the wrong number of replicas: %s; start the slaves that are away, or add one",
+                "a shard has the wrong number of replicas: %s; start the slaves that are down, or add one",
                 failure,
             )
             self._step(Resized(has_failed=True))
 
-    async def _ask(self, question: AskReplica) -> None:
+    async def _query_replica(self, query: AskReplica) -> None:
         answer = None
-        if (connection := self._slaves.get(question.slave)) is not None:
+        if (connection := self._slaves.get(query.slave)) is not None:
             with contextlib.suppress(QuarkparsecError):
-                answer = await connection.request(
-                    ReadReplica(question.shard_id), RESPONSE_TIMEOUT_MS
-                )
-        self._step(ReplicaAnswered(question, answer if isinstance(answer, ReplicaState) else None))
+                answer = await connection.request(ReadReplica(query.shard_id), RESPONSE_TIMEOUT_MS)
+        self._step(ReplicaAnswered(query, answer if isinstance(answer, ReplicaState) else None))

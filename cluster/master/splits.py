@@ -38,21 +38,21 @@ class MasterSplits:
         self._moves: Final = moves
         self._slaves: Final = slaves
         self._awaited: Final[dict[int, asyncio.Future[Epoch]]] = {}
-        """By the new number of shards."""
+        """The futures of the requests that wait for a split, by the new number of shards."""
 
     def check(self, shard_count: int) -> None:
-        """Raise Rejected unless the shards can be split into so many, once none is moving."""
+        """Raise Rejected unless a split into `shard_count` shards is possible, apart from moves in progress."""
         self._machine.role.check_produces()
         check_split(self._machine.head, shard_count)
 
     async def split(self, shard_count: int) -> Resharded:
         """Split the shards, and wait for the root block that does it. Raises Rejected."""
         self.check(shard_count)
-        self._moves.check_rest()
+        self._moves.check_no_move()
         preparing = (slave.request(MakeReady(), MAKE_READY_MS) for slave in self._slaves.values())
         await asyncio.gather(*preparing, return_exceptions=True)  # it only makes the split quicker
         await self._moves.settle()
-        self._moves.check_rest()  # a move may have begun meanwhile
+        self._moves.check_no_move()  # a move may have begun meanwhile
         self._driver.run(lambda: self._machine.reshard(now_ms(), shard_count))
         split = self._awaited[shard_count] = asyncio.get_running_loop().create_future()
         log.info("splitting the shards: there will be %d", shard_count)

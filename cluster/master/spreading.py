@@ -33,7 +33,8 @@ class MasterSpreading:
         before: SpreadingView | None,
         until: Callable[[Callable[[], bool]], Awaitable[None]],
     ) -> None:
-        """`before`: what the last leading master has told. `until` waits for a condition while this one leads."""
+        """`before`: the previous leading master's last view. `until` waits for a condition while this master
+        leads."""
         self._machine: Final = machine
         self._spreader: Final = machine.spreader
         self._driver: Final = driver
@@ -45,7 +46,7 @@ class MasterSpreading:
 
     @property
     def view(self) -> SpreadingView:
-        """What operators and the standbys are told."""
+        """The status of spreading for operators and standbys."""
         wanted = (self._spreader.wanted.contract,) if self._spreader.wanted else ()
         return SpreadingView(*self._begun, wanted + self._policy.watched, self._spreader.exempt)
 
@@ -55,7 +56,7 @@ class MasterSpreading:
         return not (self._machine.role.follows or self._spreader.why_forbidden(self._machine.head))
 
     def tick(self, full_slaves: Sequence[str], *, has_backlog: bool) -> None:
-        """Judge the load, and begin the next contract if one is chosen."""
+        """Sample the load, and start to spread the next contract if the policy has chosen one."""
         machine, policy, exempt = self._machine, self._policy, self._spreader.exempt
         if full_slaves != self._spreader.full_slaves:
             note = self._spreader.note_full_slaves
@@ -77,7 +78,7 @@ class MasterSpreading:
                 self._begin(contract, reason)
 
     def committed(self, block: RootBlock) -> None:
-        """Log what a new root block has done."""
+        """Log the progress of spreading in `block`, if it has reached a new milestone."""
         if (progress := block.spreading) is None:
             return
         before, self._progress = self._progress, progress
@@ -85,7 +86,7 @@ class MasterSpreading:
             log.info("block %d: %s %s", block.number, data(progress.contract), progress.text)
 
     async def obey(self, order: SpreadContract | ExemptContract) -> None:
-        """Wait until an operator's order is durable. Raises Rejected, Unavailable."""
+        """Carry out an operator's `order`, and wait until it is durable. Raises Rejected, Unavailable."""
         machine, spreader = self._machine, self._spreader
         if isinstance(order, ExemptContract):
             change = machine.head, order.contract, order.is_exempt
@@ -115,9 +116,11 @@ class MasterSpreading:
     def _check_can_begin(self) -> None:
         """Raise Rejected if an operator would have to wait for the first step."""
         if away := self._machine.shards.away:
-            raise Rejected(f"spreading needs all shards, but shard {away[0]} is away")
+            raise Rejected(f"spreading needs all shards, but shard {away[0]} is unavailable")
         if full := self._spreader.full_slaves:
-            raise Rejected(f"spreading needs room on all disks, but that of {full[0]} is full")
+            raise Rejected(
+                f"spreading needs free space on all disks, but that of {full[0]} is full"
+            )
 
     def _begin(self, contract: Address, reason: str) -> None:
         machine, was_wanted = self._machine, self._spreader.wanted

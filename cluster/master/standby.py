@@ -13,7 +13,7 @@ A standby also stays connected to all slaves. If it reaches more of them than th
 (`quarkparsec/root/failover/leader_transfer.py`).
 
 A standby's link to the leading master shows that it is there, and how much of the chain it has.
-In return, the standby hears who else is there. If it leads next, it continues from that, and with the
+In return, the standby receives the status of all processes. If it leads next, it continues from that, and with the
 leading master's time. It can also read what its own chain lacks.
 """
 
@@ -38,7 +38,7 @@ from cluster.limits import REPORT_MS
 from cluster.master.consensus.etcd_client import SLOWEST_ANSWER_S, Access, Etcd
 from cluster.master.consensus.etcd_log import EtcdLog
 from cluster.master.consensus.leadership import Leadership
-from cluster.master.loss_watch import LossWatch
+from cluster.master.loss_watch import PacketLossMonitor
 from cluster.master.upkeep import master_upkeep
 from cluster.metrics.master_meter import MasterMeter
 from cluster.runtime.driver import awake_or_asleep_ms, now_ms
@@ -71,13 +71,15 @@ log = logging.getLogger("standby")
 
 Result = TypeVar("Result")
 
-CLOSE_BEATS: Final = 10
-"""Packets between two looks on the host of etcd's leader. If a fifth is lost, nine of ten looks then see that.
-With the bus's own beats, only one of three would."""
+HEARTBEATS_PER_SAMPLE: Final = 10
+"""The heartbeats per sample of packet loss on the host of etcd's leader. If a fifth of all packets is lost, nine of
+ten samples then show it. With only the bus's own heartbeats, one of three would.
+"""
 
 
 class Standby:
-    """One master's part in failover. Its database must have a root chain, if only genesis."""
+    """A master that doesn't lead: it follows the root log until it takes over. Its database needs at least block
+    0."""
 
     def __init__(
         self,
@@ -87,14 +89,14 @@ class Standby:
         access: Access,
         meter: MasterMeter,
         transfer: LeaderTransfer | None = None,
-        watch: LossWatch | None = None,
+        watch: PacketLossMonitor | None = None,
     ) -> None:
-        """`transfer` and `watch` have what this master remembers of its earlier terms."""
+        """`transfer` and `watch` carry this master's state from its earlier terms."""
         self._identity: Final = identity
         self._name: Final = name
         self._transfer: Final = transfer or LeaderTransfer(name)
-        asking = identity.credentials(Role.GATEWAY, name)
-        self._probe: Final = SlaveProbe(asking, database, watch or LossWatch())
+        client_credentials = identity.credentials(Role.GATEWAY, name)
+        self._probe: Final = SlaveProbe(client_credentials, database, watch or PacketLossMonitor())
         self._etcd: Final = Etcd(access.beginning_with(identity.config.master(name).host))
         self._log: Final = EtcdLog(self._etcd, identity.genesis.hash)
         is_first = identity.config.masters[0].name == name
@@ -104,16 +106,16 @@ class Standby:
         self._thread: Final = ThreadPoolExecutor(1, "standby")
         self.link: Final = StandbyLink(identity, name, lambda: self._copy.epoch, meter)
         self._last: Position | None = None
-        """The end of the log when this master looked last."""
+        """The end of the log at the last poll."""
         self._folder: Final = identity.folder / name
         self._vacant_ms: int | None = None
         """When this master noticed that nobody leads; None while somebody does."""
-        self.said = ""
-        """Why this master doesn't lead, as it said last."""
+        self.status = ""
+        """Why this master doesn't lead, as it was last logged."""
 
     @property
     def access(self) -> Access:
-        """How to reach etcd, with a member that answers first."""
+        """How to reach etcd, starting with a member that is known to answer."""
         return self._etcd.access
 
     def close(self) -> None:
@@ -135,52 +137,55 @@ class Standby:
     async def _follow_until_leading(self) -> Leadership:
         while True:
             try:
-                leadership = await self._look()
+                leadership = await self._poll()
             except DiskFault:  # the database has to be opened again
                 raise
             except Unavailable as error:
-                self._say(str(error))
+                self._log_status(str(error))
                 await asyncio.sleep(STANDBY_POLL_MS / 1000)
             else:
                 if leadership is not None:
                     return leadership
 
-    async def _look(self) -> Leadership | None:
-        state, step = await self._do(self._copy.follow)
+    async def _poll(self) -> Leadership | None:
+        """Apply new entries of the log, and take over if possible. Otherwise wait for a change, and return None."""
+        state, step = await self._in_thread(self._copy.follow)
         if isinstance(step, Wait):
-            self._say(step.reason)
+            self._log_status(step.reason)
         elif isinstance(step, CopyChain):
             await self._copy_chain()
         elif state.leader:
-            self._say(f"following {state.leader}")
+            self._log_status(f"following {state.leader}")
             self._vacant_ms = None
             await self._compare_reach(state)
         elif fault := disk_monitor.state.fault:
-            self._say(f"this master can't lead, because {fault}")
+            self._log_status(f"this master can't lead, because {fault}")
         elif not self._transfer.may_take_over(state.transferee):
-            self._say("another master with a better network may lead")
+            self._log_status("another master with a better network may lead")
         elif self._is_newly_vacant() and shortage(self._folder):
-            self._say("another master with more room on its disk may lead")
+            self._log_status("another master with more free disk space may lead")
         elif self._is_newly_vacant() and self._probe.has_own_loss():
-            self._say("another master that loses fewer packets may lead")
+            self._log_status("another master that loses fewer packets may lead")
         elif (leadership := await self._take_over()) is not None:
             return leadership
         is_quiet, self._last = state.last == self._last, state.last
-        if not (is_quiet and await self._do(self._log.wait_for_change)):
+        if not (is_quiet and await self._in_thread(self._log.wait_for_change)):
             await asyncio.sleep(STANDBY_POLL_MS / 1000)
         return None
 
     async def _compare_reach(self, state: LogState) -> None:
-        """Ask to lead if this master would do better. Raises Unavailable."""
+        """Request the leadership if this master reaches the slaves better than the leader. Raises Unavailable."""
         reach = self._probe.reach()
         asks = self._transfer.asks(now_ms(), reach, state.reach, state.transferee)
         if asks and not disk_monitor.hindrance(self._folder):
             log.info("%s asks to lead: its network is better than %s's", self._name, state.leader)
             me = Transferee(self._name, reach)
-            await self._do(lambda: self._log.ask_to_lead(me, state.transferee))
+            await self._in_thread(lambda: self._log.ask_to_lead(me, state.transferee))
 
     def _is_newly_vacant(self) -> bool:
-        """Whether others may still take over, now that nobody leads."""
+        """Return whether the leadership has been vacant for less than `GIVE_WAY_MS`. The first call starts that
+        timer.
+        """
         self._vacant_ms = now_ms() if self._vacant_ms is None else self._vacant_ms
         return now_ms() < self._vacant_ms + GIVE_WAY_MS
 
@@ -193,7 +198,7 @@ class Standby:
             self._etcd.expect(SLOWEST_ANSWER_S)
         may_lead = False
         try:
-            if await self._do(lambda: self._may_lead(leadership)):
+            if await self._in_thread(lambda: self._may_lead(leadership)):
                 await leadership.renew()  # or the term's first write would only have what is left
                 may_lead = True
         finally:
@@ -206,31 +211,31 @@ class Standby:
 
     async def _copy_chain(self) -> None:
         """Copy what is missing from the leading master. Raises Unavailable, Corrupt."""
-        self._say("copying the root chain from the leading master")
-        while await self._do(partial(self._copy.take, await self.link.read_chain())):
+        self._log_status("copying the root chain from the leading master")
+        while await self._in_thread(partial(self._copy.take, await self.link.read_chain())):
             pass
 
-    async def _do(self, work: Callable[[], Result]) -> Result:
+    async def _in_thread(self, work: Callable[[], Result]) -> Result:
         return await asyncio.get_running_loop().run_in_executor(self._thread, work)
 
-    def _say(self, message: str) -> None:
-        if message != self.said:
-            self.said = message
+    def _log_status(self, message: str) -> None:
+        if message != self.status:
+            self.status = message
             log.info("%s", message)
 
 
 class StandbyLink:
-    """The link of one standby; a `MasterHandler`."""
+    """A standby's connection to the leading master, over which it reports and copies the chain; a `MasterHandler`."""
 
     def __init__(
         self, identity: Identity, name: str, head: Callable[[], int], meter: MasterMeter
     ) -> None:
-        """`head` is the number of the last root block here."""
-        self.heard = NOBODY
-        """What the leading master said last about everybody."""
+        """`head` returns the number of this master's last root block."""
+        self.last_health = NOBODY
+        """The last status of the cluster that the leading master has sent."""
         self.time_offset: int | None = None
-        """The leading master's time minus `awake_or_asleep_ms`, if it has told that."""
-        self._asked_ms: int | None = None
+        """The leading master's time minus `awake_or_asleep_ms`; None if it hasn't sent its time."""
+        self._reported_ms: int | None = None
         """When the first report without an answer was sent."""
         self._masters: Final = identity.masters(without=name)
         self._credentials: Final = identity.credentials(Role.MASTER, name)
@@ -248,7 +253,7 @@ class StandbyLink:
                 self._report()
 
     async def read_chain(self) -> RootChain:
-        """The next part of the root chain that is missing here. Raises Unavailable."""
+        """Fetch the next part of the root chain from the leading master. Raises Unavailable."""
         if self._master is None:
             raise Unavailable("a part of the root chain is missing here, and no master leads")
         try:
@@ -270,72 +275,76 @@ class StandbyLink:
 
     def notice(self, connection: Connection, message: Message) -> None:
         if isinstance(message, ClusterHealth):
-            self.heard = message
-            asked_ms, self._asked_ms, here_ms = self._asked_ms, None, awake_or_asleep_ms()
-            # An answer that has waited, perhaps for this process, tells a time that is past.
-            if asked_ms is not None and here_ms - asked_ms <= REPORT_MS:
+            self.last_health = message
+            reported_ms, self._reported_ms, here_ms = self._reported_ms, None, awake_or_asleep_ms()
+            # A delayed answer, as after a pause of this process, has a stale time.
+            if reported_ms is not None and here_ms - reported_ms <= REPORT_MS:
                 self.time_offset = message.time_ms - here_ms if message.time_ms else None
 
     def lost(self, master: Connection) -> None:
-        self._master = self._asked_ms = None
+        self._master = self._reported_ms = None
 
     # --- within
 
     def _report(self) -> None:
         if self._master is not None:
-            self._asked_ms = self._asked_ms or awake_or_asleep_ms()
+            self._reported_ms = self._reported_ms or awake_or_asleep_ms()
             self._master.notify(StandbyReport(self._head()))
             tell_upkeep(self._master, master_upkeep(self._folder))
 
 
-# A standby's connections to all slaves. They carry nothing, and only show which slaves it would reach as leader.
-
-
 class SlaveProbe:
-    """The connections are made at the first question. For each, the database must have a complete root chain."""
+    """A standby's connections to all slaves. They carry no messages, and only show which slaves it would reach.
 
-    def __init__(self, credentials: Credentials, database: Store, watch: LossWatch) -> None:
+    They are opened on first use. Each method needs a complete root chain in the database.
+    """
+
+    def __init__(
+        self, credentials: Credentials, database: Store, watch: PacketLossMonitor
+    ) -> None:
         self._links: Final = SlaveLinks(credentials, loss=watch.loss)
-        self._watch: Final = watch
+        self._loss_monitor: Final = watch
         self._chain: Final = RootStore(database)
         self._topology: Topology | None = None
         self._read_ms = 0
-        self._looking: asyncio.Task[None] | None = None
+        self._sampling: asyncio.Task[None] | None = None
 
     def reach(self) -> Reach:
-        """The present reach."""
+        """Return how well this master reaches the slaves now."""
         topology = self._follow()
-        names = (each.name for each in topology.slaves)
+        names = (slave.name for slave in topology.slaves)
         connected = set(filter(self._links.is_connected, names))
-        return reach_of(topology, connected, self._watch.lossy())
+        return reach_of(topology, connected, self._loss_monitor.lossy())
 
     def has_own_loss(self) -> bool:
-        """Whether this host loses packets."""
+        """Return whether the packet loss is due to this host."""
         self._follow()
-        return self._watch.has_own_loss()
+        return self._loss_monitor.has_own_loss()
 
     def close(self) -> None:
         """Close all connections."""
-        if self._looking is not None:
-            self._looking.cancel()
+        if self._sampling is not None:
+            self._sampling.cancel()
         self._links.close()
 
     def _follow(self) -> Topology:
         if self._topology is None or now_ms() >= self._read_ms + REPORT_MS:
             self._topology, self._read_ms = self._chain.topology(), now_ms()
             self._links.follow(self._topology)
-            self._watch.topology = self._topology
-        if self._looking is None:
-            self._looking = asyncio.get_running_loop().create_task(self._keep_looking())
+            self._loss_monitor.topology = self._topology
+        if self._sampling is None:
+            self._sampling = asyncio.get_running_loop().create_task(self._keep_sampling())
         return self._topology
 
-    async def _keep_looking(self) -> None:
-        """This has a task of its own, because a standby waits for etcd just when packets are lost."""
+    async def _keep_sampling(self) -> None:
+        """Sample the links' packet loss for ever. This is a separate task, because lost packets make a standby wait
+        for etcd.
+        """
         while True:
-            if self._watch.has_etcd_leader:
-                for _ in range(CLOSE_BEATS):
+            if self._loss_monitor.has_etcd_leader:
+                for _ in range(HEARTBEATS_PER_SAMPLE):
                     self._links.beat()
-                    await asyncio.sleep(REPORT_MS / CLOSE_BEATS / 1000)
+                    await asyncio.sleep(REPORT_MS / HEARTBEATS_PER_SAMPLE / 1000)
             else:
                 await asyncio.sleep(REPORT_MS / 1000)
             self._links.look_for_losses()

@@ -1,4 +1,4 @@
-"""The leading master's clocks. quarkparsec/root/clock.py decides what to believe."""
+"""Reads the leading master's clocks. quarkparsec/root/clock.py decides which time to trust."""
 
 from __future__ import annotations
 
@@ -20,10 +20,10 @@ log = logging.getLogger("master")
 
 
 class Timekeeping:
-    """Reads the clocks for the root machine, and says when they disagree."""
+    """Reads the clocks for the root machine, and logs a warning when they disagree."""
 
     def __init__(self, machine: RootMachine, driver: Driver, changed: Callable[[], None]) -> None:
-        """`changed` is called when `warning` has."""
+        """`changed` is called whenever `warning` changes."""
         self.inherited: int | None = None
         """The time of the master that led before, minus `awake_or_asleep_ms`."""
         self.warning = ""
@@ -34,7 +34,7 @@ class Timekeeping:
         """When the present warning was logged."""
 
     def tick(self) -> None:
-        """Call this a few times a second."""
+        """Pass the clocks' readings to the root machine, and update `warning`. Call this a few times a second."""
         asleep_ms = awake_or_asleep_ms() - now_ms()
         self._driver.step(ClockRead(clock_ahead_ms(), asleep_ms, self.inherited))
         before, self.warning = self.warning, self._status().warning
@@ -43,13 +43,13 @@ class Timekeeping:
         self._changed()
         if not self.warning:
             self._logged_ms = None
-            log.info("the clock is no longer in doubt")
+            log.info("the clock is trusted again")
         elif self._logged_ms is None or now_ms() >= self._logged_ms + LOG_MS:
             self._logged_ms = now_ms()
             log.warning("%s", self.warning)
 
     def obey(self, order: ClockOrder) -> ClockStatus:
-        """Do what an operator wants. Raises Rejected."""
+        """Return the clock's status, after confirming the clock if `order` says so. Raises Rejected."""
         self.tick()
         if isinstance(order, ConfirmClock):
             machine, at_ms = self._machine, now_ms()
@@ -61,7 +61,7 @@ class Timekeeping:
         return self._status()
 
     def measure(self) -> Iterator[Measurement]:
-        """The metrics of the clock."""
+        """Yield the metrics of the clock."""
         status = self._status()
         yield Metric.CLOCK_WARNING.at(bool(status.warning))
         yield Metric.CLOCK_AHEAD_SECONDS.at(round((status.clock_ms - status.chain_ms) / 1000))

@@ -1,4 +1,4 @@
-"""A master's part in `cluster.bus.upkeep`: it also says for which producers it could sign."""
+"""A master's maintenance report (`cluster.bus.upkeep`), which also lists the producers whose keys it has."""
 
 from __future__ import annotations
 
@@ -16,7 +16,8 @@ from quarkparsec.wire.health import Upkeep
 
 
 def master_upkeep(folder: Path, backup: BackupSupervisor | None = None) -> Upkeep:
-    """The notice of the master with this folder in its data directory. The leading one has a `backup`."""
+    """Return the maintenance report of the master whose database is in `folder`. The leading master passes
+    `backup`."""
     keys = folder.parent / KEY_FILE
     producers = _addresses(keys, *version_of([keys]))
     upkeep = read_upkeep(folder.parent, folder.name, producers=producers)

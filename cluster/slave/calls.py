@@ -46,17 +46,19 @@ QueuePlace = asyncio.Future[None]
 """A call's place in the queue. It is done when the call may run."""
 
 RUN_S: Final = 0.005
-"""A message that has held the loop for so long is given up. A cold disk or the plain interpreter can cause that."""
+"""A small call that blocks the event loop for so long is moved to a sandbox. A cold disk or the plain interpreter can
+cause that.
+"""
 
 SAVED_S_MAX: Final = 0.005
-"""Idle time that can be saved up, and so for how long calls can begin without a break."""
+"""The most idle time that can accumulate as a budget for small calls."""
 
 FETCHES_MAX: Final = OPEN_CALLS_MAX
-"""Messages that wait for other shards at once: as many as a gateway sends before it turns to other slaves."""
+"""The most small calls that wait for other shards at once: as many as a gateway sends before it uses other slaves."""
 
 
 class LoopCalls:
-    """The calls that one slave runs itself."""
+    """Runs small calls on the event loop, within a budget that is refilled by the process's idle time."""
 
     def __init__(self, chain: ChainParameters, ask: AskCluster) -> None:
         from quarkparsec.shard.calls.small_calls import SmallCalls
@@ -65,12 +67,15 @@ class LoopCalls:
         self._ask: Final = ask
         self._fetches = 0
         self._saved_s = SAVED_S_MAX
+        """The remaining budget. It can be negative after a slow call, and is at most `SAVED_S_MAX`."""
         self._idle_s = monotonic() - process_time()
-        """A clock that stands still while the process works, as it was at the last call."""
+        """Wall time minus CPU time, as of the last call. The difference between two readings is the idle time between
+        them.
+        """
         self._end_s = 0.0
 
     async def answer(self, store: Source, query: ReadOnlyCall) -> Message | None:
-        """The answer, or None if a sandbox has to give it. Raises the same errors as a sandbox."""
+        """Return the answer to `query`, or None if a sandbox must run it. Raises the same errors as a sandbox."""
         lent: Lent = {}
         snapshot = store.snapshot()  # each further one would need an iterator of its own
         while isinstance(answer := self._attempt(snapshot, query, lent), list):
@@ -86,6 +91,7 @@ class LoopCalls:
     def _attempt(
         self, snapshot: Reader, query: ReadOnlyCall, lent: Lent
     ) -> Message | list[QueryRequest] | None:
+        """Run `query` once. Return its answer, the requests for rows that it lacks, or None if it needs a sandbox."""
         began_s = monotonic()
         before_s, self._idle_s = self._idle_s, began_s - process_time()
         self._saved_s = min(self._saved_s + max(self._idle_s - before_s, 0), SAVED_S_MAX)
@@ -121,7 +127,7 @@ class Calls:
         """Answer from the state of the requested epoch. Raises the sandbox's errors, and Unavailable."""
         limits = self._chain.limits
         time_ms = wait_ms_of(query, limits) + CALL_GRACE_MS
-        # Before the gateway gives up, which would blame the slave. On busy cores, messages take seconds.
+        # Answer before the gateway times out and blames the slave. On busy cores, messages take seconds.
         last_ms = _now_ms() + timeout_ms_of(limits, query) - SILENCE_MS
         await shard.reached(query.environment.epoch)
         if isinstance(query, ReadOnlyCall) and (
@@ -145,14 +151,18 @@ class Calls:
 
     @cached_property
     def _on_loop(self) -> LoopCalls:
-        """The small calls. They load the EVM, which a fork server that is starting should do at the same time."""
+        """The runner of small calls. It is created late, so that it loads the EVM while the fork server does the
+        same.
+        """
         return LoopCalls(self._chain, self._ask)
 
     @asynccontextmanager
     async def _place(
         self, client: str, last_ms: float, *, is_long: bool
     ) -> AsyncIterator[QueuePlace]:
-        """Wait for a place until `last_ms`, and keep it while the context lasts. Raises Unavailable."""
+        """Wait until `last_ms` for the queue to admit a call, and hold its slot while the context lasts. Raises
+        Unavailable.
+        """
         loop = asyncio.get_running_loop()
         place: QueuePlace = loop.create_future()
         displaced = self._queue.enter(client, place, is_long=is_long)
@@ -178,7 +188,7 @@ class Calls:
     async def _run(
         self, place: QueuePlace, shard: OpenShard, query: SandboxQuery, end_ms: float
     ) -> SandboxResponse | Stopped:
-        """Run a call that has its place. If it starves, it starts over at once, in another sandbox."""
+        """Run an admitted call in a sandbox. If it starves for CPU time, restart it at once in another sandbox."""
         may_go_on = partial(self._may_go_on, place)
         has_priority = partial(self._queue.has_priority, place)
         while True:
@@ -204,7 +214,7 @@ class Calls:
 
     @contextmanager
     def _sandbox(self, *, is_long: bool) -> Iterator[Sandbox]:
-        """A sandbox, which is killed afterwards if it can't be reused."""
+        """Provide a sandbox, and kill it afterwards if it can't be reused."""
         sandbox = self._free_sandbox(is_long=is_long)
         try:
             yield sandbox
@@ -213,10 +223,13 @@ class Calls:
                 self._end(sandbox)
 
     def _free_sandbox(self, *, is_long: bool) -> Sandbox:
-        """Prefer a used sandbox, which is faster. A long call may spoil it, so that gets a new one if it can."""
-        for sandbox in [each for each in self._sandboxes if each.is_lost]:
+        """Return a free sandbox, or start one.
+
+        A used sandbox is faster. But a long call may lower its priority for good, so that gets a new one if possible.
+        """
+        for sandbox in [sandbox for sandbox in self._sandboxes if sandbox.is_lost]:
             self._end(sandbox)
-        free = [each for each in self._sandboxes if each.is_free]
+        free = [sandbox for sandbox in self._sandboxes if sandbox.is_free]
         if free and not (is_long and len(self._sandboxes) < SANDBOXES_MAX):
             return free[0]
         sandbox = Sandbox(self._chain, self._ask)
@@ -229,7 +242,7 @@ class Calls:
 
 
 def _refuse(place: QueuePlace, reason: str) -> None:
-    """Give a call an error, unless it has started."""
+    """Fail the call that waits at `place` with `reason`, unless it has started."""
     if not place.done():
         place.set_exception(Unavailable(reason))
 

@@ -29,7 +29,7 @@ from quarkparsec.types import Hash32
 CRASH_FILE: Final = "txpool.crashes"
 
 RECORD_WAIT_MS: Final = 500
-"""How long calls wait for their record. After that they run without one: a bad disk must not hold them up."""
+"""How long calls wait for the record to be written. Then they run without it, so that a bad disk can't block them."""
 
 GUARD_TICK_MS: Final = 1_000
 """How often suspicions and bans expire, and a failed write is repeated."""
@@ -38,7 +38,7 @@ log = logging.getLogger("txpool")
 
 
 class CrashFile:
-    """Keeps the record of one process on the disk."""
+    """Keeps the record of a process's `CrashGuard` up to date on the disk."""
 
     def __init__(
         self, folder: Path, guard: CrashGuard, is_pooled: Callable[[Hash32], bool]
@@ -48,7 +48,7 @@ class CrashFile:
         self._guard: Final = guard
         self._is_pooled: Final = is_pooled
         self._writer: Final = FileWriter(
-            self._path, RECORD_WAIT_MS, "a transaction that crashes this process isn't noticed"
+            self._path, RECORD_WAIT_MS, "transactions that crash this process can't be detected"
         )
         self._written = 0
         """The version of the last write that has begun."""
@@ -69,13 +69,13 @@ class CrashFile:
         self._ticking = asyncio.get_running_loop().create_task(self._keep_ticking())
 
     async def save(self) -> None:
-        """Bring the record up to date, or give that up for now. Either way, the present suspects may run then."""
+        """Write the record, with a timeout. Afterwards the present suspects may run, even if the write has failed."""
         version = self._guard.version
         await self._writer.write(self._next_write)
         self._guard.recorded = max(self._guard.recorded, version)
 
     def close(self) -> None:
-        """Note that this process has stopped in good order."""
+        """Record an orderly stop, so that it doesn't count as a crash."""
         if self._ticking is not None:
             self._ticking.cancel()
             self._ticking = None
@@ -93,7 +93,7 @@ class CrashFile:
             record = msgpack.decode(self._path.read_bytes(), type=CrashRecord)
         except (OSError, *MALFORMED):
             return CrashRecord()
-        # A process whose disk has turned read-only couldn't note that. So a disk that still fails takes the blame.
+        # A process whose disk has turned read-only couldn't reset its count. If the disk still fails, blame it.
         self._writer.write_now(lambda: partial(self._write, record))
         return CrashRecord(bans=record.bans) if self._writer.has_failed else record
 

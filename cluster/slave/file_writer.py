@@ -22,10 +22,12 @@ log = logging.getLogger("txpool")
 class FileWriter:
     """The thread that writes one file."""
 
-    def __init__(self, path: Path, patience_ms: int, consequence: str) -> None:
-        """`patience_ms`: how long anybody waits for a write. `consequence` ends the warning about a failure."""
+    def __init__(self, path: Path, timeout_ms: int, consequence: str) -> None:
+        """`timeout_ms`: how long callers wait for a write. `consequence`: the end of the warning about a failed
+        write.
+        """
         self._path: Final = path
-        self._patience_s: Final = patience_ms / 1000
+        self._timeout_s: Final = timeout_ms / 1000
         self._consequence: Final = consequence
         self._thread: Final = ThreadPoolExecutor(1, path.name)
         self._lock: Final = asyncio.Lock()
@@ -40,7 +42,7 @@ class FileWriter:
 
     @property
     def works(self) -> bool:
-        """False if the last write has failed, or has outlasted the wait for it."""
+        """False if the last write has failed, or has timed out and is still running."""
         return not self.has_failed and (self._lock.locked() or not self.is_writing)
 
     async def write(self, prepare: Callable[[], Write | None]) -> bool:
@@ -51,32 +53,32 @@ class FileWriter:
             if (write := prepare()) is not None:
                 self._last_write = self._thread.submit(self._attempt, write)
                 ended = asyncio.wrap_future(self._last_write)
-                await asyncio.wait((ended,), timeout=self._patience_s)
+                await asyncio.wait((ended,), timeout=self._timeout_s)
                 if not self._last_write.done():
                     return False
                 self._last_write.result()
             return not self.has_failed
 
     def write_now(self, prepare: Callable[[], Write | None]) -> None:
-        """Write in the caller's thread, however long that takes."""
+        """Run the write that `prepare` returns in the caller's thread, without a timeout."""
         if self._last_write is not None:
             wait((self._last_write,))
         if (write := prepare()) is not None:
             self._attempt(write)
 
     def close(self, last: Write | None) -> None:
-        """End with a `last` write, which follows the one under way. It goes on alone if it takes too long."""
+        """Queue a `last` write, and stop the thread. After the timeout, the write continues in the background."""
         if last is not None:
             self._last_write = self._thread.submit(self._attempt, last)
-            wait((self._last_write,), self._patience_s)
+            wait((self._last_write,), self._timeout_s)
         self._thread.shutdown(wait=not self.is_writing)
 
     def _attempt(self, write: Write) -> None:
         try:
             write()
         except OSError as error:
-            is_news, self.has_failed = not self.has_failed, True
-            if is_news:
+            is_first_failure, self.has_failed = not self.has_failed, True
+            if is_first_failure:
                 log.warning(
                     "cannot write %s: %s; check the disk, or %s",
                     self._path,

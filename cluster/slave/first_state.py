@@ -1,6 +1,6 @@
 """Opens a shard's database, and fills a new one from the genesis file.
 
-A large genesis file takes seconds or minutes. So a thread does this, and the slave goes on answering its peers.
+A large genesis file takes seconds or minutes. So a thread does this, and the slave keeps answering its peers.
 The master of such a chain has all slaves do it before the chain begins, and takes their state roots for block 0
 (cluster/master/process.py).
 """
@@ -27,30 +27,30 @@ from quarkparsec.state.shard_state import is_created
 from quarkparsec.types import Hash32, ShardId
 from quarkparsec.wire.copies import BuildFirstStates, FirstRoots
 
-_filling: Final = threading.Lock()
+_build_lock: Final = threading.Lock()
 """Shards are filled one by one, so that the accounts are read only once."""
 
-_ahead: Final[dict[Path, threading.Event]] = {}
+_being_built: Final[dict[Path, threading.Event]] = {}
 """The databases that are being filled for the master. Each event is set once its database is closed again."""
 
 
 def takes_long(path: Path, identity: Identity) -> bool:
-    """Whether a database still has to be filled from a large genesis file."""
+    """Return whether opening the database at `path` must first build its state from a large genesis file."""
     is_new = not (path / "CURRENT").exists()
-    return path in _ahead or (is_new and is_large(identity.folder / identity.config.genesis))
+    return path in _being_built or (is_new and is_large(identity.folder / identity.config.genesis))
 
 
 def open_filled(
     path: Path, genesis: Genesis, shard_id: ShardId, sharers: Sharers = ALONE
 ) -> LevelDBStore:
-    """The database with a state in it. Raises Unavailable, Corrupt."""
-    if (is_free := _ahead.get(path)) is not None:
+    """Open the database at `path`, and write the genesis state if it is new. Raises Unavailable, Corrupt."""
+    if (is_free := _being_built.get(path)) is not None:
         is_free.wait()
     store = open_database(path, shard_id, sharers)
     with ExitStack() as on_failure:
         on_failure.callback(store.close)
         if not is_created(store):
-            with _filling:
+            with _build_lock:
                 open_shard(store, genesis, shard_id)
         on_failure.pop_all()
     return store
@@ -59,7 +59,7 @@ def open_filled(
 async def open_in_thread(
     path: Path, genesis: Genesis, shard_id: ShardId, sharers: Sharers = ALONE
 ) -> LevelDBStore:
-    """Like `open_filled`. If it is cancelled, it ends only once the database is closed, and free for the next."""
+    """Run `open_filled` in a thread. If cancelled, wait until the database is closed, so that it can be reopened."""
     opening = asyncio.get_running_loop().run_in_executor(
         None, open_filled, path, genesis, shard_id, sharers
     )
@@ -72,7 +72,7 @@ async def open_in_thread(
 
 
 class FirstStates:
-    """Fills the databases of a slave that has no topology yet, because its chain hasn't begun."""
+    """Builds the genesis states for the master, on a slave that has no topology yet because the chain is new."""
 
     def __init__(self, genesis: Genesis, folders: ShardFolders) -> None:
         self._genesis: Final = genesis
@@ -81,20 +81,23 @@ class FirstStates:
         self._filled: asyncio.Future[list[Hash32]] | None = None
 
     async def answer(self, order: BuildFirstStates, *, has_begun: bool) -> FirstRoots:
-        """Fill the databases once, however many masters ask. Raises Rejected, and the errors of filling."""
+        """Build the genesis states, and return their roots. Repeated orders share one build.
+
+        `has_begun`: whether the slave has a topology. Raises Rejected, and the errors of building.
+        """
         if self._filled is None and not has_begun:
             self._shards = order.shards
-            paths = {each: self._folders.shard(each) for each in order.shards}
-            _ahead.update(dict.fromkeys(paths.values(), is_free := threading.Event()))
+            paths = {shard_id: self._folders.shard(shard_id) for shard_id in order.shards}
+            _being_built.update(dict.fromkeys(paths.values(), is_free := threading.Event()))
             self._filled = asyncio.get_running_loop().run_in_executor(
                 None, self._fill, paths, is_free
             )
         if self._filled is None or order.shards != self._shards:
-            raise Rejected("this slave has begun with the chain already")
+            raise Rejected("can't build the genesis state: already initialized")
         try:
             return FirstRoots(await asyncio.shield(self._filled))
         except OSError as error:
-            raise Rejected(f"the first states can't be stored: {error}") from error
+            raise Rejected(f"can't store the genesis state: {error}") from error
 
     def _fill(self, paths: Mapping[ShardId, Path], is_free: threading.Event) -> list[Hash32]:
         genesis, roots = self._genesis.for_shards(paths), []
@@ -108,7 +111,7 @@ class FirstStates:
                     store.flush()  # or the event loop would replay a long log when it opens the shard
         finally:
             for path in paths.values():
-                del _ahead[path]
+                del _being_built[path]
             is_free.set()
         del genesis
         return_small_objects()

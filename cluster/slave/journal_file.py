@@ -1,6 +1,6 @@
 """The file of a transaction journal (quarkparsec/shard/txpool/journal.py).
 
-No start depends on this file: if it can't be read or written, the process warns and goes on.
+No start depends on this file: if it can't be read or written, the process warns and continues.
 """
 
 from __future__ import annotations
@@ -28,10 +28,10 @@ JOURNAL_MS: Final = 1_000
 at most twice this time, and most transactions are never written."""
 
 JOURNAL_RETRY_MS: Final = 10_000
-"""The rest after a write has failed. The next one is the whole file, which a full disk needn't get every second."""
+"""The pause after a failed write. The next write is the whole file, which a full disk needn't get every second."""
 
 JOURNAL_WAIT_MS: Final = 4_000
-"""How long a request or a stop waits for a write. Either has ten seconds, and another write may come first."""
+"""How long a request or a shutdown waits for a write. Both have ten seconds, and another write may come first."""
 
 log = logging.getLogger("txpool")
 
@@ -42,7 +42,7 @@ class JournalFile:
     def __init__(
         self, folder: Path, genesis: Genesis, waiting: Callable[[], Iterable[Waiting]]
     ) -> None:
-        """`waiting` gives what should be in the file."""
+        """`waiting` returns the transactions that should be in the file."""
         self._path: Final = folder / JOURNAL_FILE
         self._is_signed: Final = not genesis.development
         self._journal: Final = Journal(genesis)
@@ -58,7 +58,7 @@ class JournalFile:
         return self._writer.works
 
     def load(self) -> list[Stranded]:
-        """What the last process has left."""
+        """Return the transactions that the previous process has saved. Read errors and damage are only logged."""
         with contextlib.suppress(OSError):  # a read-only disk still has the journal
             for draft in self._path.parent.glob(f"{JOURNAL_FILE}.*.new"):
                 draft.unlink()
@@ -68,7 +68,7 @@ class JournalFile:
             return []
         except OSError as error:
             log.warning(
-                "cannot read %s: %s; send the transactions again that were waiting",
+                "cannot read %s: %s; send the pending transactions again",
                 self._path,
                 error.strerror,
             )
@@ -76,28 +76,28 @@ class JournalFile:
         found = self._journal.read(file, clock_ahead_ms(), is_signed=self._is_signed)
         if found.is_damaged:
             log.warning(
-                "%s is damaged or incomplete, and %d waiting transactions are left of it; send missing ones again",
+                "%s is damaged or incomplete, and only %d transactions were recovered; send the missing ones again",
                 self._path,
                 len(found.stranded),
             )
-        log.info("%d transactions were waiting when the last process ended", len(found.stranded))
+        log.info("loaded %d pending transactions from the journal", len(found.stranded))
         return found.stranded
 
     def start(self) -> None:
-        """Keep the file up to date from now on. What was loaded must be waiting again."""
+        """Keep the file up to date from now on. `waiting` must already include the loaded transactions."""
         self.save_now()
         self._saving = asyncio.get_running_loop().create_task(self._keep_saving())
 
     async def save(self, due_ms: float = math.inf) -> bool:
-        """Save what has arrived until `due_ms`. Returns whether that has worked in time."""
+        """Save the transactions that arrived until `due_ms`. Returns whether the write succeeded in time."""
         return await self._writer.write(partial(self._next_write, due_ms))
 
     def save_now(self) -> None:
-        """Save what waits, and block the event loop meanwhile. A running slave must not call this."""
+        """Save all transactions, blocking the event loop meanwhile. A running slave must not call this."""
         self._writer.write_now(self._next_write)
 
     def close(self) -> None:
-        """Save everything for the last time. A file that wasn't started stays as it is."""
+        """Save all transactions for the last time. Without an earlier `start`, the file stays as it is."""
         last = None
         if self._saving is not None:
             self._saving.cancel()
@@ -106,8 +106,8 @@ class JournalFile:
 
     async def _keep_saving(self) -> None:
         while True:
-            rest_ms = JOURNAL_RETRY_MS if self._writer.has_failed else JOURNAL_MS
-            await asyncio.sleep(rest_ms / 1000)
+            pause_ms = JOURNAL_RETRY_MS if self._writer.has_failed else JOURNAL_MS
+            await asyncio.sleep(pause_ms / 1000)
             await self.save(now_ms() - JOURNAL_MS)
 
     def _next_write(self, due_ms: float = math.inf) -> Write | None:

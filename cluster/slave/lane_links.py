@@ -41,7 +41,7 @@ class LaneLinks:
         self._holders: tuple[str, ...] = ()
 
     def follow(self, topology: Topology) -> None:
-        """Send to the slaves that hold the shards now."""
+        """Route messages by `topology`, and connect to its slaves."""
         self._holders = topology.holders
         self._links.follow(topology)
 
@@ -50,7 +50,7 @@ class LaneLinks:
         self._links.close()
 
     def unreachable(self) -> tuple[str, ...]:
-        """The other slaves without a connection."""
+        """Return the other slaves that aren't connected."""
         return self._links.unreachable()
 
     def connected(self) -> tuple[str, ...]:
@@ -58,7 +58,7 @@ class LaneLinks:
         return self._links.connected()
 
     def look_for_losses(self) -> tuple[str, ...]:
-        """The other slaves behind lossy links. Call it about once a second."""
+        """Return the other slaves whose links lose packets. Call this about once a second."""
         return self._links.look_for_losses()
 
     def send(self, message: LaneMessages) -> None:
@@ -73,13 +73,14 @@ class LaneLinks:
                 link.notify(part)
 
     def holder(self, shard_id: ShardId) -> str:
-        """The name of the slave that holds a shard. Raises Unavailable if a split has only just created it."""
+        """Return the slave that leads `shard_id`. Raises Unavailable if a split has only just created that shard."""
         if shard_id >= len(self._holders):
             raise Unavailable(f"shard {shard_id} is being created, try again in a moment")
         return self._holders[shard_id]
 
     async def request(self, name: str, query: Message) -> Message:
-        """Ask another slave. Waits for a connection that is being made. Raises Unavailable."""
+        """Send `query` to slave `name`, and return its response. Waits a while for a connection. Raises
+        Unavailable."""
         link = self._links.link(name)
         if link is None:
             raise Unavailable(f"there is no slave {name}")
@@ -90,7 +91,7 @@ class LaneLinks:
         return await link.request(query)
 
     def tell(self, name: str, message: Message) -> None:
-        """Send another slave a notice. It is dropped while the slave is away."""
+        """Send slave `name` a one-way message. It is dropped if that slave is disconnected."""
         link = self._links.link(name)
         if link is not None:
             link.notify(message)

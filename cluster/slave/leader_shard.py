@@ -54,37 +54,38 @@ from quarkparsec.wire.lanes import LaneMessages
 from quarkparsec.wire.queries import QueryRequest, Response
 
 
-class Siblings(Protocol):
-    """What a shard needs from its slave."""
+class ShardHost(Protocol):
+    """The callbacks and shared state that a leading shard needs from its slave."""
 
     @property
     def head_log(self) -> HeadLog:
-        """The root blocks of which dormant shards haven't heard."""
+        """The root blocks that dormant shards haven't applied yet."""
 
     def awaiting(self, shard: LeaderShard) -> contextlib.AbstractContextManager[None]:
-        """Call the shard's `serve_waiting` whenever the log grows, while the context lasts."""
+        """Call `shard.serve_waiting` whenever `head_log` grows, while the context lasts."""
 
     def is_elsewhere(self, shard_id: ShardId) -> bool:
-        """Whether only other slaves hold a shard."""
+        """Return whether the topology has `shard_id`, and gives this slave no replica of it."""
 
     def note_joined(self) -> None:
-        """A shard's `has_joined` has become true, in a step of its machine."""
+        """Handle that a shard's `has_joined` has become true. This is called during a step of its machine."""
 
     def note_activity(self, shard_id: ShardId) -> None:
-        """A shard has admitted or committed transactions."""
+        """Record that `shard_id` has admitted or committed transactions."""
 
     def half_created(self, shard_id: ShardId) -> None:
-        """The database of a new half is complete. Open the shard, unless it is open or waits for `split_pool`."""
+        """Open the new shard whose database a split has just completed, unless it is open or waits for
+        `split_pool`."""
 
     def split_pool(self, effect: SplitPool) -> None:
-        """Give a new half its waiting transactions, and open it."""
+        """Give the new shard of a split its pending transactions, and open it."""
 
     def tell_replica(self, order: ToReplica) -> None:
         """Send a message to another replica of a shard."""
 
 
 class LeaderShard(OpenShard):
-    """One shard, with its database and its thread."""
+    """A leading replica: the shard's machine with its driver, database and thread."""
 
     def __init__(
         self,
@@ -93,15 +94,15 @@ class LeaderShard(OpenShard):
         store: LevelDBStore,
         group: ShardGroup,
         send: Callable[[FromShard | LaneMessages], None],
-        siblings: Siblings,
+        host: ShardHost,
         meter: SlaveMeter,
         limits: Limits = DEFAULT_LIMITS,
     ) -> None:
         super().__init__(genesis, shard_id, store)
-        self._siblings: Final = siblings
+        self._siblings: Final = host
         self._meter: Final = meter
         self._counted_ms = 0.0
-        """The CPU time that the meter knows of."""
+        """The part of the driver's CPU time that has been reported to the meter."""
         self.state: Final = open_shard(self.store, genesis, shard_id)
         self.machine: Final = ShardMachine(
             genesis, shard_id, self.store, self.state, now_ms() + clock_ahead_ms(), limits
@@ -110,7 +111,7 @@ class LeaderShard(OpenShard):
         self.pool: Final = self.machine.pool
         self.term: Final = group.term
         self.has_joined = False
-        """Whether it has applied every block that an earlier leader has committed."""
+        """Whether the shard has applied every block that an earlier leader has committed."""
         is_alone = len(group.replicas) == 1
         self.leader: Final = None if is_alone else lead(self.machine, store, group)
         """Copies the machine's writes; None if this is the only replica."""
@@ -137,7 +138,7 @@ class LeaderShard(OpenShard):
         return Shard(self._genesis, self.shard_id, self.machine.pool, self.store, shard_count)
 
     def report(self) -> ReplicaReport:
-        """What the master hears of this shard once a second."""
+        """Return the shard's status for the master. This runs once a second, and also expires old transactions."""
         # Only a commit brings new rules to the pool, and lets old blocks be pruned.
         if (
             self.machine.pool
@@ -169,7 +170,7 @@ class LeaderShard(OpenShard):
         super().close()
 
     def admit(self, candidates: Sequence[Candidate]) -> list[str]:
-        """Put transactions into the pool. Returns for each why it is refused, or else "". Raises Unavailable."""
+        """Add `candidates` to the txpool. Returns for each the reason for its refusal, or "". Raises Unavailable."""
         refusals: list[str] = []
 
         def step() -> list[Any]:
@@ -205,7 +206,7 @@ class LeaderShard(OpenShard):
         return self._siblings.head_log.epoch_of(self.machine)
 
     def catch_up(self) -> None:
-        """Begin to apply the root blocks of which only the slave has heard."""
+        """Start to apply the root blocks that the slave has received while this shard was dormant."""
         if self.complete_until > self.epoch:
             self.driver.step(self._siblings.head_log.commit_for(self.machine))
 
@@ -221,7 +222,8 @@ class LeaderShard(OpenShard):
                 await super().reached(epoch)
 
     def serve_waiting(self) -> None:
-        """Continue the requests that wait for this shard, and catch up for the others."""
+        """Resume the requests whose condition holds now. If others still wait, apply the root blocks that they
+        need."""
         if not self.has_joined and isinstance(self.machine.state, Idle | InRound):
             self.has_joined = True
             self._siblings.note_joined()
@@ -232,7 +234,9 @@ class LeaderShard(OpenShard):
     # --- a split
 
     def _announced(self, effect: Any) -> None:
-        """Handle announcements. Those of blocks are only counted: gateways hear of them from the master."""
+        """Carry out the machine's announcements. Blocks are only counted here, because the master notifies the
+        gateways.
+        """
         if isinstance(effect, BlockCommitted):
             before_ms, self._counted_ms = self._counted_ms, self.driver.worked_ms
             if effect.block.entries:

@@ -19,16 +19,16 @@ from cluster.slave.snapshots import Snapshots
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import QuarkparsecError
 from quarkparsec.limits import RESEND_MS
-from quarkparsec.replication.moves import arrival as coming
+from quarkparsec.replication.moves import arrival
 from quarkparsec.replication.moves.arrival import (
     Arrival,
-    Given,
     HasCome,
     HasFailed,
     IsWhole,
     MasterDown,
     MasterUp,
-    Say,
+    SendReport,
+    ShardsAssigned,
 )
 from quarkparsec.types import ShardId
 from quarkparsec.wire.copies import CopyQuery
@@ -46,23 +46,23 @@ class SlaveMoves:
         genesis: Genesis,
         registry: ShardRegistry,
         lanes: LaneLinks,
-        given: Iterable[ShardId],
+        assigned: Iterable[ShardId],
         request_master: SendRequest,
         tell_master: Callable[[Message], None],
     ) -> None:
-        """`given` are the shards that this slave holds according to the saved topology."""
+        """`assigned`: the shards that this slave holds according to the saved topology."""
         self._genesis: Final = genesis
         self._registry: Final = registry
         self._folders: Final = registry.folders
         self._lanes: Final = lanes
-        self._ask_master: Final = request_master
+        self._request_master: Final = request_master
         self._tell_master: Final = tell_master
         self._snapshots: Final = Snapshots()
         self._copies: Final[dict[MoveId, ShardCopy]] = {}
         self._work: Final[dict[MoveId, asyncio.Task[None]]] = {}
         """The current task of each copy."""
-        self._endings: Final[set[asyncio.Task[None]]] = set()
-        self._arrival: Final = Arrival(self._decide_on_whole(frozenset(given)))
+        self._cleanups: Final[set[asyncio.Task[None]]] = set()
+        self._arrival: Final = Arrival(self._recover_copies(frozenset(assigned)))
         self._ticker: Final = asyncio.get_running_loop().create_task(self._report())
 
     # --- events
@@ -74,19 +74,19 @@ class SlaveMoves:
             return
         if isinstance(order, EndMove):
             self._snapshots.drop(order.shard_id, order.move)
-        self._arrive(order)
+        self._step(order)
 
     def meet_master(self) -> None:
-        """The master has connected."""
-        self._arrive(MasterUp())
+        """Repeat the last report to a master that has just connected."""
+        self._step(MasterUp())
 
     def lose_master(self) -> None:
-        """The connection to the master was lost."""
-        self._arrive(MasterDown())
+        """Handle the loss of the master's connection, which aborts a cutover in progress."""
+        self._step(MasterDown())
 
     def follow(self, shards: Iterable[ShardId]) -> None:
-        """The topology gives this slave these shards. The copies of newly arrived ones become their databases."""
-        self._arrive(Given(frozenset(shards)))
+        """Adopt the complete copy of any of `shards`, which the topology assigns to this slave, as its database."""
+        self._step(ShardsAssigned(frozenset(shards)))
 
     async def handle(self, shard: LeaderShard, query: CopyQuery) -> Message:
         """Answer a slave that copies one of the shards here. Raises Unavailable."""
@@ -95,32 +95,32 @@ class SlaveMoves:
     def close(self) -> None:
         """Stop all copies."""
         self._ticker.cancel()
-        for task in (*self._work.values(), *self._endings):
+        for task in (*self._work.values(), *self._cleanups):
             task.cancel()
         self._snapshots.close()
 
     # --- the state machine
 
-    def _arrive(self, event: coming.Event) -> None:
+    def _step(self, event: arrival.Event) -> None:
         for effect in self._arrival.step(event):
             self._carry_out(effect)
 
-    def _carry_out(self, effect: coming.Effect) -> None:
+    def _carry_out(self, effect: arrival.Effect) -> None:
         match effect:
-            case Say():
+            case SendReport():
                 self._tell_master(effect.report)
-            case coming.Copy():
+            case arrival.Copy():
                 self._start(effect.move, self._copy(effect))
-            case coming.Complete():
+            case arrival.Complete():
                 self._start(effect.move, self._complete(effect))
-            case coming.Discard():
-                self._end(self._discard(effect))
-            case coming.Adopt():
+            case arrival.Discard():
+                self._clean_up(self._discard(effect))
+            case arrival.Adopt():
                 self._adopt(effect)
 
     # --- a shard arrives
 
-    async def _copy(self, effect: coming.Copy) -> None:
+    async def _copy(self, effect: arrival.Copy) -> None:
         shard_id, move, source = effect
         log.info("copying shard %d from %s", shard_id, source)
         await self._registry.retired(shard_id)
@@ -130,30 +130,30 @@ class SlaveMoves:
             move,
             self._folders.copy(shard_id, move),
             lambda query: self._lanes.request(source, query),
-            self._ask_master,
+            self._request_master,
             self._registry.replicas.copy_limiter,
         )
         self._copies[move] = copy
         await copy.make()
-        self._arrive(HasCome(move))
+        self._step(HasCome(move))
         await copy.keep_up()
 
-    async def _complete(self, effect: coming.Complete) -> None:
+    async def _complete(self, effect: arrival.Complete) -> None:
         copy = self._copies[effect.move]
         await copy.complete(effect.block_hash)
         self._folders.complete(effect.shard_id, effect.move)
-        self._arrive(IsWhole(effect.move))
+        self._step(IsWhole(effect.move))
 
-    def _adopt(self, effect: coming.Adopt) -> None:
+    def _adopt(self, effect: arrival.Adopt) -> None:
         shard_id, move = effect
         self._folders.adopt(shard_id, move)
         self._work.pop(move, None)
         copy = self._copies.pop(move, None)
         if copy is not None:
-            self._end(copy.close())
+            self._clean_up(copy.close())
         log.info("shard %d has moved here", shard_id)
 
-    async def _discard(self, effect: coming.Discard) -> None:
+    async def _discard(self, effect: arrival.Discard) -> None:
         work = self._work.pop(effect.move, None)
         if work is not None:
             work.cancel()
@@ -163,17 +163,18 @@ class SlaveMoves:
             await copy.close()
         await asyncio.to_thread(self._folders.discard_copy, effect.shard_id, effect.move)
 
-    def _decide_on_whole(self, given: frozenset[ShardId]) -> coming.Whole | None:
-        """Decide about complete copies that an earlier process left.
+    def _recover_copies(self, assigned: frozenset[ShardId]) -> arrival.Whole | None:
+        """Clean up the complete copies that an earlier process has left, and return the one that is still undecided.
 
-        The latest one is the shard, or waits until the master decides. All others are deleted.
+        A copy of a shard in `assigned` becomes its database, if that is missing. Of the copies of other shards, the
+        latest waits for the master's decision. All remaining copies are deleted.
         """
         undecided = None
         for whole in sorted(self._folders.whole(), key=lambda whole: whole.move, reverse=True):
-            is_given = whole.shard_id in given
-            if is_given and not self._folders.shard(whole.shard_id).exists():
+            is_assigned = whole.shard_id in assigned
+            if is_assigned and not self._folders.shard(whole.shard_id).exists():
                 self._folders.adopt(*whole)
-            elif is_given or undecided is not None:
+            elif is_assigned or undecided is not None:
                 self._folders.discard_copy(*whole)
             else:
                 undecided = whole
@@ -184,9 +185,9 @@ class SlaveMoves:
     def _start(self, move: MoveId, work: Awaitable[None]) -> None:
         """Start a copy's next task. It replaces the previous one."""
         before = self._work.get(move)
-        self._work[move] = asyncio.ensure_future(self._try(move, before, work))
+        self._work[move] = asyncio.ensure_future(self._run_after(move, before, work))
 
-    async def _try(
+    async def _run_after(
         self, move: MoveId, before: asyncio.Task[None] | None, work: Awaitable[None]
     ) -> None:
         if before is not None:
@@ -198,19 +199,19 @@ class SlaveMoves:
             log.warning(
                 "copying a shard failed: %s; it stays where it is, so move it again", error
             )
-            self._arrive(HasFailed(move, str(error) or "it took too long"))
+            self._step(HasFailed(move, str(error) or "timed out"))
 
-    def _end(self, work: Any) -> None:
-        """Clean up in the background."""
+    def _clean_up(self, work: Any) -> None:
+        """Run the cleanup `work` as a background task."""
         task = asyncio.get_running_loop().create_task(work)
-        self._endings.add(task)
-        task.add_done_callback(self._endings.discard)
+        self._cleanups.add(task)
+        task.add_done_callback(self._cleanups.discard)
 
     async def _report(self) -> None:
         """Report the progress of a copy from time to time."""
         while True:
             await asyncio.sleep(RESEND_MS / 1000)
-            if isinstance(self._arrival.state, coming.Copying | coming.Following):
+            if isinstance(self._arrival.state, arrival.Copying | arrival.Following):
                 copy = self._copies.get(self._arrival.state.move)
                 if copy is not None:
                     self._tell_master(copy.progress)

@@ -34,8 +34,8 @@ from quarkparsec.wire.replication import ReplicaState
 
 Result = TypeVar("Result")
 
-_KEPT_S: Final = 0.1
-"""How long queries share a snapshot at most. It keeps the database from deleting old rows."""
+_SHARED_S: Final = 0.1
+"""The longest time for which queries share one snapshot. A snapshot keeps the database from deleting old rows."""
 
 
 class OpenShard(ABC):
@@ -54,10 +54,13 @@ class OpenShard(ABC):
         """The number of requests that are using the database."""
         self._user_left: Final = asyncio.Event()
         self._waiting: list[tuple[Callable[[], bool], asyncio.Future[None]]] = []
+        """The waiting requests: a condition, and the future that is resolved once it holds."""
         self._throttle: Final = Throttle(HEAVY_QUERIES_MAX, 1, f"shard {shard_id} is busy")
         """Gives heavy queries at most half of the time."""
-        self._kept: Shard | None = None
-        """The data of the last answer, with its snapshot, until the machine's next step."""
+        self._shared_view: Shard | None = None
+        """The view that queries share, with its snapshot. It is dropped at the machine's next step, or after
+        `_SHARED_S`.
+        """
 
     @property
     @abstractmethod
@@ -67,27 +70,28 @@ class OpenShard(ABC):
     @property
     @abstractmethod
     def shard_count(self) -> int:
-        """The number of shards that this one knows of."""
+        """The cluster's shard count according to this replica's database."""
 
     @abstractmethod
     def shard(self, shard_count: int) -> Shard:
-        """The data for an answer."""
+        """Return a view of the shard's data for answering queries that assume `shard_count` shards."""
 
-    def answer_at_once(self, asked: QueryRequest) -> Response | None:
-        """Answer a query, unless it has to wait for a block, a split or a thread. Raises the query's errors."""
-        query = decode_query(asked.query)
-        if query.since > self.epoch or asked.shard_count != self.shard_count:
+    def answer_at_once(self, request: QueryRequest) -> Response | None:
+        """Answer a query, or return None if it must wait for a block, a split or a thread. Raises the query's
+        errors."""
+        query = decode_query(request.query)
+        if query.since > self.epoch or request.shard_count != self.shard_count:
             return None
-        if (shard := self._kept) is None:
-            shard = self._kept = self.shard(asked.shard_count)
-            asyncio.get_running_loop().call_later(_KEPT_S, self._drop_kept)
+        if (shard := self._shared_view) is None:
+            shard = self._shared_view = self.shard(request.shard_count)
+            asyncio.get_running_loop().call_later(_SHARED_S, self._drop_shared_view)
         return None if query.is_heavy(shard) else Response(encode_response(query, shard))
 
-    async def handle(self, asked: QueryRequest) -> Response:
+    async def handle(self, request: QueryRequest) -> Response:
         """Answer a query. Raises the query's errors, and Unavailable."""
-        query = decode_query(asked.query)
+        query = decode_query(request.query)
         await self.reached(query.since)
-        shard = self.shard(asked.shard_count)
+        shard = self.shard(request.shard_count)
         if query.is_heavy(shard):
             async with self._throttle.turn():
                 return Response(await self.in_thread(partial(encode_response, query, shard)))
@@ -119,8 +123,9 @@ class OpenShard(ABC):
             self._user_left.set()
 
     async def in_thread(self, work: Callable[[], Result]) -> Result:
-        """Use the database in a thread. If the caller is cancelled, it waits until the thread is done: LevelDB can't
-        be closed meanwhile. Raises Unavailable.
+        """Run `work`, which uses the database, in a thread. Raises Unavailable.
+
+        A cancelled caller still waits for the thread, because LevelDB mustn't be closed meanwhile.
         """
         with self.in_use():
             done = asyncio.get_running_loop().run_in_executor(None, work)
@@ -144,15 +149,15 @@ class OpenShard(ABC):
         """Stop the machine and close the database."""
         self.driver.stop()
         self._thread.shutdown(wait=True, cancel_futures=True)
-        self._kept = None
+        self._shared_view = None
         self.store.close()
 
     def has(self) -> ReplicaState:
-        """What is in the database."""
+        """Return the replica's state, by which the master chooses a replica to promote."""
         return read_replica(self.store.snapshot())
 
     def blocks(self) -> BlockStore:
-        """A snapshot of the committed blocks."""
+        """Return a snapshot of the committed blocks."""
         return BlockStore(self.store.snapshot())
 
     def _make_half(self, effect: SplitDatabase, created: Callable[[ShardId], None]) -> None:
@@ -166,6 +171,7 @@ class OpenShard(ABC):
         self.driver.do(lambda: split_database(self.store.path, half, effect.born), then)
 
     async def _until(self, holds: Callable[[], bool]) -> None:
+        """Wait until `holds` returns True after a step of the machine. Raises Unavailable after a timeout."""
         if holds():
             return
         waiter: asyncio.Future[None] = asyncio.get_running_loop().create_future()
@@ -178,15 +184,15 @@ class OpenShard(ABC):
                 f"shard {self.shard_id} is catching up, try again in a moment"
             ) from error
 
-    def _drop_kept(self) -> None:
-        self._kept = None
+    def _drop_shared_view(self) -> None:
+        self._shared_view = None
 
     def _wake(self) -> None:
-        """The machine has taken a step: continue the requests that have waited for it."""
-        self._kept = None
+        """Resume the requests whose condition holds now. Call this after each step of the machine."""
+        self._shared_view = None
         if not self._waiting:
             return
         for holds, waiter in self._waiting:
             if not waiter.done() and holds():
                 waiter.set_result(None)
-        self._waiting = [one for one in self._waiting if not one[1].done()]
+        self._waiting = [(holds, waiter) for holds, waiter in self._waiting if not waiter.done()]

@@ -1,4 +1,4 @@
-"""Drives a slave's `WaitingMachine`: its messages, its files, and who waits for it."""
+"""The driver of a slave's `TxpoolReplicator`: sends its requests, writes its files, and lets clients wait for it."""
 
 from __future__ import annotations
 
@@ -48,18 +48,18 @@ from quarkparsec.wire.queries import Nothing, QueryRequest, Response, Submission
 from quarkparsec.wire.replication import OpenSync, Synced, SyncPools, SyncWanted
 
 SYNC_MS: Final = 250
-"""How often replicas are told what has left the pools, and a failed session is opened again."""
+"""How often replicas are told what has left the txpools, and failed sessions are reopened."""
 
-RELAPSE_MS: Final = 600_000
-"""A shard that fails by a bug twice within this time loses its pool, which may have the cause."""
+REPEATED_FAILURE_MS: Final = 600_000
+"""If a bug stops a shard twice within this time, its transactions are banned, because one may be the cause."""
 
 log = logging.getLogger("txpool")
 
 Deliver = Callable[[LaneMessages], None]
 
 
-class PoolKeeper:
-    """The waiting transactions of one slave."""
+class TxpoolDriver:
+    """Runs txpool replication for one slave, with its transaction journal and its crash guard."""
 
     def __init__(
         self,
@@ -77,18 +77,18 @@ class PoolKeeper:
         self._loop: Final = asyncio.get_running_loop()
         incarnation = 1_000 * (now_ms() + clock_ahead_ms())
         self.machine: Final = WaitingMachine(name, led, now_ms(), incarnation)
-        self._journal: Final = JournalFile(folder, genesis, lambda: self.machine.holdings)
+        self._journal: Final = JournalFile(folder, genesis, lambda: self.machine.store)
         saved = self._journal.load()
         self.machine.load(list(map(copy_of, saved)))
         self._saved_calls = set(calls_among(stranded.candidate for stranded in saved))
-        """The journal's calls, until the first topology says whose they are."""
+        """The hashes of the journal's calls, until the first topology says which of them this slave will run."""
         self.guard: Final = self.machine.guard
-        self._crash_file: Final = CrashFile(folder, self.guard, self.machine.holdings.is_pooled)
+        self._crash_file: Final = CrashFile(folder, self.guard, self.machine.store.is_pooled)
         self._needs_record: Final = asyncio.Event()
-        self.lane_gate: Final = LaneGate(self.guard, self._ask_for_record)
+        self.lane_gate: Final = LaneGate(self.guard, self._request_record)
         self._failed_ms: Final[dict[ShardId, int]] = {}
         self._unconfirmed: Final = Counter[PoolVersion]()
-        """The admissions that wait for their second copy."""
+        """For each admission that waits for its second copy, the number of requests that wait for it."""
         self._stepped = asyncio.Event()
         self._next_fill: asyncio.Handle | None = None
         self._is_closed = False
@@ -102,24 +102,24 @@ class PoolKeeper:
     # --- events
 
     def take(self, waiting: Iterable[Pooled]) -> None:
-        """Keep transactions that have lost their pool."""
+        """Keep copies of the `waiting` transactions, whose txpool was closed or split."""
         self.machine.keep(map(copy_of, waiting))
         self._loop.call_soon(self.deliver)  # later, because their shard may be in a step
 
     def take_pool(self, shard: LeaderShard, error: BaseException | None = None) -> None:
-        """Keep the transactions of a shard that is being closed, perhaps because of an `error`."""
+        """Keep the transactions of `shard`, which is being closed. If `error` is a repeated bug, ban them all."""
         self.take(shard.pool.waiting())
         if isinstance(error, DiskFault | Corrupt | OSError):
             self.guard.forget_crashes()
-        elif error is not None and is_fault(error) and self._relapses(shard.shard_id):
+        elif error is not None and is_fault(error) and self._is_repeated_failure(shard.shard_id):
             log.warning(
-                "shard %d has failed again, so its %d waiting transactions are dropped, in case one is the cause; "
+                "shard %d has failed again, so its %d pending transactions are dropped, in case one is the cause; "
                 "they can be sent again in %d minutes",
                 shard.shard_id,
                 len(shard.pool),
                 BAN_MS // 60_000,
             )
-            dropped = self.machine.holdings.copies[shard.shard_id]
+            dropped = self.machine.store.copies[shard.shard_id]
             self.machine.ban(now_ms(), [(banned, BAN_MS) for banned in dropped])
 
     def follow(self, topology: Topology) -> None:
@@ -127,31 +127,33 @@ class PoolKeeper:
         self.machine.follow(topology)
         saved, self._saved_calls = self._saved_calls, set()
         for shard_id in topology.shards_of(self._name) if saved else ():
-            own = saved.intersection(self.machine.holdings.copies[shard_id])
+            own = saved.intersection(self.machine.store.copies[shard_id])
             self.guard.suspect(now_ms(), own, RETURNING_SUSPECT_MS)
         self._loop.call_soon(self.deliver)
 
     def deliver(self) -> None:
-        """Fill the pools, and bring other slaves up to date. Call this when a shard has opened or joined."""
+        """Tick the replicator: refill the txpools, and update the other slaves. Call this when a shard has opened or
+        joined.
+        """
         if not self._is_closed:
             self.machine.tick(now_ms(), self._peers.connected())
-            self._go_on()
+            self._flush()
 
     def serve(self, leader: str, request: OpenSync | SyncPools) -> Synced:
-        """Answer a leader. Raises Elsewhere."""
+        """Answer the `request` of another slave, `leader`. Raises Elsewhere."""
         return self.machine.serve(now_ms(), leader, request)
 
     def sync_wanted(self, slave: str) -> None:
-        """A slave asks for a request."""
+        """Handle `SyncWanted` from `slave`: send it a request soon."""
         self.machine.sync_wanted(slave)
-        self._go_on()
+        self._flush()
 
     async def clear(self, order: ClearPools) -> Cleared:
         """Drop transactions from this slave's pools, and the other slaves' copies of them. Raises Unavailable."""
-        busy = f"{self._name} is exchanging waiting transactions with another slave"
+        busy = f"{self._name} is synchronizing its txpools with another slave"
         await self._until(lambda: self.machine.is_settled, busy)
         count = self.machine.clear(order.sender)
-        self._go_on()
+        self._flush()
         await self._until(lambda: self.machine.is_settled, busy)
         if not await self._journal.save(-math.inf):
             raise Unavailable(
@@ -160,7 +162,7 @@ class PoolKeeper:
         return Cleared(count)
 
     def close(self) -> None:
-        """Save all waiting transactions."""
+        """Stop all tasks, and save the journal."""
         self._is_closed = True
         for task in self._tasks:
             task.cancel()
@@ -170,7 +172,8 @@ class PoolKeeper:
     # --- waiting
 
     async def complete(self, shard: LeaderShard) -> None:
-        """Wait until a shard's pool has all that was accepted. Raises Elsewhere, Unavailable."""
+        """Wait until the txpool of `shard` has all that earlier leaders have accepted. Raises Elsewhere,
+        Unavailable."""
         shard_id = shard.shard_id
         await self._until(
             lambda: self.machine.is_complete(shard_id) or self._led.get(shard_id) is not shard,
@@ -180,38 +183,45 @@ class PoolKeeper:
             raise Elsewhere(f"shard {shard_id} has moved")
 
     async def record(self, submissions: Iterable[Submission]) -> None:
-        """Wait until the crash guard lets new transactions into the pools."""
+        """Wait until the crash guard has recorded the calls among `submissions`. Only a process that keeps crashing
+        waits.
+        """
         candidates = candidates_of(submissions, self._chain_id) if self.guard.is_watching else ()
         if self.guard.suspect(now_ms(), calls_among(candidates)) > self.guard.recorded:
             await self._crash_file.save()
 
     async def confirm(self, admitted: Sequence[PoolVersion]) -> list[bool]:
-        """Wait for the second copies of transactions. Returns for each pool whether they exist."""
+        """Wait until the `admitted` transactions are replicated. Returns for each entry whether that succeeded in
+        time.
+        """
         if not all(map(self._outcome, admitted)):
-            self._go_on()
+            self._flush()
             self._unconfirmed.update(admitted)
             try:
                 with contextlib.suppress(Unavailable):
                     await self._until(lambda: None not in map(self._outcome, admitted), "")
             finally:
                 self._unconfirmed.subtract(admitted)
-                for each in admitted:
-                    if not self._unconfirmed[each]:
-                        del self._unconfirmed[each]
-        return [bool(self._outcome(each)) for each in admitted]
+                for version in admitted:
+                    if not self._unconfirmed[version]:
+                        del self._unconfirmed[version]
+        return [bool(self._outcome(version)) for version in admitted]
 
     def delays(self, asked: QueryRequest) -> bool:
-        """Whether a query to a leading shard has to go through `read`."""
+        """Return whether the query `asked` reads a txpool that may be incomplete or unreplicated, so that it must use
+        `read`.
+        """
         is_plain = not self._unconfirmed and self.machine.is_complete(ShardId(asked.shard_id))
         return not is_plain and decode_query(asked.query).reads_pool
 
     async def read(self, shard: LeaderShard, asked: QueryRequest) -> Response:
-        """Answer from a pool. It shows nothing that the loss of this host would take back. Raises Unavailable."""
+        """Answer a query that reads the txpool of `shard`, once all that it shows is replicated. Raises
+        Unavailable."""
         await shard.split_into(asked.shard_count)
         await self.complete(shard)
         answer = await shard.handle(asked)
         await shard.split_into(asked.shard_count)  # it may have been split meanwhile
-        shown = [each for each in self._unconfirmed if each.shard_id == shard.shard_id]
+        shown = [version for version in self._unconfirmed if version.shard_id == shard.shard_id]
         await self._until(
             lambda: all(map(self.machine.is_safe, shown)),
             f"shard {shard.shard_id} is waiting for its other replicas",
@@ -219,11 +229,12 @@ class PoolKeeper:
         return answer
 
     async def collected(self) -> Nothing:
-        """Wait until the leaders have taken all that is here. Raises Rejected."""
+        """Wait until this slave has no transactions left, so that it can be removed. Raises Rejected after a
+        timeout."""
         try:
             await self._until(
-                lambda: not any(self.machine.holdings),
-                f"{self._name} has waiting transactions that their shards' leaders haven't taken yet",
+                lambda: not any(self.machine.store),
+                f"{self._name} has pending transactions that their shards' leaders haven't fetched yet",
             )
         except Unavailable as error:
             raise Rejected(str(error)) from error
@@ -232,13 +243,16 @@ class PoolKeeper:
     # --- within
 
     def _outcome(self, admitted: PoolVersion) -> bool | None:
-        """None while it is open whether transactions get their second copy."""
+        """Return True if `admitted` is replicated, False if this slave no longer leads its shard, and None while it
+        waits.
+        """
         try:
             return self.machine.is_safe(admitted) or None
         except Elsewhere:
             return False
 
     async def _until(self, holds: Callable[[], bool], otherwise: str) -> None:
+        """Wait until `holds` returns True. After a timeout, raise Unavailable with the message `otherwise`."""
         if holds():
             return
         try:
@@ -248,13 +262,14 @@ class PoolKeeper:
         except TimeoutError as error:
             raise Unavailable(f"{otherwise}, try again in a moment") from error
 
-    def _go_on(self) -> None:
-        self._ask_for_record()
+    def _flush(self) -> None:
+        """Send the replicator's requests, schedule its other work, and wake those who wait in `_until`."""
+        self._request_record()
         can_save = self._journal.works
         for request in (
             () if self._is_closed else self.machine.requests(now_ms(), can_save=can_save)
         ):
-            task = self._loop.create_task(self._ask(request))
+            task = self._loop.create_task(self._send(request))
             self._tasks.add(task)
             task.add_done_callback(self._tasks.discard)
         if self.machine.is_filling and self._next_fill is None:
@@ -266,18 +281,18 @@ class PoolKeeper:
         self._next_fill = None
         if not self._is_closed:
             self.machine.go_on_filling(now_ms())
-            self._go_on()
+            self._flush()
 
-    async def _ask(self, request: SyncRequest) -> None:
+    async def _send(self, request: SyncRequest) -> None:
         slave, message, saves_first = request
         answer = None
         with contextlib.suppress(QuarkparsecError):
             if not saves_first or await self._journal.save():
                 answer = answer_of(slave, await self._peers.request(slave, message), Synced)
         self.machine.answered(now_ms(), request, answer)
-        self._go_on()
+        self._flush()
 
-    def _ask_for_record(self) -> None:
+    def _request_record(self) -> None:
         if self.guard.recorded < self.guard.version:
             self._needs_record.set()
 
@@ -296,34 +311,35 @@ class PoolKeeper:
             for leader in self.machine.leaders_to_remind():
                 self._peers.tell(leader, SyncWanted())
 
-    def _relapses(self, shard_id: ShardId) -> bool:
+    def _is_repeated_failure(self, shard_id: ShardId) -> bool:
+        """Record a failure of `shard_id`, and return whether it has failed before within `REPEATED_FAILURE_MS`."""
         before_ms, self._failed_ms[shard_id] = self._failed_ms.get(shard_id), now_ms()
-        return before_ms is not None and now_ms() - before_ms < RELAPSE_MS
-
-
-# Holds back other shards' calls until the crash guard has them on record. They pass no pool here.
+        return before_ms is not None and now_ms() - before_ms < REPEATED_FAILURE_MS
 
 
 class LaneGate:
-    """The messages between shards that wait for a write of the record, which has a timeout. They keep their order."""
+    """Delays messages from other shards until the crash guard has recorded their calls, which pass no txpool here.
 
-    def __init__(self, guard: CrashGuard, ask_for_record: Callable[[], None]) -> None:
+    The messages keep their order. The delay is bounded, because the write of the record has a timeout.
+    """
+
+    def __init__(self, guard: CrashGuard, request_record: Callable[[], None]) -> None:
         self._guard: Final = guard
-        self._ask_for_record: Final = ask_for_record
+        self._request_record: Final = request_record
         self._held: Final = deque[tuple[int, LaneMessages, Deliver]]()
 
     def take(self, message: LaneMessages, deliver: Deliver) -> None:
-        """Deliver a message: at once, unless this process keeps crashing."""
+        """Pass `message` to `deliver`: at once, or after the record is written if this process keeps crashing."""
         if not (self._guard.is_watching or self._held):
             deliver(message)
             return
         version = self._guard.suspect(now_ms(), _calls_in(message), VISITING_SUSPECT_MS)
         self._held.append((version, message, deliver))
-        self._ask_for_record()
+        self._request_record()
         self.release()
 
     def release(self) -> None:
-        """Deliver the messages whose calls are on record by now."""
+        """Deliver the delayed messages whose calls have been recorded."""
         while self._held and self._held[0][0] <= self._guard.recorded:
             _, message, deliver = self._held.popleft()
             deliver(message)

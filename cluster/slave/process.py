@@ -2,7 +2,7 @@
 
 A slave connects to the leading master and to the other slaves, and reconnects whenever a connection is lost. It also
 listens for slaves and gateways. The master tells it which shards it holds (cluster/slave/shard_registry.py). Until
-then, and while the master is away, it uses the topology that it saved last. Messages of the epoch protocol go
+then, and while no master is connected, it uses the topology that it saved last. Messages of the epoch protocol go
 directly between the master and the shards' state machines, and those of the lanes between the state machines
 (cluster/slave/lane_links.py). Everything else is a request.
 
@@ -50,7 +50,7 @@ from cluster.slave.transaction_lookup import TransactionLookup
 from quarkparsec.errors import Elsewhere, InvalidInput, Rejected, Unavailable
 from quarkparsec.jsonrpc.gateway.filter_store import FilterStore
 from quarkparsec.jsonrpc.gateway.pointers import PointerStore
-from quarkparsec.replication.txpools.holdings import admit
+from quarkparsec.replication.txpools.store import admit
 from quarkparsec.root.failover.packet_loss import PacketLoss
 from quarkparsec.root.topology import Topology
 from quarkparsec.runners.dispatch import the_evm
@@ -102,21 +102,23 @@ class Slave:
         self._chain_id: Final = identity.genesis.chain_id
         self._master: Connection | None = None
         self._loss: Final = PacketLoss()
-        """Towards the masters."""
+        """The packet loss on the links to the masters."""
         self._calls: Final = Calls(
-            identity.genesis, self._ask_for_call, identity.config.limits_in_force
+            identity.genesis, self._request_for_call, identity.config.limits_in_force
         )
-        self.lanes: Final = LaneLinks(identity.credentials(Role.SLAVE, name), self._hear_lane)
+        self.lanes: Final = LaneLinks(
+            identity.credentials(Role.SLAVE, name), self._handle_lane_message
+        )
         self.registry: Final = ShardRegistry(
             identity, name, self._send, self.lanes, self.request_master
         )
-        self._remembered: Final = self.registry.remembered()
-        given = self._remembered.held_by(name) if self._remembered else ()
+        self._saved_topology: Final = self.registry.remembered()
+        assigned = self._saved_topology.held_by(name) if self._saved_topology else ()
         self.moves: Final = SlaveMoves(
             identity.genesis,
             self.registry,
             self.lanes,
-            given,
+            assigned,
             self.request_master,
             self.tell_master,
         )
@@ -138,7 +140,7 @@ class Slave:
         self._first_states: Final = FirstStates(identity.genesis, self.registry.folders)
         self._pointers: Final = PointerStore()
         self._shortage = ""
-        """What the last report said about the disk."""
+        """The disk shortage in the last report, so that only a new one is logged."""
         self._core_meter: Final = CoreMeter()
         self.gate: Final = TopologyGate(self.registry.save, self.follow)
         self._handlers: Final = self._request_handlers()
@@ -149,8 +151,8 @@ class Slave:
         the_evm()
         log.info("contracts run in the %s interpreter", start_engine().name)
         warn_of_fallbacks()
-        if self._remembered is not None:
-            self.follow(self._remembered)
+        if self._saved_topology is not None:
+            self.follow(self._saved_topology)
 
     def follow(self, topology: Topology) -> None:
         """Adopt a topology: hold the shards that it gives to this slave, and connect to the other slaves."""
@@ -189,11 +191,11 @@ class Slave:
         self.moves.meet_master()
 
     def lost(self, master: Connection) -> None:
-        """The leading master is away."""
+        """Handle the loss of the connection to the leading master."""
         self._master = None
         self.gate.drop_held()
         self.moves.lose_master()
-        # Then each of them notices if the next master has lost a block.
+        # Once it has applied all known root blocks, each shard notices if the next master lacks one.
         for shard in self.registry.led.values():
             shard.catch_up()
 
@@ -203,19 +205,19 @@ class Slave:
         if isinstance(message, LaneMessages):
             self.lanes.take(peer, message)
         elif isinstance(message, StreamReport) and peer.role is Role.SLAVE:
-            self.registry.hear_replica(peer.name, message)
+            self.registry.handle_secondary_report(peer.name, message)
         elif isinstance(message, SyncWanted) and peer.role is Role.SLAVE:
             self.registry.pools.sync_wanted(peer.name)
         elif isinstance(message, FromLeader) and peer.role is Role.SLAVE:
-            self.registry.replicas.hear(message)
+            self.registry.replicas.handle_leader_message(message)
         elif isinstance(message, _MasterNotice) and peer.role is Role.MASTER:
-            self.gate.in_order(partial(self._hear_master, message))
+            self.gate.in_order(partial(self._handle_master_message, message))
         else:
             raise InvalidInput(f"{peer.name} may not send {type(message).__name__}")
 
     async def handle(self, connection: Connection, message: Message) -> Message:
         await self.gate.until_saved(REQUEST_WAIT_MS)
-        self._check_may_ask(connection.peer, message)
+        self._check_may_request(connection.peer, message)
         if (handler := self._handlers.get(type(message))) is not None:
             response = handler(message)
             return await response if isawaitable(response) else response
@@ -226,7 +228,7 @@ class Slave:
         raise InvalidInput(f"a slave doesn't answer {type(message).__name__}")
 
     def answer_at_once(self, connection: Connection, message: Message) -> Message | None:
-        """The answer to a query that a leading shard can give without waiting."""
+        """Return the answer to a query if a leading shard can give it without waiting, or else None."""
         if not isinstance(message, queries.QueryRequest):
             return None
         self._check_belongs(connection.peer)
@@ -236,7 +238,7 @@ class Slave:
         return shard.answer_at_once(message)
 
     def closed(self, connection: Connection) -> None:
-        """Slaves and gateways come and go."""
+        """Do nothing: the slave keeps no state for incoming connections."""
 
     # --- what the slave sends
 
@@ -247,19 +249,19 @@ class Slave:
         return await self._master.request(query)
 
     def tell_master(self, message: Message) -> None:
-        """Send the master a notice. It is dropped while the master is away."""
+        """Send the master a one-way message. It is dropped if no master is connected."""
         if self._master is not None:
             self._master.notify(message)
 
     async def keep_reporting(self) -> None:
-        """Tell the master regularly how this slave is, until the task is cancelled."""
+        """Send the master this slave's status regularly, until the task is cancelled."""
         while True:
             await asyncio.sleep(REPORT_MS / 1000)
             self._report()
 
     # --- within
 
-    def _hear_master(self, message: _MasterNotice) -> None:
+    def _handle_master_message(self, message: _MasterNotice) -> None:
         if isinstance(message, TopologyChanged):
             topology = Topology.decode(message.topology)
             self.registry.check_is_current(topology)
@@ -286,7 +288,9 @@ class Slave:
             disk_monitor.state,
         )
         if condition.shortage and not self._shortage:
-            log.warning("%s; make room, and it accepts transactions again", condition.shortage)
+            log.warning(
+                "%s; free some disk space, and it accepts transactions again", condition.shortage
+            )
         self._shortage = condition.shortage
         replicas, cores = self.registry.report(), self._core_meter.read()
         tell_upkeep(master, read_upkeep(self.registry.folders.path.parent, self._name))
@@ -297,37 +301,45 @@ class Slave:
         if peer.role is Role.SLAVE and not self.registry.knows(peer.name):
             raise Rejected(f"{peer.name} is not part of this cluster")
 
-    def _check_may_ask(self, peer: Peer, message: Message) -> None:
-        """Raise Rejected for a slave whose request isn't about a copy of a shard, a call, or waiting transactions."""
+    def _check_may_request(self, peer: Peer, message: Message) -> None:
+        """Raise Rejected if `peer` is an unknown slave, or a slave whose request isn't about a copy, a query or
+        txpools.
+        """
         self._check_belongs(peer)
         is_allowed = isinstance(message, CopyQuery | queries.QueryRequest | OpenSync | SyncPools)
         if peer.role is Role.SLAVE and not is_allowed:
             raise Rejected(f"{peer.name} may not ask for {type(message).__name__}")
 
     async def _shard_for(self, query: queries.AtShard) -> OpenShard:
-        """A replica of the shard that a query is about. Raises Elsewhere, Unavailable."""
+        """Return the local replica of the shard that `query` is about. Raises Elsewhere, Unavailable."""
         shard = await self.registry.reader(ShardId(query.shard_id))
         if isinstance(query, queries.AtKey):
             await shard.split_into(query.shard_count)
         return shard
 
     def _request_handlers(self) -> Mapping[type, Callable[[Any], Message | Awaitable[Message]]]:
-        """What answers each request that isn't about one shard."""
+        """Return the handler for each type of request that isn't about a single shard."""
         lookup = TransactionLookup(self.registry)
         return {
             queries.Admit: self._admit,
             queries.KeepPointers: self._keep_pointers,
-            queries.ReadPointer: lambda it: queries.Pointer(self._pointers.keys_of(it.hash)),
+            queries.ReadPointer: lambda request: queries.Pointer(
+                self._pointers.keys_of(request.hash)
+            ),
             queries.FindTransaction: lookup.find,
             queries.FindStatus: lookup.find_status,
-            queries.ReadArrivals: lambda it: self._arrivals.after(_wall_clock_ms(), it.after),
-            queries.ReadFilter: lambda it: queries.FilterResponse(
-                self._filters.read(now_ms(), it.name)
+            queries.ReadArrivals: lambda request: self._arrivals.after(
+                _wall_clock_ms(), request.after
             ),
-            queries.WriteFilter: lambda it: queries.Written(self._filters.write(now_ms(), it)),
+            queries.ReadFilter: lambda request: queries.FilterResponse(
+                self._filters.read(now_ms(), request.name)
+            ),
+            queries.WriteFilter: lambda request: queries.Written(
+                self._filters.write(now_ms(), request)
+            ),
             ReadMeasurements: lambda _: self.registry.measure(),
-            BuildFirstStates: lambda it: self._first_states.answer(
-                it, has_begun=self.registry.version > 0
+            BuildFirstStates: lambda request: self._first_states.answer(
+                request, has_begun=self.registry.version > 0
             ),
             MakeReady: self._make_ready,
             ClearPools: self.registry.pools.clear,
@@ -362,8 +374,10 @@ class Slave:
                 return shard.has()
         raise InvalidInput(f"a shard doesn't answer {type(message).__name__}")
 
-    async def _ask_for_call(self, query: PassedOn) -> Message:
-        """Ask a shard or the master for a call of this slave. Raises Elsewhere, Unavailable, and their errors."""
+    async def _request_for_call(self, query: PassedOn) -> Message:
+        """Send a call's `query` to the shard or the master that can answer it. Raises Elsewhere, Unavailable, and
+        their errors.
+        """
         if not isinstance(query, queries.QueryRequest):
             return await self.request_master(query)
         shard_id = ShardId(query.shard_id)
@@ -377,9 +391,11 @@ class Slave:
         return await self._handle_for_shard(query)
 
     async def _admit(self, message: queries.Admit) -> queries.Admitted:
-        """Put transactions into the pools, provided that all their shards are open and the disk has room.
+        """Add transactions to the txpools, and wait until they are replicated. Raises an error if the disk is
+        unusable.
 
-        A refusal waits for the second copy, too: a client takes "already known" for an acceptance.
+        A verdict is "" for an accepted transaction, the reason for a refused one, and None if the gateway should
+        retry. A refusal waits for replication, too, because a client takes "already known" for an acceptance.
         """
         disk_monitor.check_usable(self.registry.folders.path)
         if message.pointers:
@@ -387,16 +403,20 @@ class Slave:
         submissions, by_shard = message.submissions, defaultdict[ShardId, list[int]](list)
         for position, submission in enumerate(submissions):
             by_shard[submission.shard_id].append(position)
-        shards = [await self._shard_for_some(each, message.shard_count) for each in by_shard]
+        shards = [
+            await self._shard_for_admission(shard_id, message.shard_count) for shard_id in by_shard
+        ]
         pools = self.registry.pools
         hindrance = await self._complete_pools(filter(None, shards))
         await pools.record(submissions)
         verdicts: list[str | None] = [None] * len(submissions)
         acks, admitted, ahead_ms = [], [], clock_ahead_ms()
         for shard, positions in zip(shards, by_shard.values(), strict=True):
-            if shard is None or not self._is_here(shard, message.shard_count):
+            if shard is None or not self._can_admit(shard, message.shard_count):
                 continue
-            candidates = candidates_of([submissions[each] for each in positions], self._chain_id)
+            candidates = candidates_of(
+                [submissions[position] for position in positions], self._chain_id
+            )
             refusals, hashes = admit(shard, candidates, pools.guard), []
             for position, candidate, refusal in zip(positions, candidates, refusals, strict=True):
                 verdicts[position] = refusal
@@ -406,38 +426,46 @@ class Slave:
             if hashes:
                 acks.append(acknowledge(shard.machine, tuple(hashes), ahead_ms))
         pairs = zip(submissions, verdicts, strict=True)
-        self._arrivals.note(_wall_clock_ms(), [each for each, verdict in pairs if verdict == ""])
-        for each, is_safe in zip(admitted, await pools.confirm(admitted), strict=True):
-            for position in () if is_safe else by_shard[each.shard_id]:
+        self._arrivals.note(
+            _wall_clock_ms(), [submission for submission, verdict in pairs if verdict == ""]
+        )
+        for version, is_safe in zip(admitted, await pools.confirm(admitted), strict=True):
+            for position in () if is_safe else by_shard[version.shard_id]:
                 verdicts[position] = None
-                hindrance = f"no other replica of shard {each.shard_id} has confirmed it, try again in a moment"
-        return queries.Admitted(verdicts, acks, hindrance)
+                hindrance = f"no other replica of shard {version.shard_id} has confirmed it, try again in a moment"
+        return queries.Admitted(verdicts, acks, hindrance or "")
 
-    async def _complete_pools(self, shards: Iterable[LeaderShard]) -> str:
-        """Wait for pools. Returns why one stays incomplete, or "": the others can be used anyway."""
+    async def _complete_pools(self, shards: Iterable[LeaderShard]) -> str | None:
+        """Wait until the txpools of `shards` are complete. Return the error of the first one that times out, or
+        None."""
         try:
             for shard in shards:
                 await self.registry.pools.complete(shard)
         except Unavailable as error:
             return str(error)
-        return ""
+        return None
 
-    async def _shard_for_some(self, shard_id: ShardId, shard_count: int) -> LeaderShard | None:
-        """The shard, if there are still `shard_count` shards and it is still here. Otherwise None."""
+    async def _shard_for_admission(
+        self, shard_id: ShardId, shard_count: int
+    ) -> LeaderShard | None:
+        """Return the shard if this slave still leads it and there are still `shard_count` shards, or else None."""
         with contextlib.suppress(Elsewhere):
             shard = await self.registry.led_shard(shard_id)
             await shard.split_into(shard_count)
             return shard
         return None
 
-    def _is_here(self, shard: LeaderShard, shard_count: int) -> bool:
+    def _can_admit(self, shard: LeaderShard, shard_count: int) -> bool:
+        """Return whether `shard` is still open here with a complete txpool, and hasn't been split beyond
+        `shard_count`.
+        """
         return (
             self.registry.led.get(shard.shard_id) is shard
             and self.registry.pools.machine.is_complete(shard.shard_id)
             and shard.shard_count == shard_count
         )
 
-    def _hear_lane(self, message: LaneMessages) -> None:
+    def _handle_lane_message(self, message: LaneMessages) -> None:
         self.registry.pools.lane_gate.take(message, self._step)
 
     def _step(self, message: FromMaster | LaneMessages) -> None:

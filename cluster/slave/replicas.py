@@ -43,7 +43,7 @@ from quarkparsec.replication.lifecycle import (
     OpenReplica,
     Regroup,
     ReplayBlocks,
-    Setback,
+    SecondaryBlocked,
 )
 from quarkparsec.root.topology import ShardGroup
 from quarkparsec.types import ShardId
@@ -59,10 +59,10 @@ class Peers(Protocol):
     """The other slaves."""
 
     async def request(self, name: str, query: Message) -> Message:
-        """Ask another slave. Raises Unavailable."""
+        """Send `query` to slave `name`, and return its response. Raises Unavailable."""
 
     def tell(self, name: str, message: Message) -> None:
-        """Send another slave a notice. It is dropped while the slave is away."""
+        """Send slave `name` a one-way message. It is dropped if that slave is disconnected."""
 
     def connected(self) -> Collection[str]:
         """Return the names of the connected slaves."""
@@ -79,13 +79,13 @@ class Leaders(Protocol):
         """Start a leader on its open database. Raises Corrupt."""
 
     def serve(self) -> None:
-        """Give the leaders that were just started their waiting transactions and requests."""
+        """Refill the txpools of the leaders that were just started, and resume the requests that wait for them."""
 
     def take_down(self, shard: LeaderShard, error: BaseException | None) -> Unavailable:
         """Stop serving a shard. Returns the error for the requests that wait for it."""
 
     def note_stop(self, shard_id: ShardId, error: BaseException) -> None:
-        """A leader has failed, or couldn't be opened."""
+        """Log and report that the leader of `shard_id` has failed, or couldn't be opened."""
 
 
 class Replicas:
@@ -107,7 +107,7 @@ class Replicas:
         self._folders: Final = folders
         self._leaders: Final = leaders
         self._peers: Final = peers
-        self._ask_master: Final = request_master
+        self._request_master: Final = request_master
         self._running: Final[dict[ShardId, OpenShard]] = {}
         self._tasks: Final[dict[ShardId, asyncio.Task[None]]] = {}
         self._copies: Final[dict[ShardId, ShardCopy]] = {}
@@ -121,21 +121,21 @@ class Replicas:
                 self._carry_out(effect, may_block=may_block)
 
     def shard(self, shard_id: ShardId) -> SecondaryShard | None:
-        """A secondary, if its database is open."""
+        """Return the secondary of `shard_id`, or None unless its database is open."""
         shard = self._running.get(shard_id)
         return shard if isinstance(shard, SecondaryShard) else None
 
     def open(self) -> list[SecondaryShard]:
-        """The secondaries whose databases are open."""
-        return [each for each in self._running.values() if isinstance(each, SecondaryShard)]
+        """Return the secondaries whose databases are open."""
+        return [shard for shard in self._running.values() if isinstance(shard, SecondaryShard)]
 
-    def hear(self, message: FromLeader) -> None:
-        """Take a leader's message."""
+    def handle_leader_message(self, message: FromLeader) -> None:
+        """Pass a leader's `message` to the secondary of its shard, if that is open."""
         if (shard := self.shard(message.shard_id)) is not None:
             shard.driver.step(message)
 
     def report(self, shard_id: ShardId) -> ReplicaReport:
-        """What a replica does."""
+        """Return the status of the local replica of `shard_id`, for the master."""
         shard = self._running.get(shard_id)
         if isinstance(shard, LeaderShard):
             return shard.report()
@@ -146,7 +146,7 @@ class Replicas:
         return ReplicaReport(shard_id, stage, 0, self.reason(shard_id), progress=progress)
 
     def reason(self, shard_id: ShardId) -> str:
-        """Why a replica doesn't work. Clients see that, too, so it lacks the path of the data directory."""
+        """Return the last error of the replica. Clients see it, too, so the path of the data directory is removed."""
         _, reason = self.lifecycle.status(shard_id)
         return reason.replace(f"{self._folders.path.parent}/", "")
 
@@ -195,7 +195,7 @@ class Replicas:
         folder = self._folders.shard(shard_id)
         match effect:
             case OpenReplica(leads=True) if may_block and not takes_long(folder, self._identity):
-                with self._answering(shard_id):
+                with self._reporting_outcome(shard_id):
                     sharers = self._leaders.sharers
                     self._run(effect, open_filled(folder, self._genesis, shard_id, sharers))
             case OpenReplica():
@@ -213,21 +213,21 @@ class Replicas:
                 self._running[shard_id].driver.step(Regrouped(effect.replicas))
             case LeaderStopped():
                 self._leaders.note_stop(shard_id, effect.error)
-            case Setback():
-                _log_setback(effect, self.lifecycle.status(shard_id)[1])
+            case SecondaryBlocked():
+                _log_blocked(effect, self.lifecycle.status(shard_id)[1])
 
     def _start(self, shard_id: ShardId, work: Callable[[], Awaitable[object]]) -> None:
         async def run() -> None:
-            with self._answering(shard_id, task):
+            with self._reporting_outcome(shard_id, task):
                 await work()
 
         task = self._tasks[shard_id] = asyncio.create_task(run())
 
     @contextlib.contextmanager
-    def _answering(
+    def _reporting_outcome(
         self, shard_id: ShardId, task: asyncio.Task[None] | None = None
     ) -> Iterator[None]:
-        """Tell the machine how a task has ended, unless it has cancelled that."""
+        """Report the outcome of the enclosed task to the machine, unless the machine has cancelled `task`."""
         outcome: Done | Failed = Done(shard_id)
         try:
             yield
@@ -250,15 +250,17 @@ class Replicas:
             if leads:
                 shard: OpenShard = self._leaders.bring_up(shard_id, store, group)
             else:
-                tell = partial(self._tell_leader, group.leader)
+                tell = partial(self._send_to_leader, group.leader)
                 shard = SecondaryShard(self._genesis, shard_id, store, group.term, tell, self.step)
                 shard.driver.start()
             on_failure.pop_all()
         self._running[shard_id] = shard
         shard.driver.failed.add_done_callback(partial(self._note_failure, shard))
 
-    def _tell_leader(self, leader: str, report: StreamReport) -> None:
-        """Send a secondary's `report`. Its leader waits for a slow disk, but mustn't for a hanging one."""
+    def _send_to_leader(self, leader: str, report: StreamReport) -> None:
+        """Send a secondary's `report` to `leader`. A hanging disk isn't reported as writing, so the leader doesn't
+        wait for it.
+        """
         hangs = bool(disk_monitor.state.fault)
         self._peers.tell(leader, replace(report, is_writing=False) if hangs else report)
 
@@ -282,7 +284,7 @@ class Replicas:
         self._start(shard_id, partial(asyncio.shield, closing))
 
     async def _replay(self, order: ReplayBlocks, folder: Path) -> None:
-        log.info("shard %d catches up", order.shard_id)
+        log.info("shard %d is catching up with its leader", order.shard_id)
         async with self._fetching(order, _new_id(order.group), folder) as copy:
             await copy.catch_up()
 
@@ -296,7 +298,9 @@ class Replicas:
             if folders.inode(shard_id) in (None, order.replaces):
                 folders.replace(shard_id, copy_id)
         finally:
-            await _to_the_end(asyncio.to_thread(folders.discard_copy, shard_id, copy_id))
+            await _finish_despite_cancel(
+                asyncio.to_thread(folders.discard_copy, shard_id, copy_id)
+            )
 
     @contextlib.asynccontextmanager
     async def _fetching(
@@ -309,7 +313,7 @@ class Replicas:
             copy_id,
             folder,
             ask,
-            self._ask_master,
+            self._request_master,
             self.copy_limiter,
         )
         self._copies[order.shard_id] = copy
@@ -317,15 +321,15 @@ class Replicas:
             yield copy
         finally:
             del self._copies[order.shard_id]
-            await _to_the_end(copy.close())
+            await _finish_despite_cancel(copy.close())
 
 
 def _new_id(group: ShardGroup) -> MoveId:
     return MoveId(group.term, secrets.randbits(32))
 
 
-async def _to_the_end(work: Awaitable[None]) -> None:
-    """Wait for work even if the caller is cancelled, so that the next task finds the folder free."""
+async def _finish_despite_cancel(work: Awaitable[None]) -> None:
+    """Wait for `work` even if the caller is cancelled, so that the next task finds the folder free."""
     done = asyncio.ensure_future(work)
     try:
         await asyncio.shield(done)
@@ -333,13 +337,13 @@ async def _to_the_end(work: Awaitable[None]) -> None:
         await asyncio.wait((done,))
 
 
-def _log_setback(setback: Setback, reason: str) -> None:
-    shard_id, stage, is_damaged = setback
+def _log_blocked(blocked: SecondaryBlocked, reason: str) -> None:
+    shard_id, stage, is_damaged = blocked
     if stage is ReplicaStage.STOPPED:
         log.error("the replica of shard %d has stopped: %s", shard_id, reason)
     elif stage is not ReplicaStage.COPYING:
         log.warning(
-            "the replica of shard %d has to wait: %s; if that lasts, run quarkparsec status",
+            "the replica of shard %d can't follow its leader yet: %s; if that lasts, run quarkparsec status",
             shard_id,
             reason,
         )

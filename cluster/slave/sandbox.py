@@ -5,7 +5,7 @@ interpreter lock, and threads that execute transactions may take it, so a read c
 that happens is measured and limited.
 
 A call can need accounts of other shards, or old block hashes of the master. The slave passes such a query on, and
-its answer or error back. It never waits longer than a call may take, so a shard that is away can't keep a sandbox.
+its answer or error back. It never waits longer than a call may take, so an unreachable shard can't keep a sandbox.
 
 Ordinary calls take milliseconds. A call that takes much longer may have to stop so that others get a turn, unless it
 has only waited for a core. If it has computed for long, its process gets the lowest priority on the machine, unless
@@ -88,7 +88,7 @@ _decoder: Final[msgspec.msgpack.Decoder[FromSandbox]] = msgspec.msgpack.Decoder(
 
 
 AskCluster = Callable[[PassedOn], Awaitable[Message]]
-"""Asks any shard of the cluster, or the master. Raises Elsewhere, Unavailable."""
+"""Sends a query to any shard of the cluster, or to the master. Raises Elsewhere, Unavailable."""
 
 
 class Stopped(Enum):
@@ -139,8 +139,10 @@ class Sandbox(asyncio.Protocol):
         self._process: psutil.Process
         self._transport: asyncio.Transport | None = None
         self._frames: Final = FrameBuffer(FRAME_BYTES_MAX)
-        self._said: asyncio.Future[FromSandbox] = asyncio.get_running_loop().create_future()
-        """The next message."""
+        self._next_message: asyncio.Future[FromSandbox] = (
+            asyncio.get_running_loop().create_future()
+        )
+        """The next message from the sandbox."""
         self._duty: Final = DutyCycle(_now_ms(), READING_SHARE_PERCENT)
 
     async def handle(
@@ -198,15 +200,15 @@ class Sandbox(asyncio.Protocol):
     def data_received(self, data: bytes) -> None:
         self._frames.feed(data)
         payload = self._frames.next_frame()
-        if payload is not None and not self._said.done():
-            self._said.set_result(_decoder.decode(payload))
+        if payload is not None and not self._next_message.done():
+            self._next_message.set_result(_decoder.decode(payload))
 
     def connection_lost(self, exc: Exception | None) -> None:
-        """The process has ended. The only reason to end itself is a lack of memory."""
+        """Fail the current call. The process has ended, and it only ends by itself if it runs out of memory."""
         self.is_free, self.is_lost = False, True
-        if not self._said.done():
-            self._said.set_exception(Rejected(OUT_OF_MEMORY))
-            self._said.exception()  # otherwise asyncio complains if nothing awaits it
+        if not self._next_message.done():
+            self._next_message.set_exception(Rejected(OUT_OF_MEMORY))
+            self._next_message.exception()  # otherwise asyncio complains if nothing awaits it
 
     # --- within
 
@@ -218,7 +220,7 @@ class Sandbox(asyncio.Protocol):
         await asyncio.get_running_loop().create_connection(lambda: self, sock=ours)
         try:
             async with asyncio.timeout(START_TIMEOUT_MS / 1000):
-                ready = cast("SandboxReady", await self._ask(self._chain))
+                ready = cast("SandboxReady", await self._exchange(self._chain))
             self._process = psutil.Process(ready.pid)
         except psutil.NoSuchProcess as error:
             raise Rejected(OUT_OF_MEMORY) from error
@@ -233,26 +235,27 @@ class Sandbox(asyncio.Protocol):
             fork_server().lower(self._number)
 
     async def _work(self, query: SandboxQuery, snapshot: Reader) -> SandboxDone:
-        said, reads = await self._ask(_task(query, snapshot)), 0
-        while isinstance(said, SandboxRead):
+        """Send `query` to the sandbox, and serve its reads from `snapshot` until it is done."""
+        message, reads = await self._exchange(_task(query, snapshot)), 0
+        while isinstance(message, SandboxRead):
             self._awaits_slave = True
-            reply, worked_ms = await self._reply(snapshot, said)
-            rest_ms = self._duty.rest_ms(worked_ms, _now_ms())
+            reply, worked_ms = await self._reply(snapshot, message)
+            pause_ms = self._duty.rest_ms(worked_ms, _now_ms())
             reads += 1
-            if rest_ms:
-                # A few single rows only cause a rest if the slave has lost its core while it read them.
-                self._awaits_slave = reads > QUICK_READS_MAX or not isinstance(said, Get)
-                await asyncio.sleep(rest_ms / 1000)
+            if pause_ms:
+                # A few single rows only cause a pause if the slave has lost its core while it read them.
+                self._awaits_slave = reads > QUICK_READS_MAX or not isinstance(message, Get)
+                await asyncio.sleep(pause_ms / 1000)
             self._awaits_slave = False
-            said = await self._ask(reply)
-        if isinstance(said, SandboxReady):
-            raise InvalidInput("a sandbox is ready once")
-        return said
+            message = await self._exchange(reply)
+        if isinstance(message, SandboxReady):
+            raise InvalidInput("a sandbox has sent SandboxReady twice")
+        return message
 
     async def _reply(
         self, snapshot: Reader, query: SandboxRead
     ) -> tuple[Value | Scanned | ShardAnswers | Message, float]:
-        """The answer, and the milliseconds that it has taken from others."""
+        """Return the answer to a sandbox's read, and the milliseconds that it has cost this slave or other shards."""
         if isinstance(query, PassedOn):
             answer = await pass_on(self._ask_cluster, query)
             return answer, asking_ms(query, answer)
@@ -261,17 +264,19 @@ class Sandbox(asyncio.Protocol):
             return ShardAnswers(answers), sum(map(asking_ms, query.requests, answers))
         return await _read(snapshot, query)
 
-    async def _ask(self, message: Any) -> FromSandbox:
-        """Send a message and return the next one from the sandbox."""
-        if self._transport is not None and not self._said.done():
-            self._transport.write(frame(_encoder.encode(message)))
-        said = await self._said
-        self._said = asyncio.get_running_loop().create_future()
-        return said
+    async def _exchange(self, sent: Any) -> FromSandbox:
+        """Send the message `sent` to the sandbox, and return its next message."""
+        if self._transport is not None and not self._next_message.done():
+            self._transport.write(frame(_encoder.encode(sent)))
+        message = await self._next_message
+        self._next_message = asyncio.get_running_loop().create_future()
+        return message
 
 
 class ForkServerLink:
-    """The process that starts and kills sandboxes. It is started when it is first needed, and again if it dies."""
+    """The connection to the fork server, which starts and kills sandboxes. It is started on demand, and again if it
+    dies.
+    """
 
     def __init__(self) -> None:
         self._numbers: Final = itertools.count(1)
@@ -362,7 +367,10 @@ class ForkServerLink:
             self._control = None
 
     def _read_acknowledgements(self, control: socket.socket) -> None:
-        """Each is one byte. If the server has died instead, closing the sockets tells their sandboxes."""
+        """Close the sockets that the fork server has acknowledged, with one byte each.
+
+        If the server has died, close all of them, so that their `Sandbox`es notice.
+        """
         try:
             count = len(control.recv(len(self._in_transit)))
         except BlockingIOError:
@@ -385,7 +393,7 @@ class ForkServerLink:
 
 
 async def pass_on(ask: AskCluster, query: PassedOn) -> Message:
-    """The answer of another shard or the master, or its error."""
+    """Forward `query` with a timeout. Return the answer of the shard or the master, or its error as a message."""
     try:
         async with asyncio.timeout(ASKING_TIMEOUT_MS / 1000):
             return await ask(query)
@@ -397,7 +405,7 @@ async def pass_on(ask: AskCluster, query: PassedOn) -> Message:
 
 
 async def pass_all_on(ask: AskCluster, requests: list[QueryRequest]) -> list[Message]:
-    """The answers or errors of several shards, which are asked at once."""
+    """Forward `requests` concurrently, and return their answers or errors."""
     if len(requests) == 1:  # it needs no task
         return [await pass_on(ask, requests[0])]
     return await asyncio.gather(*[pass_on(ask, request) for request in requests])
@@ -417,22 +425,22 @@ def _padded(order: str) -> bytes:
 
 @cache
 def fork_server() -> ForkServerLink:
-    """The only one in this process."""
-    only_one = ForkServerLink()
-    atexit.register(only_one.close)
-    return only_one
+    """Return this process's only link to the fork server."""
+    link = ForkServerLink()
+    atexit.register(link.close)
+    return link
 
 
 async def _is_done(work: asyncio.Task[Any], wait_ms: float) -> bool:
-    """Whether a task is done within this time. Otherwise it continues."""
+    """Wait up to `wait_ms` for `work`, without cancelling it. Returns whether it is done."""
     done, _ = await asyncio.wait((work,), timeout=wait_ms / 1000)
     return bool(done)
 
 
 async def _read(snapshot: Reader, query: Get | Scan) -> tuple[Value | Scanned, float]:
-    """Rows, and the milliseconds for which reading them blocked others."""
+    """Read the rows for `query`. Returns them, and the milliseconds for which that has blocked other work."""
     if isinstance(query, Scan) and query.rows_max > SCANNED_ROWS_MIN:
-        work = asyncio.get_running_loop().run_in_executor(None, _scan_apart, snapshot, query)
+        work = asyncio.get_running_loop().run_in_executor(None, _scan_in_thread, snapshot, query)
         try:
             return await asyncio.shield(work)
         finally:
@@ -443,7 +451,7 @@ async def _read(snapshot: Reader, query: Get | Scan) -> tuple[Value | Scanned, f
     return _scan(snapshot, query), _now_ms() - began_ms
 
 
-def _scan_apart(snapshot: Reader, query: Scan) -> tuple[Scanned, float]:
+def _scan_in_thread(snapshot: Reader, query: Scan) -> tuple[Scanned, float]:
     """Scan in a thread. While the thread itself waits, it doesn't block others, so only its CPU time counts."""
     began_s = time.thread_time()
     return _scan(snapshot, query), (time.thread_time() - began_s) * 1000

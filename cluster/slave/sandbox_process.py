@@ -96,7 +96,7 @@ class SandboxProcess:
             return to_failure(error)
 
     def _ask(self, query: SandboxRead) -> object:
-        """Ask the slave. Raises its error."""
+        """Send `query` to the slave, and return its answer. Raises the slave's error."""
         self._send(query)
         answer = self._receive()
         return raise_failure(answer) if isinstance(answer, Failure) else answer
@@ -114,7 +114,9 @@ class SandboxProcess:
 
 
 def _timers(wait_ms: int) -> StartTimer:
-    """Timers for the call that begins now. They raise Unavailable once it has taken `wait_ms` in all."""
+    """Return a factory of CPU timers for the call that starts now. They raise Unavailable after `wait_ms` of wall
+    time.
+    """
     waited_s = time.monotonic() + wait_ms / 1000
 
     def is_over(earliest_s: float, worked_s: float) -> bool:

@@ -30,7 +30,7 @@ class SecondaryShard(OpenShard):
         tell_leader: Callable[[StreamReport], None],
         announce: Callable[[FellBehind | HalfMade], None],
     ) -> None:
-        """`term`: that of the leader. Raises Corrupt."""
+        """`term`: the term of the leader. Raises Corrupt."""
         super().__init__(genesis, shard_id, store)
         open_shard(store, genesis, shard_id)  # a new chain begins with the genesis file
         self._announce: Final = announce

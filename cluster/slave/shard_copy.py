@@ -47,7 +47,7 @@ CLOSE_BEHIND_MS: Final = 250
 CATCHING_UP_MS_MAX: Final = 300_000
 """A copy that isn't close by then never will be: the shard works faster than the copy can follow."""
 
-MASTER_AWAY_MS_MAX: Final = 30_000
+MASTER_TIMEOUT_MS: Final = 30_000
 """How long a copy waits for a leading master. A failover takes a few seconds."""
 
 Response = TypeVar("Response")
@@ -78,7 +78,7 @@ class ShardCopy:
         self._shard_id: Final = shard_id
         self._move: Final = move
         self._path: Final = path
-        self._ask_source: Final = ask_source
+        self._request_source: Final = ask_source
         self._request_master: Final = request_master
         self._thread: Final = ThreadPoolExecutor(1, f"copy-{shard_id}")
         self._lock: Final = asyncio.Lock()
@@ -112,12 +112,12 @@ class ShardCopy:
         async with self._lock:
             await self._fetch()
             self._stage = MoveStage.VERIFYING
-            await verify(self._path, await self._named_state_root())
+            await verify(self._path, await self._committed_state_root())
             self._stage = MoveStage.CATCHING_UP
             await self._open_close_behind()
 
     async def catch_up(self) -> None:
-        """Follow the shard in a database that was left behind, and make that durable. Raises Unavailable, Corrupt."""
+        """Bring an outdated database up to date by replaying blocks, and sync it. Raises Unavailable, Corrupt."""
         async with self._lock:
             await self._open_close_behind()
             await self._in_thread(self._opened_replayer().settle)
@@ -155,18 +155,18 @@ class ShardCopy:
             self._is_queued = False
             while (request := self._snapshot.request) is not None:
                 before_bytes = self._snapshot.size_bytes
-                await self._in_thread(self._put, await self._ask(request, Rows))
+                await self._in_thread(self._put, await self._query_source(request, Rows))
                 await self._limiter.pay_for(self._snapshot.size_bytes - before_bytes)
 
     def _put(self, piece: Rows) -> None:
         self._open_store().write(self._snapshot.take(piece), sync=False)
 
-    async def _named_state_root(self) -> Hash32:
-        """The state root of the copy's last block, after checking that this block is on the root chain."""
+    async def _committed_state_root(self) -> Hash32:
+        """Return the state root of the copy's last block. Raises Corrupt unless that block is on the root chain."""
         await self._open()
         replayer = self._opened_replayer()
         epoch = replayer.named_by
-        answer = await self._ask_master(ReadRootBlock(epoch, b""))
+        answer = await self._query_master(ReadRootBlock(epoch, b""))
         if not isinstance(answer, Encoded):
             raise Corrupt(f"the copy is at root block {epoch}, which isn't on the root chain")
         root = RootBlock.decode(answer.value)
@@ -197,7 +197,7 @@ class ShardCopy:
         """Replay the next blocks. Returns whether these were all for now."""
         replayer = self._opened_replayer()
         query = ReadBlocksAfter(self._shard_id, replayer.header.number)
-        answer = await self._ask(query, BlocksAfter)
+        answer = await self._query_source(query, BlocksAfter)
         replayer.check_place(answer.shard_count)
         for encoded in answer.blocks:
             block = ShardBlock.decode(encoded)
@@ -210,11 +210,13 @@ class ShardCopy:
         return answer.are_all
 
     async def _root_hashes(self, replayer: BlockReplayer, epoch: Epoch) -> list[Hash32]:
-        """The hashes of the root blocks that the copy lacks up to `epoch`, as far as contracts can ask for them."""
+        """Fetch the hashes of the root blocks that the copy lacks up to `epoch`, as far back as contracts can read
+        them.
+        """
         first = replayer.first_missing(epoch)
         hashes: list[Hash32] = []
         while first + len(hashes) <= epoch:
-            answer = await self._ask_master(ReadRootHashes(first + len(hashes), epoch))
+            answer = await self._query_master(ReadRootHashes(first + len(hashes), epoch))
             if not isinstance(answer, RootHashes) or not answer.hashes:
                 raise Corrupt(f"root block {epoch} isn't on the root chain")
             hashes += map(Hash32, answer.hashes)
@@ -243,9 +245,9 @@ class ShardCopy:
         if store is not None:
             await self._in_thread(store.close)
 
-    async def _ask_master(self, query: Message) -> Message:
-        """Ask the leading master, and wait out a failover. Raises Unavailable."""
-        deadline_ms = now_ms() + MASTER_AWAY_MS_MAX
+    async def _query_master(self, query: Message) -> Message:
+        """Send `query` to the leading master, retrying during a failover. Raises Unavailable."""
+        deadline_ms = now_ms() + MASTER_TIMEOUT_MS
         while True:
             try:
                 return await self._request_master(query)
@@ -254,11 +256,11 @@ class ShardCopy:
                     raise
             await asyncio.sleep(FOLLOW_INTERVAL_MS / 1000)
 
-    async def _ask(self, query: Message, kind: type[Response]) -> Response:
-        return answer_of("the source", await self._ask_source(query), kind, Corrupt)
+    async def _query_source(self, query: Message, kind: type[Response]) -> Response:
+        return answer_of("the source", await self._request_source(query), kind, Corrupt)
 
     async def _in_thread(self, work: Callable[..., Response], *arguments: Any) -> Response:
-        """Run something in the copy's thread. A cancelled caller waits until it has ended."""
+        """Run `work` in the copy's thread. A cancelled caller still waits until it has ended."""
         loop = asyncio.get_running_loop()
         done = loop.run_in_executor(self._thread, lambda: work(*arguments))
         try:
@@ -268,21 +270,18 @@ class ShardCopy:
             raise
 
 
-# Rate limiter for the copies of shards that one slave fetches, so that blocks keep their share of the network.
-
-
 class CopyLimiter:
-    """All copies of a slave share one rate."""
+    """A rate limiter for all copies that one slave fetches, so that blocks keep their share of the network."""
 
     def __init__(self) -> None:
         self.mb_per_s = COPY_MB_PER_S
         self.fetches: Final = asyncio.Semaphore(FETCHES_MAX)
         """Held while a snapshot is fetched."""
-        self._paid_s = 0.0
+        self._allowed_at_s = 0.0
         """When the rate will have allowed all bytes so far."""
 
     async def pay_for(self, size_bytes: int) -> None:
         """Count bytes that have arrived, and wait until the rate has allowed all earlier ones."""
-        wait_s = max(0.0, self._paid_s - monotonic())
-        self._paid_s = monotonic() + wait_s + size_bytes / (self.mb_per_s * 2**20)
+        wait_s = max(0.0, self._allowed_at_s - monotonic())
+        self._allowed_at_s = monotonic() + wait_s + size_bytes / (self.mb_per_s * 2**20)
         await asyncio.sleep(wait_s)

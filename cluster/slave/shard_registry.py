@@ -22,7 +22,7 @@ from cluster.disk.topology_file import TOPOLOGY_FILE, load_topology, save_topolo
 from cluster.metrics.slave_meter import SlaveMeter
 from cluster.slave.leader_shard import LeaderShard
 from cluster.slave.open_shard import OpenShard
-from cluster.slave.pool_keeper import PoolKeeper
+from cluster.slave.pool_keeper import TxpoolDriver
 from cluster.slave.replicas import Peers, Replicas
 from cluster.slave.shard_copy import SendRequest
 from quarkparsec.errors import Corrupt, Elsewhere, InvalidInput, Unavailable
@@ -60,7 +60,7 @@ class ShardRegistry:
         """The open shards that this slave leads."""
         self.head_log: Final = HeadLog()
         self._awaited: Final = Counter[LeaderShard]()
-        """The requests that wait for a root block, by shard."""
+        """For each shard, the number of requests that wait for it to apply a root block."""
         self.active: Final[dict[ShardId, None]] = {}
         """The shards that have had transactions, the latest one last."""
         self._identity: Final = identity
@@ -74,7 +74,7 @@ class ShardRegistry:
         self._topology_path: Final = identity.folder / name / TOPOLOGY_FILE
         self._topology: Topology | None = None
         self._saved: Topology | None = None
-        self.pools: Final = PoolKeeper(
+        self.pools: Final = TxpoolDriver(
             identity.genesis,
             name,
             self.folders.path,
@@ -102,7 +102,7 @@ class ShardRegistry:
         return self._topology is not None and self.knows(self._name)
 
     def knows(self, name: str) -> bool:
-        """Whether a slave belongs to the cluster. Before the first topology, every slave is accepted."""
+        """Return whether slave `name` is in the topology. Before the first topology, every slave is accepted."""
         return self._topology is None or self._topology.slave(name) is not None
 
     @property
@@ -111,7 +111,7 @@ class ShardRegistry:
         return 0 if self._topology is None else self._topology.version
 
     def remembered(self) -> Topology | None:
-        """The topology that this slave saved last, for the time until the master sends one."""
+        """Return the topology that this slave saved last, or None. It is used until the master sends one."""
         try:
             return load_topology(self._topology_path)
         except Corrupt as damage:
@@ -163,7 +163,7 @@ class ShardRegistry:
             await self.retired(ShardId(shard_id))
 
     async def reader(self, shard_id: ShardId) -> OpenShard:
-        """Any open replica that is here. Raises Elsewhere, Unavailable."""
+        """Return the local replica of `shard_id`, be it the leader or a secondary. Raises Elsewhere, Unavailable."""
         if not self.replicas.lifecycle.follows(shard_id):
             return await self.led_shard(shard_id)
         secondary = self.replicas.shard(shard_id)
@@ -172,16 +172,17 @@ class ShardRegistry:
         return secondary
 
     def open_shards(self) -> list[OpenShard]:
-        """The shards whose databases are open."""
+        """Return the shards whose databases are open."""
         return [*self.led.values(), *self.replicas.open()]
 
     def replicated(self) -> list[OpenShard]:
-        """The open shards that have other replicas."""
+        """Return the open shards that have other replicas."""
         led = [shard for shard in self.led.values() if shard.leader is not None]
         return [*led, *self.replicas.open()]
 
     async def led_shard(self, shard_id: ShardId) -> LeaderShard:
-        """An open shard that this slave leads. Waits for one that is about to open. Raises Elsewhere, Unavailable."""
+        """Return a shard that this slave leads, waiting for it if it is about to open. Raises Elsewhere,
+        Unavailable."""
         if shard_id in self.led:
             return self.led[shard_id]
         try:
@@ -194,25 +195,25 @@ class ShardRegistry:
         return self.led[shard_id]
 
     async def make_ready(self) -> None:
-        """Write the databases' logs to tables. Then a split can copy them quickly."""
+        """Flush the databases' logs to tables, so that a split can copy them quickly."""
         for shard in list(self.led.values()):
             await shard.in_thread(shard.store.flush)
 
     def report(self) -> list[ReplicaReport]:
-        """What all replicas here do."""
+        """Return the status of each replica that the topology assigns to this slave."""
         held = () if self._topology is None else self._topology.held_by(self._name)
         return [self.replicas.report(shard_id) for shard_id in held]
 
     def measure(self) -> Measurements:
-        """The metrics of this slave."""
+        """Return the metrics of this slave."""
         replicas: list[OpenShard] = [*self.led.values(), *self.replicas.open()]
-        sizes_bytes = {each.shard_id: each.store.size_bytes() for each in replicas}
+        sizes_bytes = {shard.shard_id: shard.store.size_bytes() for shard in replicas}
         pools = {shard_id: shard.machine.pool for shard_id, shard in self.led.items()}
         waits_ms = {shard_id: shard.starvation.longest_ms for shard_id, shard in self.led.items()}
         return Measurements(list(self._meter.measure(sizes_bytes, pools, waits_ms)))
 
     def report_if_down(self, shard_id: ShardId) -> None:
-        """Answer a message from the master to a shard that isn't open: if the shard is down, report it again."""
+        """Tell the master if the leader of `shard_id` has stopped on this slave."""
         if self.replicas.lifecycle.is_down(shard_id):
             self._send(Down(shard_id, self.replicas.reason(shard_id)))
 
@@ -224,7 +225,10 @@ class ShardRegistry:
     # --- dormant shards
 
     def advance_head(self, news: HeadAdvanced) -> None:
-        """Keep a root block for the dormant shards. A gateway may have heard of it first, and asked one of them."""
+        """Store a new root block for the dormant shards, and wake those with waiting requests.
+
+        A gateway may have received the block first, and queried one of them.
+        """
         self.head_log.take(news)
         for shard in self._awaited:
             shard.serve_waiting()
@@ -255,8 +259,8 @@ class ShardRegistry:
     def tell_replica(self, order: ToReplica) -> None:
         self._peers.tell(order.slave, order.message)
 
-    def hear_replica(self, slave: str, report: StreamReport) -> None:
-        """A secondary reports to the leader here."""
+    def handle_secondary_report(self, slave: str, report: StreamReport) -> None:
+        """Pass the `report` of the secondary on `slave` to the shard's leader, if that is open here."""
         shard = self.led.get(report.shard_id)
         if shard is not None and shard.leader is not None:
             shard.driver.step(ReplicaSaid(slave, report))
@@ -312,7 +316,7 @@ class ShardRegistry:
     # --- within
 
     def _wake_waiting(self) -> None:
-        """Let the requests that wait for a shard to open look again."""
+        """Wake the requests that wait for a shard to open."""
         self._opened.set()
         self._opened = asyncio.Event()
 

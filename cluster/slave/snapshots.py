@@ -1,4 +1,5 @@
-"""Answers another slave, or a backup, that copies a shard from here, while the shard keeps working.
+"""The server side of state sync: serves a shard's rows and blocks to another slave or a backup, while the shard
+works.
 
 The rows come from a snapshot of the database. It costs nothing to make, but while it exists, the database keeps
 everything that was overwritten since. So an unused snapshot is released after a while, and the copy has to start
@@ -96,7 +97,7 @@ class Snapshots:
             self.drop(*next(iter(self._snapshots)))
 
     def _keep(self, copy: tuple[ShardId, MoveId], reader: LevelDBReader, total_bytes: int) -> None:
-        """Keep a snapshot for a while longer."""
+        """Store the snapshot for `copy`, and start its idle timer."""
         loop = asyncio.get_running_loop()
         timer = loop.call_later(SNAPSHOT_IDLE_MS / 1000, self.drop, *copy)
         self._snapshots[copy] = _Snapshot(reader, total_bytes, timer)

@@ -29,7 +29,7 @@ log = logging.getLogger("slave")
 
 
 class TopologyGate:
-    """The order of the master's messages at one slave."""
+    """Delays the master's messages at one slave while a topology is being saved, and keeps their order."""
 
     def __init__(
         self, save: Callable[[Topology], None], follow: Callable[[Topology], None]
@@ -57,7 +57,7 @@ class TopologyGate:
         self._saving.add_done_callback(self._note_end)
 
     def drop_held(self) -> None:
-        """Forget the messages of a master that was lost."""
+        """Drop the delayed messages, because their master has disconnected."""
         self._held.clear()
 
     async def until_saved(self, timeout_ms: int | None = None) -> None:
@@ -90,7 +90,7 @@ class TopologyGate:
             self._held.popleft()()
 
     def _note_end(self, task: asyncio.Task[None]) -> None:
-        """After an error, begin anew with the master, as the bus does when the handler of a notice fails."""
+        """After an error, go offline and reconnect to the master, as the bus does when a message's handler fails."""
         if not task.cancelled() and (error := task.exception()) is not None:
             log.info("adopting a topology has failed", exc_info=error)
             self._go_offline(str(error))

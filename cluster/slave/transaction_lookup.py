@@ -30,7 +30,7 @@ class TransactionLookup:
         self._registry: Final = registry
 
     async def find(self, request: FindTransaction) -> TransactionResponse:
-        """The transaction, in a block or in a pool. Raises Elsewhere, Unavailable."""
+        """Find the transaction in a block or a txpool. Raises Elsewhere, Unavailable."""
         result = await self._search(WHERE, _find, request)
         for shard in filter(None, map(self._registry.led.get, request.likely)):
             if (key := shard.machine.caches.dealt.get(Hash32(request.hash))) is not None:
@@ -38,7 +38,7 @@ class TransactionLookup:
         return TransactionResponse(*result)
 
     async def find_status(self, request: FindStatus) -> StatusResponse:
-        """How far the transaction has come. Raises Elsewhere, Unavailable."""
+        """Find the transaction's status. Raises Elsewhere, Unavailable."""
         return StatusResponse(*await self._search(HOW_FAR, status_of, request))
 
     async def _search(
@@ -47,12 +47,14 @@ class TransactionLookup:
         look: Callable[[ShardMachine, BlockStore, Hash32], Sought | None],
         request: FindTransaction | FindStatus,
     ) -> tuple[Sought | None, Epoch, Epoch, int]:
-        """The best result, the lowest and the highest head of the shards that were searched, and their version."""
+        """Search the shards with `look`. Returns the best result, their lowest and highest head, and the topology's
+        version.
+        """
         epoch, version, heads = Epoch(request.epoch), self._registry.version, list[Epoch]()
         found: Sought | None = None
         pools = self._registry.pools
         likely = request.likely if isinstance(request, FindTransaction) else ()
-        led = [each for each in dict.fromkeys(likely) if each in self._registry.led]
+        led = [shard_id for shard_id in dict.fromkeys(likely) if shard_id in self._registry.led]
         order = led if likely else self._in_order()
         async with aclosing(self._ready(order, epoch)) as shards:
             async for shard in shards:
@@ -73,28 +75,29 @@ class TransactionLookup:
     async def _ready(
         self, order: Iterable[ShardId], epoch: Epoch
     ) -> AsyncGenerator[LeaderShard, None]:
-        """The shards, each as soon as it can see everything that it holds up to `epoch`.
+        """Yield the shards in `order`, each once it has applied its blocks up to `epoch`.
 
-        If a shard stays down, the transaction may be there, so it isn't unknown: then this raises Unavailable at the
-        end.
+        If a shard is down, raise Unavailable at the end: the transaction may be there, so it can't be reported as
+        unknown.
         """
-        away: Unavailable | None = None
+        unavailable: Unavailable | None = None
         for shard_id in order:
             try:
                 shard = await self._registry.led_shard(shard_id)
             except Unavailable as error:
-                away = error
+                unavailable = error
                 continue
             with shard.in_use():
                 await shard.caught_up()
                 if shard.complete_until < epoch:
                     await shard.reached(epoch)
                 yield shard
-        if away is not None:
-            raise away
+        if unavailable is not None:
+            raise unavailable
 
     def _in_order(self) -> Iterator[ShardId]:
-        """All shards. Clients mostly ask for new transactions, so the shards that had the latest come first.
+        """Yield all shards that this slave leads, the most recently active first: clients mostly ask for new
+        transactions.
 
         When a shard is split, its new half gets some of the transactions in its pool. The new half has the greater
         number and may open during the search. So halves are taken in ascending order, and new ones are included.

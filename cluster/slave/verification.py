@@ -23,7 +23,7 @@ from quarkparsec.state.stored import read_head, read_place, read_sweep
 from quarkparsec.types import Hash32
 
 NICENESS: Final = 10
-"""Working shards come first."""
+"""The check runs at a low priority, so that the working shards come first."""
 
 
 async def verify(path: Path, state_root: Hash32) -> None:
@@ -47,7 +47,7 @@ async def verify(path: Path, state_root: Hash32) -> None:
 
 
 def findings(path: Path, state_root: Hash32) -> list[str]:
-    """All differences between a database and its expected state root."""
+    """Return all differences between the database at `path` and its expected `state_root`."""
     noted: list[str] = []
     store = LevelDBStore(path)
     try:

@@ -1,13 +1,14 @@
-"""Runs a shard's machine, and copies its writes to the secondaries: step(now, event) → effects.
+"""Quorum replication, the leader's side: runs a shard's machine, and replicates its writes: step(now, event) →
+effects.
 
 To the machine, the replicas are one disk. It asks for a write, and a synced write counts as done once a majority of
 the replicas has it, this one included. So what the machine promises survives the loss of any minority: a sealed block
-is on a majority of the disks before the master hears of it, and a split goes on once a majority has divided.
+is on a majority of the disks before it is reported to the master, and a split continues once a majority has split.
 
 1. The first write of a stream includes the sealed record that this disk has. Only once a majority has it, the shard
    joins. Otherwise the master could commit a block that is on this disk only.
 2. If a majority can't be reached for long, the leader stops. The master then promotes another replica. The leader may
-   be the one that is cut off. A leader that has never reached a majority waits: stopping again wouldn't help.
+   be the one that is partitioned. A leader that has never reached a majority waits: stopping again wouldn't help.
 3. Unsynced writes don't wait. They are applied blocks, which a replica can make again from its sealed record.
 4. A synced write is done once a quorum has it: a majority of the replicas that the topology names now.
 """
@@ -34,38 +35,40 @@ from quarkparsec.wire.epoch import Seal
 from quarkparsec.wire.replication import AppliedPosition, StreamId, StreamReport
 
 REPLICA_ABSENT_MS: Final = 1_500
-"""A secondary that has missed three reports may be cut off."""
+"""A secondary counts as unreachable after this time without a report, which is three missed reports."""
 
 MAJORITY_TIMEOUT_MS: Final = 2_000
-"""A leader that hasn't heard from a majority for this long stops, and another replica can lead."""
+"""A leader that has had no reports from a majority for this long stops, so that another replica can lead."""
 
-_ALONE: Final = "it can't reach a majority of its replicas"
+_NO_QUORUM: Final = "it can't reach a majority of its replicas"
 
 
 class ReplicaSaid(NamedTuple):
-    """A secondary has reported what it has."""
+    """Event: the secondary on `slave` has reported its progress."""
 
     slave: str
     report: StreamReport
 
 
 class Regrouped(NamedTuple):
-    """The topology names these replicas now, by slave."""
+    """Event: a new topology has changed the set of slaves that hold the shard's replicas."""
 
     replicas: frozenset[str]
 
 
 class _Pending(NamedTuple):
-    """A write that is done here, or will be, and isn't on a majority yet."""
+    """A synced write that is on the leader's disk, but not yet on a majority of the replicas."""
 
     number: int
     event: Persisted | DatabaseSplit
-    """What the machine waits for."""
+    """The completion event that the machine gets once a majority has the write."""
     since_ms: int
 
 
 class Leader:
-    """The replica that leads."""
+    """The leading replica: wraps the shard's machine, and delays each synced write's completion until a quorum has
+    it.
+    """
 
     def __init__(
         self,
@@ -76,26 +79,29 @@ class Leader:
         sealed: WriteBatch,
         replicas: frozenset[str],
     ) -> None:
-        """`sealed` has the row of the sealed record on this disk, or its deletion. `replicas` includes this one."""
+        """`sealed` writes or deletes the sealed record, to match this disk. `replicas` names all slaves of the group,
+        including the leader's.
+        """
         self._machine: Final = machine
         self._stream: Final = WriteStream(shard_id, stream, applied_position)
         self._sealed: Final = sealed
         self._replicas = replicas
         self._numbers: Final[dict[int, int]] = {}
-        """The numbers of synced writes that this disk hasn't finished, by token."""
+        """The stream number of each synced write that the local disk hasn't finished, by the write's token."""
         self._split_write: int | None = None
-        """The number of a split that this disk hasn't finished."""
-        self._waiting: Final[list[_Pending]] = []
+        """The stream number of a database split that the local disk hasn't finished."""
+        self._pending: Final[list[_Pending]] = []
+        """The writes that wait for a quorum, in stream order. They are completed strictly in that order."""
         self._heard_ms: Final[dict[str, int]] = {}
         """When each secondary last reported."""
-        self._heard_of_write_ms = 0
-        """When a secondary last reported that it is writing."""
-        self._alone_since_ms: int | None = None
-        """Since when a majority has been silent, if it hasn't always been."""
+        self._secondary_writing_ms = 0
+        """When a secondary last reported a disk write in progress. A slow disk doesn't count as a lost quorum."""
+        self._no_quorum_since_ms: int | None = None
+        """When the leader noticed that it has lost its quorum; None while it has one, or if it has never had one."""
 
     @property
     def applied_position(self) -> AppliedPosition:
-        """What this replica has applied, once all its writes are done."""
+        """The leader's applied position after all writes that it has issued."""
         return self._stream.applied_position
 
     @property
@@ -105,105 +111,117 @@ class Leader:
 
     @property
     def next(self) -> int:
-        """The number of the next write."""
+        """The stream number that the next write will get."""
         return self._stream.next
 
     def attached(self, now_ms: int) -> tuple[str, ...]:
-        """The slaves whose replicas count for the next quorum."""
+        """Return the slaves whose secondaries are attached and have reported recently."""
         return self._stream.attached(now_ms)
 
     def start(self, now_ms: int) -> list[Any]:
         """Start the machine. Its first write waits until a majority is attached (rule 1)."""
-        first, *others = self._machine.start(now_ms)
+        first, *rest = self._machine.start(now_ms)
         invariant(
             isinstance(first, Persist) and first.sync,
             "replication rule 1: a shard begins with a write that waits for a quorum",
         )
-        return self._follow(now_ms, [first._replace(batch=self._sealed | first.batch), *others])
+        return self._replicate(now_ms, [first._replace(batch=self._sealed | first.batch), *rest])
 
     def step(self, now_ms: int, event: Any) -> list[Any]:
         """Handle an event of the machine, of a secondary, or of the topology. Raises Unavailable (rule 2)."""
         match event:
             case ReplicaSaid():
                 if event.slave in self._replicas:
-                    self._hear(now_ms, *event)
-                return self._go_on(now_ms)
+                    self._handle_report(now_ms, *event)
+                return self._complete_writes(now_ms)
             case Regrouped():
                 self._replicas = event.replicas
-                self._stream.forget(event.replicas)
-                return self._go_on(now_ms)
+                self._stream.keep_only(event.replicas)
+                return self._complete_writes(now_ms)
             case Persisted() if event.token in self._numbers:
-                return self._await(now_ms, self._numbers.pop(event.token), event)
+                return self._await_quorum(now_ms, self._numbers.pop(event.token), event)
             case DatabaseSplit() if self._split_write is not None:
                 number, self._split_write = self._split_write, None
-                return self._await(now_ms, number, event)
+                return self._await_quorum(now_ms, number, event)
             case Seal():
-                self._check_writes(now_ms)
-        self._check_company(now_ms)
-        return self._follow(now_ms, self._machine.step(now_ms, event))
+                self._check_write_timeout(now_ms)
+        self._check_quorum(now_ms)
+        return self._replicate(now_ms, self._machine.step(now_ms, event))
 
-    def _hear(self, now_ms: int, slave: str, report: StreamReport) -> None:
+    def _handle_report(self, now_ms: int, slave: str, report: StreamReport) -> None:
         self._heard_ms[slave] = now_ms
+        """Record a secondary's `report`, and let the stream send what that secondary lacks."""
         if report.is_writing:
-            self._heard_of_write_ms = now_ms
-        self._stream.hear(now_ms, slave, report)
+            self._secondary_writing_ms = now_ms
+        self._stream.handle_report(now_ms, slave, report)
 
-    def _follow(self, now_ms: int, effects: list[Any]) -> list[Any]:
-        """Copy what the machine does to its disk."""
+    def _replicate(self, now_ms: int, effects: list[Any]) -> list[Any]:
+        """Append the disk writes among the machine's `effects` to the stream. Return `effects` and the stream's
+        messages.
+        """
         for effect in effects:
             if isinstance(effect, Persist):
                 number = self._stream.write(now_ms, effect.batch, sync=effect.sync)
                 if effect.sync:
                     self._numbers[effect.token] = number
             elif isinstance(effect, SplitDatabase):
-                self._split_write = self._stream.divide(now_ms, effect.shard_id, effect.born)
-        return [*effects, *self._stream.take()]
+                self._split_write = self._stream.write_split(now_ms, effect.shard_id, effect.born)
+        return [*effects, *self._stream.take_messages()]
 
-    def _await(self, now_ms: int, number: int, event: Persisted | DatabaseSplit) -> list[Any]:
-        """Note that this disk has a write, and tell the machine once a majority has it."""
-        self._waiting.append(_Pending(number, event, now_ms))
-        return self._go_on(now_ms)
+    def _await_quorum(
+        self, now_ms: int, number: int, event: Persisted | DatabaseSplit
+    ) -> list[Any]:
+        """Queue write `number`, which the local disk has finished. The machine gets `event` once a quorum has it."""
+        self._pending.append(_Pending(number, event, now_ms))
+        return self._complete_writes(now_ms)
 
-    def _go_on(self, now_ms: int) -> list[Any]:
-        effects: list[Any] = list(self._stream.take())
-        while self._waiting and self._is_safe(self._waiting[0].number):
-            number, event, _ = self._waiting.pop(0)
-            copies = 1 + sum(each.confirmed > number for each in self.secondaries.values())
+    def _complete_writes(self, now_ms: int) -> list[Any]:
+        """Give the machine the completion events of all pending writes that have reached a quorum."""
+        effects: list[Any] = list(self._stream.take_messages())
+        while self._pending and self._is_safe(self._pending[0].number):
+            number, event, _ = self._pending.pop(0)
+            copies = 1 + sum(progress.confirmed > number for progress in self.secondaries.values())
             invariant(
                 2 * copies > len(self._replicas) and self.secondaries.keys() <= self._replicas,
                 "replication rule 4: a synced write is done once a quorum has it",
             )
-            effects += self._follow(now_ms, self._machine.step(now_ms, event))
+            effects += self._replicate(now_ms, self._machine.step(now_ms, event))
         return effects
 
     def _is_safe(self, number: int) -> bool:
-        return 1 + self._stream.confirmed(number) > len(self._replicas) // 2
+        """Return whether a majority has write `number`, given that the leader's disk has it."""
+        return 1 + self._stream.count_confirmations(number) > len(self._replicas) // 2
 
-    def _check_writes(self, now_ms: int) -> None:
-        """Give up if a write reaches no majority (rule 2), unless the secondaries only have slow disks."""
-        since_ms = self._waiting[0].since_ms if self._waiting else now_ms
-        if now_ms - max(since_ms, self._heard_of_write_ms) >= REPLICA_SILENCE_MS:
-            raise Unavailable(_ALONE)
+    def _check_write_timeout(self, now_ms: int) -> None:
+        """Raise Unavailable if the oldest pending write has timed out (rule 2), unless a secondary is still
+        writing."""
+        since_ms = self._pending[0].since_ms if self._pending else now_ms
+        if now_ms - max(since_ms, self._secondary_writing_ms) >= REPLICA_SILENCE_MS:
+            raise Unavailable(_NO_QUORUM)
 
-    def _check_company(self, now_ms: int) -> None:
-        """Give up if too few secondaries report. Without them, a round may fail before any write: their slaves
-        have other shards (rule 2).
+    def _check_quorum(self, now_ms: int) -> None:
+        """Raise Unavailable if too few secondaries report (rule 2).
+
+        The write timeout alone isn't enough: the unreachable slaves have other shards, so a round may fail before
+        this shard writes anything.
 
         If this process was paused, the first event finds only old reports. So a later one confirms the silence.
         """
-        heard = [self._heard_ms[slave] for slave in self._replicas if slave in self._heard_ms]
-        others = len(self._replicas) // 2
-        is_alone = sum(now_ms - at_ms < REPLICA_ABSENT_MS for at_ms in heard) < others
-        if not is_alone or len(heard) < others:
-            self._alone_since_ms = None
-        elif self._alone_since_ms is None:
-            self._alone_since_ms = now_ms
-        elif now_ms - self._alone_since_ms >= MAJORITY_TIMEOUT_MS - REPLICA_ABSENT_MS:
-            raise Unavailable(_ALONE)
+        reported_ms = [
+            self._heard_ms[slave] for slave in self._replicas if slave in self._heard_ms
+        ]
+        needed = len(self._replicas) // 2
+        lacks_quorum = sum(now_ms - at_ms < REPLICA_ABSENT_MS for at_ms in reported_ms) < needed
+        if not lacks_quorum or len(reported_ms) < needed:
+            self._no_quorum_since_ms = None
+        elif self._no_quorum_since_ms is None:
+            self._no_quorum_since_ms = now_ms
+        elif now_ms - self._no_quorum_since_ms >= MAJORITY_TIMEOUT_MS - REPLICA_ABSENT_MS:
+            raise Unavailable(_NO_QUORUM)
 
 
 def lead(machine: ShardMachine, reader: Reader, group: ShardGroup) -> Leader:
-    """The leader of a group, with the database that `machine` was opened on. Raises Corrupt."""
+    """Return a `Leader` of `group` that wraps `machine`. `reader` is that machine's database. Raises Corrupt."""
     stream = StreamId(group.term, machine.incarnation)
     sealed: WriteBatch = {SEALED: reader.get(SEALED)}
     replicas = frozenset(group.replicas)

@@ -32,26 +32,26 @@ from quarkparsec.types import ShardId
 from quarkparsec.wire.health import ReplicaStage
 
 REPLICA_RETRY_MS: Final = 1_000
-"""A replica that can't catch up, because its leader or the master is away, tries again after this time."""
+"""A replica that can't catch up, because its leader or the master is unreachable, retries after this time."""
 
 
 class Databases(Protocol):
     """What the machine reads of its slave's disk."""
 
     def stored(self) -> Iterable[ShardId]:
-        """The shards that have a database here."""
+        """Return the shards that have a database on this slave."""
 
     def identity(self, shard_id: ShardId) -> int | None:
-        """What tells a shard's database from one that has replaced it; None if there is none."""
+        """Return a number that changes when the shard's database is replaced, or None if there is no database."""
 
     def location(self, shard_id: ShardId) -> str:
-        """Where a shard's database belongs, for operators."""
+        """Return the path of the shard's database, for error messages."""
 
     def shard_count(self, shard_id: ShardId) -> int:
-        """The number of shards that a running replica knows of."""
+        """Return the cluster's shard count according to the shard's running replica."""
 
     def has_room(self) -> bool:
-        """Whether the disk takes writes, and has room for new work."""
+        """Return whether the disk accepts writes, and has enough free space for new work."""
 
 
 # --- events, besides a new `Topology`, `FellBehind`, and a regular `Tick`
@@ -71,7 +71,7 @@ class Failed(NamedTuple):
 
 
 class HalfMade(NamedTuple):
-    """A split has made this new half, so it needn't wait for the next tick."""
+    """A split has created the database of this new shard, so it can be opened before the next tick."""
 
     shard_id: ShardId
 
@@ -109,7 +109,7 @@ class CopyDatabase(NamedTuple):
     shard_id: ShardId
     group: ShardGroup
     replaces: int | None
-    """The identity of the database that goes then. Any other one stays, and the copy goes instead."""
+    """The identity of the database to replace. If another database has appeared meanwhile, the copy is discarded."""
 
 
 class DeleteDatabase(NamedTuple):
@@ -132,8 +132,8 @@ class LeaderStopped(NamedTuple):
     error: BaseException
 
 
-class Setback(NamedTuple):
-    """For the log: a secondary has a new reason not to follow, and goes to this stage."""
+class SecondaryBlocked(NamedTuple):
+    """Log that a secondary can't follow its leader for a new reason, and which `stage` it enters because of that."""
 
     shard_id: ShardId
     stage: ReplicaStage
@@ -141,10 +141,12 @@ class Setback(NamedTuple):
 
 
 Task = OpenReplica | CloseReplica | ReplayBlocks | CopyDatabase | DeleteDatabase
-Effect = Task | Regroup | LeaderStopped | Setback
+Effect = Task | Regroup | LeaderStopped | SecondaryBlocked
 
 
-class _Doing(Enum):
+class _Activity(Enum):
+    """What is using a replica's database. At most one thing does (rule 2)."""
+
     NOTHING = auto()
     OPENING = auto()
     RUNNING = auto()
@@ -155,20 +157,22 @@ class _Doing(Enum):
 
 
 @dataclass(slots=True)
-class _Life:
-    """One replica in one role."""
+class _Replica:
+    """The state of one replica in one role. A change of the role starts a new record."""
 
     shard_id: ShardId
     group: ShardGroup | None
     """None if the topology names no replica here."""
-    doing: _Doing = _Doing.NOTHING
+    activity: _Activity = _Activity.NOTHING
     stage: ReplicaStage = ReplicaStage.OPENING
-    """What it does, or does next."""
+    """The stage that the replica is in, or enters next."""
     reason: str = ""
+    """The replica's last error, for operators; "" if it has had none."""
     database: int | None = None
-    """The identity of the database that all this is about."""
+    """The identity of the database that the other fields describe; None if there was none."""
     is_damaged: bool = False
     retry_ms: int | None = None
+    """When to retry after a transient error; None unless the replica is backing off."""
 
 
 class Lifecycle:
@@ -180,38 +184,38 @@ class Lifecycle:
         self._slave: Final = slave
         self._databases: Final = databases
         self._groups: tuple[ShardGroup, ...] = ()
-        self._lives: Final[dict[ShardId, _Life]] = {}
+        self._replicas: Final[dict[ShardId, _Replica]] = {}
         self._failures: Final[dict[ShardId, ShardFailure]] = {}
-        """Why each replica has stopped last."""
+        """The failure with which each replica last stopped."""
         self._effects: list[Effect] = []
 
     def status(self, shard_id: ShardId) -> tuple[ReplicaStage, str]:
-        """What a replica does until it leads or is attached, and why."""
-        life = self._lives.get(shard_id) or _Life(shard_id, None)
-        return life.stage, life.reason
+        """Return the stage of a replica that doesn't lead or follow yet, and its last error."""
+        replica = self._replicas.get(shard_id) or _Replica(shard_id, None)
+        return replica.stage, replica.reason
 
     def follows(self, shard_id: ShardId) -> bool:
-        """Whether the shard has a replica here, and its leader elsewhere."""
+        """Return whether this slave has a replica of the shard, and another slave leads it."""
         group = self._group(shard_id)
         return group is not None and group.leader != self._slave
 
     def is_down(self, shard_id: ShardId) -> bool:
-        """Whether the shard's leader is here, and has stopped."""
+        """Return whether this slave should lead the shard, but its replica has stopped."""
         return self.status(shard_id)[0] is ReplicaStage.STOPPED and not self.follows(shard_id)
 
     def step(self, now_ms: int, event: Event) -> list[Effect]:
         """Handle one event."""
         if isinstance(event, Topology):
             self._groups = event.groups
-            shards = {*self._lives, *event.held_by(self._slave), *self._databases.stored()}
+            shards = {*self._replicas, *event.held_by(self._slave), *self._databases.stored()}
         elif isinstance(event, Tick):
-            shards = set(self._lives)
-            for life in self._lives.values():
-                self._look_at(now_ms, life)
+            shards = set(self._replicas)
+            for replica in self._replicas.values():
+                self._poll(now_ms, replica)
         else:
             shards = {event.shard_id}
             if not isinstance(event, HalfMade):
-                self._hear(now_ms, self._lives[event.shard_id], event)
+                self._handle_result(now_ms, self._replicas[event.shard_id], event)
         for shard_id in sorted(shards):
             if shard_id < len(self._groups):  # a new half can be made before its topology comes
                 self._advance(now_ms, shard_id)
@@ -220,69 +224,72 @@ class Lifecycle:
 
     # --- what has happened
 
-    def _hear(self, now_ms: int, life: _Life, event: Done | Failed | FellBehind) -> None:
-        match life.doing, event:
-            case _Doing.OPENING, Done():
-                life.doing = _Doing.RUNNING
-            case _Doing.RUNNING, FellBehind():
-                life.stage = ReplicaStage.CATCHING_UP
-                self._close(life)
-            case _Doing.RUNNING, Failed():
-                self._fail(now_ms, life, event.error)
-                self._close(life, event.error)
-            case _Doing.FETCHING, Done():
-                self._lives[life.shard_id] = _Life(life.shard_id, life.group)
-            case _Doing.ENDING, Done():
-                life.doing = _Doing.NOTHING
+    def _handle_result(
+        self, now_ms: int, replica: _Replica, event: Done | Failed | FellBehind
+    ) -> None:
+        """Update `replica` with the result of its task, or with an event of its running replica."""
+        match replica.activity, event:
+            case _Activity.OPENING, Done():
+                replica.activity = _Activity.RUNNING
+            case _Activity.RUNNING, FellBehind():
+                replica.stage = ReplicaStage.CATCHING_UP
+                self._close(replica)
+            case _Activity.RUNNING, Failed():
+                self._fail(now_ms, replica, event.error)
+                self._close(replica, event.error)
+            case _Activity.FETCHING, Done():
+                self._replicas[replica.shard_id] = _Replica(replica.shard_id, replica.group)
+            case _Activity.ENDING, Done():
+                replica.activity = _Activity.NOTHING
             case _, Failed():
-                life.doing = _Doing.NOTHING
-                self._fail(now_ms, life, event.error)
+                replica.activity = _Activity.NOTHING
+                self._fail(now_ms, replica, event.error)
 
-    def _fail(self, now_ms: int, life: _Life, error: BaseException) -> None:
+    def _fail(self, now_ms: int, replica: _Replica, error: BaseException) -> None:
         """Decide what a replica does after an error; rules 3 to 6."""
-        leads = life.group is not None and life.group.leader == self._slave
-        before, was_copying = life.reason, life.stage is ReplicaStage.COPYING
-        life.reason = str(error) or "it took too long"
+        leads = replica.group is not None and replica.group.leader == self._slave
+        before, was_copying = replica.reason, replica.stage is ReplicaStage.COPYING
+        replica.reason = str(error) or "timed out"
         if leads or isinstance(error, Incompatible):
-            self._stop(now_ms, life, error)
+            self._stop(now_ms, replica, error)
         elif isinstance(error, Corrupt | PrunedHistory) and not was_copying:
-            life.stage = ReplicaStage.COPYING
-            life.is_damaged = not isinstance(error, Outdated | PrunedHistory)
+            replica.stage = ReplicaStage.COPYING
+            replica.is_damaged = not isinstance(error, Outdated | PrunedHistory)
         else:
-            life.retry_ms = now_ms + REPLICA_RETRY_MS
+            replica.retry_ms = now_ms + REPLICA_RETRY_MS
         if leads:
-            self._effects.append(LeaderStopped(life.shard_id, error))
-        elif life.reason != before:
-            stage = life.stage if life.retry_ms is None else ReplicaStage.OPENING
-            self._effects.append(Setback(life.shard_id, stage, life.is_damaged))
+            self._effects.append(LeaderStopped(replica.shard_id, error))
+        elif replica.reason != before:
+            stage = replica.stage if replica.retry_ms is None else ReplicaStage.OPENING
+            self._effects.append(SecondaryBlocked(replica.shard_id, stage, replica.is_damaged))
 
-    def _stop(self, now_ms: int, life: _Life, error: BaseException) -> None:
-        shard_id = life.shard_id
+    def _stop(self, now_ms: int, replica: _Replica, error: BaseException) -> None:
+        shard_id = replica.shard_id
         last, has_others = self._failures.get(shard_id), len(self._groups[shard_id].replicas) > 1
         self._failures[shard_id] = judge(shard_id, error, now_ms, last, has_others=has_others)
-        life.stage, life.reason = ReplicaStage.STOPPED, self._failures[shard_id].reason
-        if self._databases.identity(shard_id) != life.database:
-            life.database = None  # whichever is there from now on gets a try
+        replica.stage, replica.reason = ReplicaStage.STOPPED, self._failures[shard_id].reason
+        if self._databases.identity(shard_id) != replica.database:
+            replica.database = None  # so that any database that appears is tried
 
-    def _look_at(self, now_ms: int, life: _Life) -> None:
-        """Notice a database that has gone or come, and a wait that is over."""
-        found = self._databases.identity(life.shard_id)
-        if life.doing is _Doing.RUNNING and found != life.database:
-            self._hear(now_ms, life, Failed(life.shard_id, self._missing(life)))
-        elif life.doing is _Doing.FETCHING and found not in (None, life.database):
-            self._close(life)
-        elif life.stage is ReplicaStage.STOPPED:
-            if self._may_resume(now_ms, life, found):
-                life.stage, life.reason = ReplicaStage.OPENING, ""
-        elif life.retry_ms is not None and now_ms >= life.retry_ms:
-            life.retry_ms = None
-            life.stage = ReplicaStage.COPYING if life.is_damaged else ReplicaStage.OPENING
+    def _poll(self, now_ms: int, replica: _Replica) -> None:
+        """Check whether the replica's database has been removed or replaced, and whether its back-off has ended."""
+        found = self._databases.identity(replica.shard_id)
+        if replica.activity is _Activity.RUNNING and found != replica.database:
+            self._handle_result(now_ms, replica, Failed(replica.shard_id, self._missing(replica)))
+        elif replica.activity is _Activity.FETCHING and found not in (None, replica.database):
+            self._close(replica)
+        elif replica.stage is ReplicaStage.STOPPED:
+            if self._may_resume(now_ms, replica, found):
+                replica.stage, replica.reason = ReplicaStage.OPENING, ""
+        elif replica.retry_ms is not None and now_ms >= replica.retry_ms:
+            replica.retry_ms = None
+            replica.stage = ReplicaStage.COPYING if replica.is_damaged else ReplicaStage.OPENING
 
-    def _may_resume(self, now_ms: int, life: _Life, found: int | None) -> bool:
+    def _may_resume(self, now_ms: int, replica: _Replica, found: int | None) -> bool:
         if found is None:
-            return self.follows(life.shard_id)
-        return self._failures[life.shard_id].is_over(
-            now_ms, has_room=self._databases.has_room(), is_replaced=found != life.database
+            return self.follows(replica.shard_id)
+        return self._failures[replica.shard_id].is_over(
+            now_ms, has_room=self._databases.has_room(), is_replaced=found != replica.database
         )
 
     # --- what is to be done
@@ -290,70 +297,82 @@ class Lifecycle:
     def _advance(self, now_ms: int, shard_id: ShardId) -> None:
         """Take a replica one step towards its role; rule 1."""
         group = self._group(shard_id)
-        life = self._lives.setdefault(shard_id, _Life(shard_id, group))
-        if _role(group) != _role(life.group):
-            self._close(life)
-            life = self._lives[shard_id] = _Life(shard_id, group, life.doing)
-        if life.doing is _Doing.RUNNING and group is not None and group != life.group:
-            life.group = group
+        replica = self._replicas.setdefault(shard_id, _Replica(shard_id, group))
+        if _role(group) != _role(replica.group):
+            self._close(replica)
+            replica = self._replicas[shard_id] = _Replica(shard_id, group, replica.activity)
+        if replica.activity is _Activity.RUNNING and group is not None and group != replica.group:
+            replica.group = group
             if group.leader == self._slave:
                 self._effects.append(Regroup(shard_id, frozenset(group.replicas)))
-        is_waiting = life.stage is ReplicaStage.STOPPED or life.retry_ms is not None
-        if life.doing is _Doing.NOTHING and not is_waiting:
-            life.group = group
-            self._begin(now_ms, life)
+        is_waiting = replica.stage is ReplicaStage.STOPPED or replica.retry_ms is not None
+        if replica.activity is _Activity.NOTHING and not is_waiting:
+            replica.group = group
+            self._start_next_task(now_ms, replica)
 
-    def _begin(self, now_ms: int, life: _Life) -> None:
-        shard_id, group = life.shard_id, life.group
+    def _start_next_task(self, now_ms: int, replica: _Replica) -> None:
+        """Start the next task of an idle replica: delete, copy, catch up or open its database."""
+        shard_id, group = replica.shard_id, replica.group
         found = self._databases.identity(shard_id)
-        if found != life.database:
-            life.database, life.stage, life.is_damaged = found, ReplicaStage.OPENING, False
+        if found != replica.database:
+            replica.database, replica.stage, replica.is_damaged = (
+                found,
+                ReplicaStage.OPENING,
+                False,
+            )
         if group is None:
             if found is None:
-                del self._lives[shard_id]
+                del self._replicas[shard_id]
             else:
-                self._order(life, _Doing.ENDING, DeleteDatabase(shard_id))
+                self._start_task(replica, _Activity.ENDING, DeleteDatabase(shard_id))
             return
         leads = group.leader == self._slave
-        if self._awaits_split(life, leads=leads):
+        if self._awaits_split(replica, leads=leads):
             return
         if leads and found is None:
-            self._fail(now_ms, life, self._missing(life))
-        elif found is None or life.stage is ReplicaStage.COPYING:
-            life.stage = ReplicaStage.COPYING
-            self._order(life, _Doing.FETCHING, CopyDatabase(shard_id, group, found))
-        elif life.stage is ReplicaStage.CATCHING_UP:
-            self._order(life, _Doing.FETCHING, ReplayBlocks(shard_id, group))
+            self._fail(now_ms, replica, self._missing(replica))
+        elif found is None or replica.stage is ReplicaStage.COPYING:
+            replica.stage = ReplicaStage.COPYING
+            self._start_task(replica, _Activity.FETCHING, CopyDatabase(shard_id, group, found))
+        elif replica.stage is ReplicaStage.CATCHING_UP:
+            self._start_task(replica, _Activity.FETCHING, ReplayBlocks(shard_id, group))
         else:
-            self._order(life, _Doing.OPENING, OpenReplica(shard_id, group, leads))
+            self._start_task(replica, _Activity.OPENING, OpenReplica(shard_id, group, leads))
 
-    def _awaits_split(self, half: _Life, *, leads: bool) -> bool:
-        """Rule 7. Between two leaders, the old half also passes on waiting transactions as its last step."""
-        whole = self._lives.get(ShardId(half.shard_id - len(self._groups) // 2))
-        if half.shard_id < self._first_count or whole is None or whole.group is None:
+    def _awaits_split(self, half: _Replica, *, leads: bool) -> bool:
+        """Return whether `half` must wait for its parent shard on this slave to finish a split (rule 7).
+
+        If this slave leads both, the parent's last step is to hand over pending transactions, so `half` waits for
+        that.
+        """
+        parent = self._replicas.get(ShardId(half.shard_id - len(self._groups) // 2))
+        if half.shard_id < self._first_count or parent is None or parent.group is None:
             return False
-        if whole.doing is not _Doing.RUNNING:
-            will_run = whole.stage is ReplicaStage.OPENING or self.is_down(whole.shard_id)
+        if parent.activity is not _Activity.RUNNING:
+            will_run = parent.stage is ReplicaStage.OPENING or self.is_down(parent.shard_id)
             return half.database is None and will_run
-        needs_whole = half.database is None or (leads and not self.follows(whole.shard_id))
-        return needs_whole and self._databases.shard_count(whole.shard_id) <= half.shard_id
+        needs_parent = half.database is None or (leads and not self.follows(parent.shard_id))
+        return needs_parent and self._databases.shard_count(parent.shard_id) <= half.shard_id
 
-    def _close(self, life: _Life, error: BaseException | None = None) -> None:
-        if life.doing not in (_Doing.NOTHING, _Doing.ENDING):
-            self._order(life, _Doing.ENDING, CloseReplica(life.shard_id, error))
+    def _close(self, replica: _Replica, error: BaseException | None = None) -> None:
+        if replica.activity not in (_Activity.NOTHING, _Activity.ENDING):
+            self._start_task(replica, _Activity.ENDING, CloseReplica(replica.shard_id, error))
 
-    def _order(self, life: _Life, doing: _Doing, task: Task) -> None:
-        life.doing = doing
+    def _start_task(self, replica: _Replica, activity: _Activity, task: Task) -> None:
+        replica.activity = activity
         self._effects.append(task)
 
     def _group(self, shard_id: ShardId) -> ShardGroup | None:
         is_here = shard_id < len(self._groups) and self._slave in self._groups[shard_id].replicas
         return self._groups[shard_id] if is_here else None
 
-    def _missing(self, life: _Life) -> Corrupt:
-        return Corrupt(f"{self._databases.location(life.shard_id)} is missing")
+    def _missing(self, replica: _Replica) -> Corrupt:
+        return Corrupt(f"{self._databases.location(replica.shard_id)} is missing")
 
 
 def _role(group: ShardGroup | None) -> tuple[int, bool] | None:
-    """What a running replica can't change. The term names the leader, and a single replica has no stream."""
+    """Return the properties of `group` whose change requires reopening the replica.
+
+    The term determines the leader, and a single replica runs without a write stream.
+    """
     return None if group is None else (group.term, len(group.replicas) > 1)

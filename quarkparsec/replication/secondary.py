@@ -1,4 +1,4 @@
-"""A replica that follows its leader: step(now, event) → effects.
+"""Quorum replication, a secondary's side: applies the leader's write stream: step(now, event) → effects.
 
 It applies the leader's writes in their order. So its database is always one that the leader's has been, and it can
 lead at any time. It reports what it has after each write and twice a second. The leader answers with whatever comes
@@ -39,7 +39,7 @@ from quarkparsec.wire.replication import (
 )
 
 FOLLOW_REPORT_MS: Final = 500
-"""How often a secondary reports to its leader, besides after each write. So the leader notices what was lost."""
+"""How often a secondary reports to its leader, besides after each write. So the leader notices lost messages."""
 
 FIRST_REPORT_MS: Final = 25
 """A new leader opens at about the same time, and may miss the first report. So the next comes after this time, which
@@ -47,7 +47,9 @@ doubles until the replica is attached."""
 
 
 class FellBehind(NamedTuple):
-    """The leader doesn't keep the writes that this replica lacks."""
+    """Effect: the leader no longer has the writes that this replica lacks, so the replica must catch up by state
+    sync.
+    """
 
     shard_id: ShardId
 
@@ -56,23 +58,26 @@ class Secondary:
     """The state machine of one secondary."""
 
     def __init__(self, shard_id: ShardId, reader: Reader, term: int) -> None:
-        """`term`: that of the present leader. Raises Corrupt."""
+        """`term`: the term of the present leader. Raises Corrupt."""
         self._shard_id: Final = shard_id
         self._term: Final = term
         self._reader: Final = reader
         self._applied_position = read_applied_position(reader)
+        """The applied position after all writes that were issued to the disk. It is never behind `applied`."""
         self.applied = self._applied_position
-        """The applied position of what this disk has."""
+        """The applied position after the writes that the disk has finished."""
         self._sealed = _round_in(reader.get(SEALED))
-        """The round of the sealed record, once all writes are done."""
+        """The round of the sealed record after all writes that were issued to the disk."""
         self._written = Reached(None, 0)
-        """What this disk has."""
+        """The stream, and the number of its first write that the disk hasn't finished. The leader is told this."""
         self._next = 0
-        """The number of the write that comes next."""
+        """The number of the next write to accept. Invariant: `_written.number <= _next`; the writes between are in
+        progress.
+        """
         self._writing: Final[dict[int, tuple[int, AppliedPosition]]] = {}
         """The writes that aren't finished, by token: their numbers, and the applied position after each."""
         self._parts: Final[list[bytes]] = []
-        """The first parts of a large write."""
+        """The parts of write `_next` that have arrived so far."""
         self._split_write: int | None = None
         """The number of a split that isn't finished. Writes that come after it wait for it on the disk."""
         self._started_ms = 0
@@ -80,11 +85,11 @@ class Secondary:
 
     @property
     def is_attached(self) -> bool:
-        """Whether a leader has given it a place in a stream."""
+        """Whether a leader has attached this replica to its write stream."""
         return self._written.stream is not None
 
     def start(self, now_ms: int) -> list[Any]:
-        """The first step."""
+        """Send the first report, and start the timer."""
         self._started_ms = now_ms
         return self.step(now_ms, Tick())
 
@@ -106,10 +111,10 @@ class Secondary:
                 number, self._split_write = self._split_write, None
                 self._finish(number)
             case Attached() | Behind():
-                self._hear_where_to_go_on(event)
+                self._handle_attach_result(event)
             case Write() | SplitWrite():
                 if event.stream == self._written.stream and event.number == self._next:
-                    self._take(event)
+                    self._receive_write(event)
         return self._effects.take()
 
     def _report(self) -> None:
@@ -122,8 +127,12 @@ class Secondary:
         self._written = Reached(self._written.stream, number + 1)
         self._report()
 
-    def _hear_where_to_go_on(self, event: Attached | Behind) -> None:
-        """The leader has looked for an applied position in its stream."""
+    def _handle_attach_result(self, event: Attached | Behind) -> None:
+        """Handle the leader's answer to a report: attach to its stream, or announce that this replica is behind.
+
+        The answer is ignored if it is from an earlier term, is for another applied position, or a write is in
+        progress.
+        """
         is_current = (
             event.stream.term >= self._term and event.applied_position == self._applied_position
         )
@@ -135,8 +144,8 @@ class Secondary:
             self._written, self._next = Reached(event.stream, event.number), event.number
             self._parts.clear()
 
-    def _take(self, event: Write | SplitWrite) -> None:
-        """The next write, or a part of it."""
+    def _receive_write(self, event: Write | SplitWrite) -> None:
+        """Apply the next write of the stream, once all its parts have arrived."""
         if isinstance(event, SplitWrite):
             self._split_write, self._next = self._next, self._next + 1
             self._effects.announce(SplitDatabase(event.child, event.born))
@@ -166,9 +175,10 @@ class Secondary:
         self._writing[self._effects.persist(batch, sync=sync)] = number, self._applied_position
 
     def _must_keep_record(self, offered: Round) -> bool:
+        """Return whether the stored sealed record is unapplied, and of a later round than `offered`."""
         return self._sealed.epoch > self._applied_position.epoch and offered < self._sealed
 
 
 def _round_in(record: bytes | None) -> Round:
-    """The round of a sealed record. Without one, a round that is earlier than any other."""
+    """Return the round of a sealed `record`. For None, return a round that is earlier than any other."""
     return Round(Epoch(0), 0, 0) if record is None else round_of(record)

@@ -1,11 +1,11 @@
-"""The leader's writes in order, and how many of them each secondary has.
+"""The write stream: a leader's log of recent writes, and each secondary's progress in it.
 
 Each write has a number, and the last ones are kept. A secondary attaches at the first write after its applied
 position. If that one is gone, the replica is *behind*: it catches up by blocks or by a copy, and tries again. At the
 leader's own applied position it always attaches, because it can't get further by itself.
 
-Writes are sent as soon as they are made. A secondary that doesn't keep up gets no more than it has room for.
-Whatever was lost on the way is sent again when the secondary's report shows that it got nowhere.
+Writes are sent as soon as they are made. A secondary that doesn't keep up is limited by a window of unconfirmed
+bytes. Whatever was lost on the way is sent again when the secondary's report shows no progress.
 """
 
 from __future__ import annotations
@@ -44,13 +44,13 @@ REPLICA_SILENCE_MS: Final = 5_000
 """A secondary that is silent for this long gets no more writes until it reports again."""
 
 KEPT_WRITES_BYTES_MAX: Final = 32 * 2**20
-"""A leader keeps its last writes for secondaries that were away for a moment: some seconds at full speed."""
+"""The size of the writes that a leader keeps for briefly disconnected secondaries: some seconds at full speed."""
 
 KEPT_WRITES_MAX: Final = 4_096
 """Writes that a leader keeps for its secondaries. An epoch has two."""
 
 KEPT_WRITES_MS: Final = 60_000
-"""How long it keeps them. Otherwise every shard of a quiet chain would fill that memory, too."""
+"""How long a leader keeps a write. Without this limit, every shard of a quiet chain would fill its buffer, too."""
 
 UNCONFIRMED_BYTES_MAX: Final = 8 * 2**20
 """A secondary that hasn't confirmed this much gets no more. That bounds the leader's buffer for a slow one."""
@@ -69,6 +69,8 @@ class ToReplica(NamedTuple):
 
 
 class _Kept(NamedTuple):
+    """A write that is kept for retransmission until `until_ms`."""
+
     messages: tuple[Write, ...] | tuple[SplitWrite]
     size_bytes: int
     until_ms: int
@@ -76,19 +78,25 @@ class _Kept(NamedTuple):
 
 @dataclass(slots=True)
 class Progress:
-    """What is known of a secondary."""
+    """The leader's record of one secondary, like `Progress` in etcd's Raft.
+
+    Invariant: `confirmed <= sent <= WriteStream.next`. The writes in `range(confirmed, sent)` are in flight.
+    """
 
     confirmed: int
-    """The replica has written everything below this number."""
+    """The secondary has written all writes below this number: etcd's `Match` + 1. It falls if unsynced writes are
+    lost.
+    """
     sent: int
-    """The number of the write to send next."""
-    moved_ms: int
-    """When it last got further, or was sent something that it had no reason to lack."""
-    heard_ms: int
+    """The number of the next write to send: etcd's `Next`. A retransmission resets it to `confirmed`."""
+    advanced_ms: int
+    """When `confirmed` last rose, or nothing was in flight. The retransmission timeout counts from then."""
+    reported_ms: int
+    """When the secondary last reported."""
 
 
 class WriteStream:
-    """The writes of one leadership."""
+    """The numbered writes of one leader, from when it opens the shard until it stops."""
 
     def __init__(
         self, shard_id: ShardId, stream: StreamId, applied_position: AppliedPosition
@@ -99,11 +107,14 @@ class WriteStream:
         self._id: Final = stream
         self._applied_position = applied_position
         self._kept: Final[deque[_Kept]] = deque()
+        """The latest writes. `_kept[i]` has the number `_first + i`."""
         self._kept_bytes = 0
         self._first = 0
         """The number of the oldest write that is kept."""
         self._applied_positions: Final[dict[AppliedPosition, int]] = {applied_position: 0}
-        """The number of the next write at each applied position since then."""
+        """For each applied position that the kept writes reach: the number at which a secondary in that position
+        continues.
+        """
         self._outbox: list[ToReplica] = []
 
     @property
@@ -124,55 +135,61 @@ class WriteStream:
         self._keep(now_ms, tuple(self._parts(number, pack_batch(batch), sync=sync)))
         return number
 
-    def divide(self, now_ms: int, child: ShardId, born: Epoch) -> int:
-        """Add the split of the database. Returns its number."""
+    def write_split(self, now_ms: int, child: ShardId, born: Epoch) -> int:
+        """Add the split of the database that creates shard `child`. Returns its number."""
         number = self.next
         self._keep(now_ms, (SplitWrite(self._shard_id, self._id, number, child, born),))
         return number
 
-    def hear(self, now_ms: int, slave: str, report: StreamReport) -> None:
-        """A secondary reports what it has."""
+    def handle_report(self, now_ms: int, slave: str, report: StreamReport) -> None:
+        """Handle the `report` of the secondary on `slave`: attach it if necessary, and send it what it lacks."""
         is_in_stream = report.reached.stream == self._id
         if not (is_in_stream and slave in self.secondaries):
             self._attach(now_ms, slave, report.applied_position)
         if is_in_stream and (progress := self.secondaries.get(slave)) is not None:
-            self._hear_of_progress(now_ms, progress, report.reached.number)
+            self._update_progress(now_ms, progress, report.reached.number)
             self._push(now_ms, slave, progress)
 
-    def confirmed(self, number: int) -> int:
-        """How many secondaries have written this."""
+    def count_confirmations(self, number: int) -> int:
+        """Return how many secondaries have confirmed write `number`."""
         return sum(progress.confirmed > number for progress in self.secondaries.values())
 
     def attached(self, now_ms: int) -> tuple[str, ...]:
-        """The slaves whose replicas would get the next write."""
-        heard = self.secondaries.items()
-        return tuple(name for name, it in heard if now_ms - it.heard_ms <= REPLICA_SILENCE_MS)
+        """Return the slaves whose secondaries have reported recently, and so would get the next write."""
+        secondaries = self.secondaries.items()
+        return tuple(
+            name
+            for name, progress in secondaries
+            if now_ms - progress.reported_ms <= REPLICA_SILENCE_MS
+        )
 
-    def forget(self, slaves: frozenset[str]) -> None:
-        """Forget the replicas on all slaves but these."""
+    def keep_only(self, slaves: frozenset[str]) -> None:
+        """Detach all secondaries except those on `slaves`."""
         for slave in self.secondaries.keys() - slaves:
             del self.secondaries[slave]
 
-    def take(self) -> list[ToReplica]:
-        """The messages to send now."""
+    def take_messages(self) -> list[ToReplica]:
+        """Return the messages to send, and empty the outbox."""
         taken, self._outbox = self._outbox, []
         return taken
 
     # --- secondaries
 
     def _attach(self, now_ms: int, slave: str, applied_position: AppliedPosition) -> None:
-        """A secondary comes from another stream, from a restart, or from a long silence."""
+        """Attach a secondary at `applied_position`, or tell it that it is behind.
+
+        That is needed when it comes from another stream, has restarted, or has been silent for long.
+        """
         self.secondaries.pop(slave, None)
         number = self._applied_positions.get(applied_position)
-        if (
-            number is None and not applied_position.epoch
-        ):  # a leader before block 0 has the same state
+        # A leader before block 0 has the same state.
+        if number is None and not applied_position.epoch:
             number = self._applied_positions.get(replace(applied_position, root_hash=ZERO_HASH))
         if number is not None:
             self._outbox.append(
                 ToReplica(slave, Attached(self._shard_id, self._id, number, applied_position))
             )
-            self._follow(now_ms, slave, number)
+            self._track(now_ms, slave, number)
         elif (
             applied_position.epoch <= self._applied_position.epoch
             and applied_position.shard_count <= self._applied_position.shard_count
@@ -182,22 +199,23 @@ class WriteStream:
             )
         # Otherwise the secondary is ahead: a power cut has cost the leader its last writes. It will make them again.
 
-    def _follow(self, now_ms: int, slave: str, number: int) -> None:
+    def _track(self, now_ms: int, slave: str, number: int) -> None:
         progress = self.secondaries[slave] = Progress(number, number, now_ms, now_ms)
         self._push(now_ms, slave, progress)
 
-    def _hear_of_progress(self, now_ms: int, progress: Progress, number: int) -> None:
-        progress.heard_ms = now_ms
+    def _update_progress(self, now_ms: int, progress: Progress, number: int) -> None:
+        """Record that a secondary has all writes below `number`. Rewind `sent` if writes have been lost."""
+        progress.reported_ms = now_ms
         if number > progress.confirmed:
-            progress.confirmed, progress.moved_ms = min(number, progress.sent), now_ms
+            progress.confirmed, progress.advanced_ms = min(number, progress.sent), now_ms
             return
         has_lost_writes = number < progress.confirmed  # unsynced ones, in a power cut
-        is_stuck = progress.sent > number and now_ms - progress.moved_ms >= RESEND_MS
+        is_stuck = progress.sent > number and now_ms - progress.advanced_ms >= RESEND_MS
         if has_lost_writes or is_stuck:
             progress.confirmed = progress.sent = number
 
     def _push(self, now_ms: int, slave: str, progress: Progress) -> None:
-        """Send what the secondary lacks, as far as it has room."""
+        """Send the secondary the writes that it lacks, up to `UNCONFIRMED_BYTES_MAX` in flight."""
         if progress.confirmed < self._first:
             del self.secondaries[slave]  # its next report tells where it stands
             return
@@ -205,22 +223,23 @@ class WriteStream:
             progress.confirmed <= progress.sent <= self.next,
             "a secondary confirms only writes that it was sent",
         )
-        on_the_way = sum(
+        in_flight_bytes = sum(
             self._kept[number - self._first].size_bytes
             for number in range(progress.confirmed, progress.sent)
         )
         if progress.sent == progress.confirmed:
-            progress.moved_ms = now_ms
-        while progress.sent < self.next and on_the_way < UNCONFIRMED_BYTES_MAX:
+            progress.advanced_ms = now_ms
+        while progress.sent < self.next and in_flight_bytes < UNCONFIRMED_BYTES_MAX:
             kept = self._kept[progress.sent - self._first]
             self._outbox += [ToReplica(slave, message) for message in kept.messages]
-            on_the_way += kept.size_bytes
+            in_flight_bytes += kept.size_bytes
             progress.sent += 1
 
     # --- writes
 
     def _keep(self, now_ms: int, messages: tuple[Write, ...] | tuple[SplitWrite]) -> None:
-        size_bytes = sum(len(each.packed) for each in messages if isinstance(each, Write))
+        """Append a write, evict old ones, and send it to the secondaries."""
+        size_bytes = sum(len(message.packed) for message in messages if isinstance(message, Write))
         self._kept.append(_Kept(messages, size_bytes, now_ms + KEPT_WRITES_MS))
         self._kept_bytes += size_bytes
         while len(self._kept) > 1 and (
@@ -231,11 +250,11 @@ class WriteStream:
             self._kept_bytes -= self._kept.popleft().size_bytes
             self._first += 1
         positions = self._applied_positions
-        for gone in list(takewhile(lambda each: positions[each] < self._first, positions)):
+        for gone in list(takewhile(lambda position: positions[position] < self._first, positions)):
             del positions[gone]
         # Without a commit since, a replica at this position has missed only the records of rounds that are over.
         positions.setdefault(self._applied_position, self._first)
-        self.forget(frozenset(self.attached(now_ms)))
+        self.keep_only(frozenset(self.attached(now_ms)))
         for slave, progress in list(self.secondaries.items()):
             self._push(now_ms, slave, progress)
 
@@ -246,17 +265,17 @@ class WriteStream:
             yield Write(self._shard_id, self._id, number, part, is_last, packed[start:stop], sync)
 
 
-# Applied position: how far a replica has come, read from its database or from what is written to it.
+# --- applied positions: the last root block that a replica has applied, and its shard count
 
 
 def read_applied_position(reader: Reader) -> AppliedPosition:
-    """The applied position of a shard's database. Raises Corrupt."""
+    """Return the applied position of the shard's database in `reader`. Raises Corrupt."""
     epoch, root_hash = BlockStore(reader).last_root() or (Epoch(0), ZERO_HASH)
     return AppliedPosition(epoch, root_hash, read_place(reader).shard_count)
 
 
 def read_replica(reader: Reader) -> ReplicaState:
-    """What the master needs to know when it promotes a replica. Raises Corrupt."""
+    """Return the state by which the master chooses a replica to promote. Raises Corrupt."""
     blocks = BlockStore(reader)
     last, sealed = blocks.last_header(read_head(reader)), blocks.sealed_record()
     hashes = (last.hash,) if sealed is None else (last.hash, sealed.block.hash)
@@ -267,8 +286,7 @@ def read_replica(reader: Reader) -> ReplicaState:
 def applied_position_after(
     applied_position: AppliedPosition, batch: WriteBatch
 ) -> AppliedPosition:
-    """The applied position once a write batch is written. Most write batches don't change it; a commit and a split
-    do."""
+    """Return `applied_position` after `batch` is written. Only a commit or a split changes it."""
     epoch, root_hash = applied_position.epoch, applied_position.root_hash
     for key, value in batch.items():
         if value is not None and key.startswith(rows.ROOT) and len(key) == rows.ROOT_KEY_BYTES:

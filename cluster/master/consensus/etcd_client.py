@@ -31,24 +31,24 @@ from quarkparsec.codec.json_text import read_json
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
 
 SLOWEST_ANSWER_S: Final = 3.0
-"""The slowest answer to expect. An attempt gets twice as long, and by then etcd gives a request up itself."""
+"""The slowest answer to expect. An attempt gets twice as long, and by then etcd times the request out itself."""
 
 _HEADERS: Final = {"Content-Type": "application/json"}
 _DAMAGING: Final = ("3.5.0", "3.5.1", "3.5.2")
 """The releases of etcd that can lose or change data after a crash (etcd-io/etcd#13766)."""
 
-_REST_S: Final = 0.05
+_RETRY_PAUSE_S: Final = 0.05
 """The pause before the next attempt. Without a leader, members refuse requests at once."""
 
 _OK: Final = 200
 _NO_SUCH_PAGE: Final = 404
-_SERVER_FAULT: Final = 500
+_SERVER_ERROR: Final = 500
 _UNAUTHENTICATED: Final = 16
 _REFUSALS: Final = (3, 7, 9, 11)
 """Codes of gRPC: InvalidArgument, PermissionDenied, FailedPrecondition and OutOfRange."""
 _OF_ONE_MEMBER: Final = ("not leader", "not capable", "not supported for learner")
 """Messages that come with a code of refusal, although another member may accept the request."""
-_OLD_LOGIN: Final = ("auth token", "revision of auth store is old")
+_EXPIRED_LOGIN: Final = ("auth token", "revision of auth store is old")
 _NO_LEASE: Final = "requested lease not found"
 _NO_SPACE: Final = "database space exceeded"
 _PEER: Final = re.compile(rb'\netcd_network_active_peers\{.*Remote="([0-9a-f]+)"\} (\d+)')
@@ -63,7 +63,7 @@ class TimedOut(Unavailable):
 
 
 class LoggedOut(Unavailable):
-    """etcd doesn't know the token of a login any more."""
+    """The authentication token has expired."""
 
 
 class Access(NamedTuple):
@@ -73,18 +73,18 @@ class Access(NamedTuple):
     tls: ssl.SSLContext | None
     login: dict[str, str] | None
     answer_s: float = 0.0
-    """How slow an earlier client has found the members."""
+    """The latency that an earlier client has measured."""
     further: Callable[[], Sequence[Place]] = tuple
-    """Where else members may be by now. A client looks there after all `endpoints` have failed."""
+    """Returns other addresses that members may have moved to. They are tried after all `endpoints` have failed."""
 
     def only(self, endpoints: Sequence[Place]) -> Access:
-        """This access to no other members than these."""
+        """Return a copy that uses only `endpoints`."""
         return self._replace(endpoints=tuple(endpoints), further=tuple)
 
     def beginning_with(self, host: str) -> Access:
-        """This access with the members on a host first. No network lies between them and a master there."""
+        """Return a copy that tries the members on `host` first. A master there reaches them without the network."""
         return self._replace(
-            endpoints=tuple(sorted(self.endpoints, key=lambda it: it.host != host))
+            endpoints=tuple(sorted(self.endpoints, key=lambda endpoint: endpoint.host != host))
         )
 
 
@@ -114,7 +114,7 @@ def load_access(folder: Path, config: EtcdConfig) -> Access:
 
 
 def etcd_access(identity: Identity, *, tries_all_hosts: bool = False) -> Access | None:
-    """How to reach etcd, wherever its members move; None if there is none. Raises InvalidInput.
+    """Return how to reach etcd, even after its members move; None if the cluster has no etcd. Raises InvalidInput.
 
     `tries_all_hosts` is for a host that may have been off for so long that it knows none of the present members.
     """
@@ -157,7 +157,7 @@ class Etcd:
     def __init__(self, access: Access) -> None:
         self._access: Final = access
         self._endpoints: Final = list(access.endpoints)
-        """The first one is asked first."""
+        """The members' addresses. Requests go to the first, which is rotated to the end when it fails."""
         self._failures = 0
         """The attempts that have failed since the last answer."""
         self._connection: http.client.HTTPConnection | None = None
@@ -166,13 +166,13 @@ class Etcd:
         self._timeouts = 0
         """The attempts that have timed out since the last answer."""
         self._answer_s = access.answer_s
-        """How long the slowest of the last few answers took."""
-        self._seen = 0
-        """The number of the last change when the last answer was made."""
+        """A decaying maximum of the latest latencies. An attempt's timeout is at least twice this."""
+        self._last_revision = 0
+        """etcd's revision in the last answer. A watch starts after it."""
 
     @property
     def access(self) -> Access:
-        """For another client, which then doesn't wait for the members that have failed this one."""
+        """The access for another client, with this one's order of endpoints and its measured latency."""
         return self._access._replace(endpoints=tuple(self._endpoints), answer_s=self._answer_s)
 
     @property
@@ -181,7 +181,7 @@ class Etcd:
         return min(max(ETCD_TIMEOUT_MS, 3_000 * self._answer_s), 3 * ETCD_TIMEOUT_MS)
 
     def expect(self, answer_s: float) -> None:
-        """Time the next attempts as if the last answers had taken this long."""
+        """Set the expected latency, from which the next attempts' timeouts follow."""
         self._answer_s = answer_s
 
     def close(self) -> None:
@@ -191,12 +191,13 @@ class Etcd:
             self._connection = None
 
     def request(self, path: str, body: Mapping[str, Any], timeout_ms: float) -> dict[str, Any]:
-        """The answer of some member. Raises Unavailable if none came in time: the request may still be carried out.
+        """Send a request, trying the members in turn, and return the first answer.
 
-        Raises Rejected if etcd refuses the request, and LeaseEnded.
+        Raises Unavailable after `timeout_ms`; the request may still be carried out. Raises Rejected if etcd refuses
+        the request, and LeaseEnded if its lease is unknown.
         """
         deadline_s = time.monotonic() + timeout_ms / 1000
-        fault = ""
+        reason = ""
         while (left_s := deadline_s - time.monotonic()) > 0:
             attempt_s = max(ETCD_ATTEMPT_MS / 1000, 2 * self._answer_s)
             try:
@@ -204,16 +205,16 @@ class Etcd:
             except (OSError, http.client.HTTPException, ValueError, Unavailable) as error:
                 if isinstance(error, LeaseEnded):
                     raise
-                # The last attempt has little time, and its timeout mustn't hide what a member has said.
-                if not (fault and isinstance(error, TimeoutError)):
-                    fault = str(error) or type(error).__name__
+                # The last attempt has little time, and its timeout mustn't hide a member's error.
+                if not (reason and isinstance(error, TimeoutError)):
+                    reason = str(error) or type(error).__name__
                 self._timeouts += isinstance(error, TimeoutError)
                 if self._timeouts >= len(self._endpoints):
                     self._answer_s = min(attempt_s, SLOWEST_ANSWER_S)
-                self._turn_to_next(error)
-            time.sleep(min(_REST_S, max(0.0, deadline_s - time.monotonic())))
+                self._switch_endpoint(error)
+            time.sleep(min(_RETRY_PAUSE_S, max(0.0, deadline_s - time.monotonic())))
         kind = TimedOut if self._timeouts else Unavailable
-        raise kind(f"etcd doesn't answer: {fault or 'there was no time left'}")
+        raise kind(f"etcd doesn't answer: {reason or 'there was no time left'}")
 
     # --- keys
 
@@ -224,29 +225,34 @@ class Etcd:
         otherwise: Sequence[dict[str, Any]],
         timeout_ms: float,
     ) -> tuple[bool, list[list[Pair]]]:
-        """Make changes if all conditions hold; otherwise carry out `otherwise`. Returns which, and what was read."""
+        """Run a transaction: `changes` if all `conditions` hold, or else `otherwise`.
+
+        Returns whether the conditions held, and the keys that each operation has read.
+        """
         body = {"compare": conditions, "success": changes, "failure": otherwise}
         answer = self.request("kv/txn", body, timeout_ms)
         found = [
-            [_found(pair) for pair in one.get("response_range", {}).get("kvs", [])]
-            for one in answer.get("responses", [])
+            [_parse_pair(pair) for pair in response.get("response_range", {}).get("kvs", [])]
+            for response in answer.get("responses", [])
         ]
         return bool(answer.get("succeeded")), found
 
     def read(self, reads: Sequence[dict[str, Any]], timeout_ms: float) -> list[list[Pair]]:
-        """Read several ranges as of one moment, which isn't earlier than the call."""
+        """Read several ranges in one linearizable transaction."""
         return self.commit((), reads, (), timeout_ms)[1]
 
     def identify(self) -> tuple[str, bool]:
-        """The id of the member that answers, and whether it leads the others. Raises Unavailable."""
+        """Return the id of the member that answers, and whether it is etcd's leader. Raises Unavailable."""
         status = self.request("maintenance/status", {}, ETCD_TIMEOUT_MS)
         member = status["header"]["member_id"]
         return member, status.get("leader") == member
 
     def other_members(self) -> list[str]:
-        """The ids of the members with a vote, except the one that answers. Raises Unavailable."""
+        """Return the ids of the voting members, except the one that answers. Raises Unavailable."""
         answer = self.request("cluster/member/list", {}, ETCD_TIMEOUT_MS)
-        voters = {each["ID"] for each in answer.get("members", []) if not each.get("isLearner")}
+        voters = {
+            member["ID"] for member in answer.get("members", []) if not member.get("isLearner")
+        }
         return sorted(voters - {answer["header"]["member_id"]})
 
     def active_peers(self) -> set[str] | None:
@@ -261,7 +267,7 @@ class Etcd:
         return {str(int(peer, 16)) for peer, count in peers if int(count)} if peers else None
 
     def move_leader(self, member: str) -> None:
-        """Let the member with this id lead. Only the leading member does that. Raises Unavailable, Rejected."""
+        """Transfer etcd's leadership to `member`. The request must reach the leader. Raises Unavailable, Rejected."""
         self.request("maintenance/transfer-leadership", {"targetID": member}, ETCD_TIMEOUT_MS)
 
     def wait_for_change(self, first: str, stop: str, timeout_ms: int) -> bool:
@@ -273,7 +279,7 @@ class Etcd:
         wanted = {
             "key": encode(first),
             "range_end": encode(stop),
-            "start_revision": self._seen + 1,
+            "start_revision": self._last_revision + 1,
         }
         try:
             connection = self._ready(timeout_ms / 1000)
@@ -284,14 +290,14 @@ class Etcd:
         except TimeoutError:
             pass  # nothing has changed
         except (OSError, http.client.HTTPException, ValueError, Unavailable, Rejected) as error:
-            self._turn_to_next(error)  # if a refusal is final, the next read reports it
+            self._switch_endpoint(error)  # if a refusal is final, the next read reports it
         self.close()  # otherwise the stream would go on
         return has_changed
 
     # --- within
 
-    def _turn_to_next(self, error: Exception) -> None:
-        """Ask another member from now on."""
+    def _switch_endpoint(self, error: Exception) -> None:
+        """Switch to the next endpoint after `error`. Once all have failed, add those from `Access.further`."""
         if isinstance(error, LoggedOut):
             self._token = None
         self.close()
@@ -303,16 +309,18 @@ class Etcd:
                     self._endpoints.insert(0, place)
 
     def _attempt(self, path: str, body: Mapping[str, Any], timeout_s: float) -> dict[str, Any]:
-        """One request to the first endpoint. After other errors than these two, nobody knows its outcome."""
+        """Send one request to the first endpoint. After any error but Rejected and LeaseEnded, its outcome is
+        unknown.
+        """
         connection, began_s = self._ready(timeout_s), time.monotonic()
         answer = self._send(connection, path, body)
         self._timeouts, self._answer_s = 0, max(time.monotonic() - began_s, 0.75 * self._answer_s)
         self._failures = 0
-        self._seen = int(answer.get("header", {}).get("revision", self._seen))
+        self._last_revision = int(answer.get("header", {}).get("revision", self._last_revision))
         return answer
 
     def _ready(self, timeout_s: float) -> http.client.HTTPConnection:
-        """The connection to the first endpoint, open and logged in."""
+        """Return the connection to the first endpoint, after connecting and authenticating if necessary."""
         connection = self._connection or self._connect(timeout_s)
         if connection.sock is not None:
             connection.sock.settimeout(timeout_s)
@@ -331,7 +339,7 @@ class Etcd:
             connection.request("GET", "/version")
             version = read_json(connection.getresponse().read()).get("etcdserver")
             if version is None:
-                raise Unavailable("a member doesn't say its release")
+                raise Unavailable("a member doesn't report its version")
             check_release(version)
             self._connection = connection
         finally:
@@ -345,9 +353,9 @@ class Etcd:
         response = self._post(connection, path, body)
         text = response.read()
         if response.status != _OK and "json" not in response.headers.get("Content-Type", ""):
-            _raise_setup_fault(response.status, text.decode(errors="replace").strip())
+            _raise_setup_error(response.status, text.decode(errors="replace").strip())
         if response.status != _OK:
-            _raise_fault(read_json(text))
+            _raise_api_error(read_json(text))
         return _result(text)
 
     def _post(
@@ -362,47 +370,48 @@ def _place(endpoint: Place) -> tuple[str, int]:
     return endpoint.host, endpoint.port
 
 
-def _raise_setup_fault(status: int, message: str) -> NoReturn:
+def _raise_setup_error(status: int, message: str) -> NoReturn:
     """Raise the error in an answer that isn't from etcd's API. Usually its operator has to change something."""
     if status == _NO_SUCH_PAGE:
         message = "it doesn't take JSON; start its members with enable-grpc-gateway"
     elif "CommonName" in message:
         message = "with a password, it takes no certificate that has a common name (CN); make one without"
-    elif status >= _SERVER_FAULT:
+    elif status >= _SERVER_ERROR:
         raise Unavailable(message)
     raise Rejected(f"etcd refuses a request: {message}")
 
 
 def _result(text: bytes) -> dict[str, Any]:
-    """An answer, or one line of a stream. A stream wraps each result, and has its errors in place of one."""
+    """Parse an answer, or one line of a stream, and raise the error in it. A stream wraps each result in an
+    object."""
     answer = read_json(text)
     if "error" in answer:
-        _raise_fault(answer)
+        _raise_api_error(answer)
     result: dict[str, Any] = answer.get("result", answer)
     return result
 
 
-def _raise_fault(answer: Mapping[str, Any]) -> NoReturn:
+def _raise_api_error(answer: Mapping[str, Any]) -> NoReturn:
     """Raise the error in an answer: Rejected only if every member would give it, and otherwise Unavailable."""
-    fault = answer["error"] if isinstance(answer.get("error"), dict) else answer
-    code = fault.get("code", fault.get("grpc_code"))
-    message = str(fault.get("message") or fault.get("error"))
+    error = answer["error"] if isinstance(answer.get("error"), dict) else answer
+    code = error.get("code", error.get("grpc_code"))
+    message = str(error.get("message") or error.get("error"))
     if _NO_SPACE in message:
         raise Unavailable(
             "etcd has used up its quota; compact and defragment it, then run `etcdctl alarm disarm`"
         )
     if _NO_LEASE in message:
         raise LeaseEnded(message)
-    if code == _UNAUTHENTICATED or any(each in message for each in _OLD_LOGIN):
+    if code == _UNAUTHENTICATED or any(text in message for text in _EXPIRED_LOGIN):
         raise LoggedOut(message)
     # The gateway uses the same codes for its own troubles, such as a request that was cut off.
     is_refusal = code in _REFUSALS and message.startswith("etcdserver: ")
-    if is_refusal and not any(each in message for each in _OF_ONE_MEMBER):
+    if is_refusal and not any(text in message for text in _OF_ONE_MEMBER):
         raise Rejected(f"etcd refuses a request: {message}")
     raise Unavailable(message)
 
 
-def _found(pair: Mapping[str, str]) -> Pair:
+def _parse_pair(pair: Mapping[str, str]) -> Pair:
     key, value = b64decode(pair["key"]), b64decode(pair.get("value", ""))
     return Pair(key.decode(), value, int(pair["create_revision"]), pair.get("lease", ""))
 
@@ -411,37 +420,37 @@ def _found(pair: Mapping[str, str]) -> Pair:
 
 
 def encode(content: str | bytes) -> str:
-    """Keys and values are sent in base64."""
+    """Return a key or a value in base64, as etcd's gateway expects it."""
     return b64encode(content.encode() if isinstance(content, str) else content).decode()
 
 
 def get(key: str) -> dict[str, Any]:
-    """Read one key."""
+    """Return the operation that reads `key`."""
     return {"request_range": {"key": encode(key)}}
 
 
 def get_range(first: str, stop: str, count_max: int) -> dict[str, Any]:
-    """Read the keys from `first` on that are below `stop`."""
+    """Return the operation that reads up to `count_max` keys in the range [`first`, `stop`)."""
     wanted = {"key": encode(first), "range_end": encode(stop), "limit": count_max}
     return {"request_range": wanted}
 
 
 def put(key: str, value: bytes, lease: str | None = None) -> dict[str, Any]:
-    """Write one key. With a lease, it disappears when the lease ends."""
+    """Return the operation that writes `key`. With a `lease`, the key is deleted when the lease ends."""
     written = {"key": encode(key), "value": encode(value)}
     return {"request_put": written if lease is None else written | {"lease": lease}}
 
 
 def delete(first: str, stop: str) -> dict[str, Any]:
-    """Delete the keys from `first` on that are below `stop`."""
+    """Return the operation that deletes the keys in the range [`first`, `stop`)."""
     return {"request_delete_range": {"key": encode(first), "range_end": encode(stop)}}
 
 
 def was_created(key: str, revision: int) -> dict[str, Any]:
-    """The condition that a key was created by this revision; 0 if it doesn't exist."""
+    """Return the condition that `key` was created at `revision`. With 0, the condition is that it doesn't exist."""
     return {"key": encode(key), "target": "CREATE", "result": "EQUAL", "create_revision": revision}
 
 
 def has_value(key: str, value: bytes) -> dict[str, Any]:
-    """The condition that a key has this value."""
+    """Return the condition that `key` has `value`."""
     return {"key": encode(key), "target": "VALUE", "result": "EQUAL", "value": encode(value)}

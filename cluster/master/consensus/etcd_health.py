@@ -1,6 +1,6 @@
-"""Asks each etcd member regularly whether it commits writes, and which other members it reaches.
+"""Health probes for etcd: whether each member commits writes, and which other members it reaches.
 
-A member tells its status even while it is cut off, or its disk hangs. So each one must also commit a probe: the
+A member reports its status even while it is cut off, or its disk hangs. So each one must also commit a probe: the
 deletion of a key that never exists. That passes through Raft and the member's disk, but adds nothing to the history.
 
 If the member that leads is behind a lossy link, it is told to let the one on this master's host lead.
@@ -25,12 +25,12 @@ from quarkparsec.root.health import HealthTracker, ProcessId
 PROBE_TIMEOUT_MS: Final = 6_000
 """Enough for a write on the slowest disks with which etcd keeps a leader."""
 
-PROBE_REST: Final = 4
+PROBE_PAUSE_FACTOR: Final = 4
 """After a slow probe, the next one waits so many times as long. On slow disks, writes that come together take
 etcd's followers more syncs than its leader, which then misses their answers, and steps down."""
 
-LINKS_LOOK_MS: Final = 10_000
-"""How often a member is asked for its links. They are a few lines in 150 KB of metrics."""
+LINKS_INTERVAL_MS: Final = 10_000
+"""How often a member's peer connections are read. They are a few lines in 150 KB of metrics."""
 
 log = logging.getLogger("master")
 
@@ -42,7 +42,9 @@ class _Member:
 
     def __init__(self, name: str, place: Endpoint, access: Access) -> None:
         self.process = ProcessId("etcd", name)
-        """A member that is moving here has another name until the old one is gone."""
+        """The member's name in the status. A member that is moving here has another name until the old one is
+        removed.
+        """
         self.place: Final = place
         self.etcd: Final = Etcd(access.only([place]))
         self.id = ""
@@ -52,11 +54,11 @@ class _Member:
         self.probe_ms = 0
         """How long the last probe took; 0 if it failed."""
         self.unreachable: tuple[str, ...] = ()
-        self.has_told_links = False
-        self.next_links_look_ms = now_ms() + 2 * REPORT_MS
+        self.are_links_known = False
+        self.next_links_check_ms = now_ms() + 2 * REPORT_MS
         self._thread: Final = ThreadPoolExecutor(1, name)
 
-    async def ask(self, request: Callable[..., Result], *arguments: object) -> Result:
+    async def in_thread(self, request: Callable[..., Result], *arguments: object) -> Result:
         return await asyncio.get_running_loop().run_in_executor(self._thread, request, *arguments)
 
     def probe(self, changes: Sequence[dict[str, Any]]) -> None:
@@ -72,7 +74,7 @@ class _Member:
 
 
 class EtcdHealth:
-    """Tells the leading master's `HealthTracker` how the members are."""
+    """Probes the etcd members, and reports the results to the leading master's `HealthTracker`."""
 
     def __init__(self, tracker: HealthTracker, access: Access, host: str, prefix: str) -> None:
         """`host` is that of this master. `prefix` is the beginning of the keys that it may write."""
@@ -85,7 +87,7 @@ class EtcdHealth:
         self._members: Final[dict[_Member, asyncio.Task[None]]] = {}
 
     def follow(self, places: Mapping[str, Endpoint]) -> None:
-        """Ask the members at `places` from now on, and no others."""
+        """Probe the members at `places` from now on, and no others."""
         names = {place: name for name, place in places.items()}
         changed = [
             member for member in self._members if names.get(member.place) != member.process.name
@@ -104,15 +106,16 @@ class EtcdHealth:
             self._members[member] = asyncio.create_task(self._watch(member))
 
     def works_on(self, host: str) -> bool:
-        """Whether a member on `host` has committed the last probe, and is known to reach all others that have."""
+        """Return whether a member on `host` has committed its last probe, and is known to reach all others that
+        have."""
         return any(
-            member.commits and member.has_told_links and not member.unreachable
+            member.commits and member.are_links_known and not member.unreachable
             for member in self._members
             if member.place.host == host
         )
 
     def close(self) -> None:
-        """Stop asking."""
+        """Stop probing."""
         for task in self._members.values():
             task.cancel()
 
@@ -120,26 +123,28 @@ class EtcdHealth:
         try:
             while True:
                 try:
-                    await self._look_at(member)
+                    await self._probe_member(member)
                 except (Rejected, Unavailable):
                     member.commits, member.probe_ms = False, 0
                     self._tracker.lose(member.process)
-                await asyncio.sleep(max(REPORT_MS, PROBE_REST * member.probe_ms) / 1000)
+                await asyncio.sleep(max(REPORT_MS, PROBE_PAUSE_FACTOR * member.probe_ms) / 1000)
         finally:
             member.close()
 
-    async def _look_at(self, member: _Member) -> None:
-        """Raises Rejected or Unavailable if `member` doesn't even tell its status."""
-        member.id, member.leads = await member.ask(member.etcd.identify)
+    async def _probe_member(self, member: _Member) -> None:
+        """Probe `member` once, and report the result. Raises Rejected or Unavailable if even its status can't be
+        read.
+        """
+        member.id, member.leads = await member.in_thread(member.etcd.identify)
         if member.leads and member.place.host in self.avoided - {self._host}:
             await self._take_lead_from(member)
         try:
-            await member.ask(member.probe, self._probe)
+            await member.in_thread(member.probe, self._probe)
         except Unavailable:
             member.commits, member.unreachable = False, ()
         else:
             member.commits = True
-            await self._look_at_links(member)
+            await self._check_links(member)
         self._report(member)
 
     def _report(self, member: _Member) -> None:
@@ -147,28 +152,31 @@ class EtcdHealth:
         self._tracker.hear(member.process, leads=member.leads, behind_at=behind_at)
         self._tracker.hear_of_links(member.process.name, member.unreachable, (), "etcd")
 
-    async def _look_at_links(self, member: _Member) -> None:
-        """Two members without a link commit through the leader, but would be no majority without it."""
+    async def _check_links(self, member: _Member) -> None:
+        """Update which other members `member` can't reach, if that is due.
+
+        Two members without a link between them commit through the leader, but would be no majority without it.
+        """
         others = [
             other
             for other in self._members
             if other.commits and other.place.host != member.place.host
         ]
-        if not (member.unreachable or (others and now_ms() >= member.next_links_look_ms)):
-            member.has_told_links |= len(self._members) == 1
+        if not (member.unreachable or (others and now_ms() >= member.next_links_check_ms)):
+            member.are_links_known |= len(self._members) == 1
             return
-        member.next_links_look_ms = now_ms() + LINKS_LOOK_MS
-        peers = await member.ask(member.etcd.active_peers)
+        member.next_links_check_ms = now_ms() + LINKS_INTERVAL_MS
+        peers = await member.in_thread(member.etcd.active_peers)
         missed = [] if peers is None else [other for other in others if other.id not in peers]
         member.unreachable = tuple(other.process.name for other in missed)
-        member.has_told_links = True
+        member.are_links_known = True
 
     async def _take_lead_from(self, leader: _Member) -> None:
         own = [member for member in self._members if member.id and member.place.host == self._host]
         if not own:
             return
-        with suppress(Rejected, Unavailable):  # it is asked again
-            await leader.ask(leader.etcd.move_leader, own[0].id)
+        with suppress(Rejected, Unavailable):  # the next probe retries
+            await leader.in_thread(leader.etcd.move_leader, own[0].id)
             log.info(
                 "etcd's leader was behind a lossy link, so the member on this host leads it now"
             )

@@ -1,7 +1,7 @@
 """The root log in etcd: the transactions that `quarkparsec/root/root_log.py` describes, and a store that makes them.
 
-Every write is bound to the leader key. etcd deletes that key when its master is lost, and the next master's key has
-another revision. So a master that was replaced can't write any more, whatever it believes.
+Every write is bound to the leader key. etcd deletes that key when its master's lease ends, and the next master's key
+has another revision. So a master that was replaced is fenced: it can't write, even if it hasn't noticed yet.
 """
 
 from __future__ import annotations
@@ -52,7 +52,7 @@ from quarkparsec.types import Hash32
 from quarkparsec.versions import FIRST_MARK, check_format
 
 STANDBY_WAIT_MS: Final = 1_000
-"""How long a standby waits for changes of the log. Then it looks again, in case they were lost."""
+"""How long a standby watches the log for changes. Then it reads the log anyway, in case a notification was lost."""
 
 LOG_READ_MAX: Final = 3
 """Entries that are read at once. Each may have 1 MB, and before 3.4.17, a reply of etcd has at most 4 MB."""
@@ -66,16 +66,16 @@ class Deposed(Unavailable):
 
 
 class Claim(NamedTuple):
-    """What a leading master's transactions depend on."""
+    """The fencing token of a leading master, with the timeout for its transactions."""
 
     revision: int
     """The revision of etcd that created the master's leader key."""
     left_ms: Callable[[], int]
-    """Tells for how long the master still waits for etcd, unless its lease is renewed."""
+    """Returns how long the master may still wait for etcd, unless its lease is renewed."""
 
 
 def prefix_of(genesis_hash: Hash32) -> str:
-    """How all keys of a chain begin."""
+    """Return the prefix of all keys of the chain with this genesis block."""
     return f"/quarkparsec/{genesis_hash.hex()[:16]}/"
 
 
@@ -92,7 +92,7 @@ class EtcdLog:
         return self._prefix + LEADER
 
     def state(self) -> LogState:
-        """The present state. Raises Unavailable, Incompatible."""
+        """Read the leader and the log's first and last position. Raises Unavailable, Incompatible."""
         keys = LEADER, FIRST, LAST, LEFT, FORMAT, LEADER + REACH, LEADER + TRANSFEREE
         found = self._etcd.read([get(self._prefix + key) for key in keys], self._etcd.patience_ms)
         leader, first, last, left_by, mark, reach, transferee = map(_value, found)
@@ -108,7 +108,9 @@ class EtcdLog:
         )
 
     def ask_to_lead(self, transferee: Transferee, instead_of: Transferee | None) -> None:
-        """Name a standby as the transferee, unless another one has been faster. Raises Unavailable."""
+        """Request the leadership for `transferee`, if the key still holds `instead_of` (compare-and-swap). Raises
+        Unavailable.
+        """
         key = self.leader_key + TRANSFEREE
         lease = self._etcd.request("lease/grant", {"TTL": TRANSFEREE_S}, self._etcd.patience_ms)[
             "ID"
@@ -124,7 +126,8 @@ class EtcdLog:
         return self._etcd.wait_for_change(first, stop, STANDBY_WAIT_MS)
 
     def batches_after(self, position: Position) -> Iterator[tuple[Position, WriteBatch]]:
-        """Some of the next entries, with the position after each. None if they aren't kept, or don't fit.
+        """Yield some entries after `position`, each with the position after it. Stop at one that is missing or
+        doesn't fit.
 
         Raises Unavailable, Corrupt.
         """
@@ -166,7 +169,7 @@ class EtcdLog:
         self._commit(claim, [is_same], changes, written=position)
 
     def leave(self, claim: Claim, position: Position, name: str) -> None:
-        """Note that master `name` goes on without the log, which ends at `position`. Raises Deposed."""
+        """Record that master `name` continues without the log, which ends at `position`. Raises Deposed."""
         self._commit(claim, [self._has_last(position)], [self._put(LEFT, name.encode())])
 
     def append(self, claim: Claim, last: Position, entry: Append) -> None:
@@ -176,15 +179,15 @@ class EtcdLog:
         master reads.
         """
         for part in entry.before:
-            self._commit(claim, [], [self._put(*each) for each in part.items()])
-        changes = [self._put(*each) for each in entry.puts.items()]
+            self._commit(claim, [], [self._put(key, value) for key, value in part.items()])
+        changes = [self._put(key, value) for key, value in entry.puts.items()]
         if entry.drops_below is not None:
-            for key in (entry_key, _first_part):
-                first, stop = key(0), key(max(0, entry.drops_below))
+            for key_of in (entry_key, _first_part):
+                first, stop = key_of(0), key_of(max(0, entry.drops_below))
                 changes.append(delete(self._prefix + first, self._prefix + stop))
         self._commit(claim, [self._has_last(last)], changes, written=entry.position)
         if entry.drops_below is not None:
-            self._forget_history()
+            self._compact()
 
     # --- within
 
@@ -195,7 +198,10 @@ class EtcdLog:
         changes: list[dict[str, Any]],
         written: Position | None = None,
     ) -> None:
-        """Make changes while this master leads. If they were made before, `written` is the log's last position."""
+        """Commit `changes` if `claim` and `conditions` hold. Raises Deposed.
+
+        A retried transaction fails its conditions. It counts as done if the log's last position is `written`.
+        """
         leads = was_created(self.leader_key, claim.revision)
         transaction = [leads, *conditions], changes, [get(self._prefix + LAST)]
         for leases_left in reversed(range(WRITE_LEASES_MAX)):
@@ -208,8 +214,8 @@ class EtcdLog:
         if not is_done and (written is None or _value(read[0]) != written.encode()):
             raise Deposed("another master leads")
 
-    def _forget_history(self) -> None:
-        """Let etcd drop old values, which it keeps otherwise. It doesn't matter if that fails now and then."""
+    def _compact(self) -> None:
+        """Compact etcd's history, which otherwise grows for ever. An occasional failure doesn't matter."""
         with contextlib.suppress(Unavailable, Rejected):
             wanted = get(self.leader_key)["request_range"]
             header = self._etcd.request("kv/range", wanted, ETCD_ATTEMPT_MS)["header"]
@@ -222,7 +228,7 @@ class EtcdLog:
         return has_value(self._prefix + LAST, position.encode())
 
     def _delete_all(self, beginning: str) -> dict[str, Any]:
-        """Delete all keys that begin like this."""
+        """Return the operation that deletes all keys with the prefix `beginning`."""
         return delete(self._prefix + beginning, self._prefix + beginning + "~")
 
 
@@ -235,7 +241,7 @@ class LogStore:
     """
 
     def __init__(self, database: Store, log: EtcdLog, claim: Claim) -> None:
-        """The database is at the end of the log."""
+        """`database` must have applied the whole log."""
         self._database: Final = database
         self._log: Final = log
         self._claim: Final = claim
@@ -261,8 +267,8 @@ class LogStore:
             raise Deposed("this master isn't in the root log")
         entry = append(last, self._database, batch)
         self._log.append(self._claim, last, entry)
-        is_time = entry.drops_below is not None
-        self._database.write({**batch, **position_batch(entry.position)}, sync=is_time)
+        must_sync = entry.drops_below is not None
+        self._database.write({**batch, **position_batch(entry.position)}, sync=must_sync)
 
 
 def _first_part(number: int) -> str:

@@ -52,7 +52,9 @@ def promote(etcd: Etcd, learner: ListedMember) -> None:
 
 
 def dismiss(etcd: Etcd, member: ListedMember, staying: ListedMember) -> None:
-    """Remove a member without an election: if it leads, `staying` does so first. Raises Rejected, Unavailable."""
+    """Remove `member` without an election: if it leads, transfer that to `staying` first. Raises Rejected,
+    Unavailable.
+    """
     if _leader(etcd).id == member.id:
         with closing(_client_of(etcd, member)) as leader:
             leader.move_leader(staying.id)

@@ -1,4 +1,4 @@
-"""Leader election: one master leads, and the others know when it doesn't any more.
+"""Leader election with a lease in etcd: at most one master leads, and the others notice when it stops.
 
 The leading master has a key in etcd that is bound to a lease of two seconds. It renews the lease
 all the time, in a thread of its own, so that nothing delays that.
@@ -47,7 +47,7 @@ from quarkparsec.root.failover.leader_transfer import (
 )
 
 LEASE_S: Final = 2
-"""etcd forgets a master that hasn't renewed its lease for this long. The least that etcd grants by default."""
+"""etcd deletes the leader key if its lease isn't renewed for this long. It is etcd's minimum by default."""
 
 SLOW_MS: Final = 300
 """An answer of etcd that takes longer is slow. A usual lease has to last for two renewals and a read, which is too
@@ -70,7 +70,7 @@ log = logging.getLogger("master")
 
 
 class _Grant(NamedTuple):
-    """A new lease, and when it was asked for."""
+    """A granted lease, with the time of its request and the latency of the grant."""
 
     id: str
     lease_s: int
@@ -79,10 +79,12 @@ class _Grant(NamedTuple):
 
 
 class LeaderLease:
-    """One master's attempt to lead, used by one thread. Any thread may ask how long it lasts."""
+    """The lease and leader key of one attempt to lead. One thread uses it, but any thread may read the remaining
+    time.
+    """
 
     def __init__(self, etcd: Etcd, leader_key: str, name: str, now_ms: Callable[[], int]) -> None:
-        """`now_ms` must go on while the machine is suspended."""
+        """`now_ms` must keep counting while the machine is suspended."""
         self._etcd: Final = etcd
         self._leader_key: Final = leader_key
         self._name: Final = name
@@ -95,28 +97,33 @@ class LeaderLease:
         self.renewed_ms = 0
         """When the last successful renewal was sent."""
         self._until_ms = 0
-        self._shown: bytes | None = b""
-        """The reach that etcd has; None if nobody knows."""
+        """When the leadership ends by this master's clock; 0 unless it leads. It is always before the lease ends in
+        etcd.
+        """
+        self._published_reach: bytes | None = b""
+        """The encoded reach that is stored in etcd; None after a write with an unknown outcome."""
 
     @property
     def claim(self) -> Claim:
-        """What this master's transactions depend on."""
+        """The fencing token for this master's transactions."""
         return Claim(self._revision, self.patience_ms)
 
     def left_ms(self) -> int:
-        """For how long no other master can lead."""
+        """Return how long it is certain that no other master can lead."""
         return max(0, self._until_ms - self._now_ms())
 
     def promise_ms(self) -> int:
-        """For how long a gateway may rely on this master. Never beyond a usual lease, which `shorten` depends on."""
+        """Return how long a gateway may rely on this master. That never exceeds a usual lease, which `shorten`
+        depends on.
+        """
         return min(self.left_ms(), LEASE_S * 1000 - _MARGIN_MS)
 
     def patience_ms(self) -> int:
-        """For how long this master still waits for etcd. Its writes are fenced, so they need no lease."""
+        """Return how long this master still waits for etcd. Its writes are fenced, so this may exceed the lease."""
         return max(0, self._until_ms + GRACE_MS - self._now_ms()) if self._until_ms else 0
 
     def end(self) -> None:
-        """Stop leading, before etcd knows."""
+        """Stop leading locally. The lease in etcd stays until it expires or is revoked."""
         self._until_ms = 0
 
     def win(self) -> bool:
@@ -136,7 +143,7 @@ class LeaderLease:
         return leader.lease == self._id
 
     def renew(self) -> None:
-        """Make the lease last longer. Raises Deposed if it has ended, or if nobody knows."""
+        """Renew the lease. Raises Deposed if it has ended, or if etcd doesn't answer in time."""
         began_ms = self._now_ms()
         try:
             answer = self._etcd.request("lease/keepalive", {"ID": self._id}, self.patience_ms())
@@ -177,23 +184,24 @@ class LeaderLease:
             raise Deposed(f"the lease of this master couldn't be shortened: {error}") from error
         if not leads:
             raise Deposed("another master leads")
-        self._shown = b""
-        log.info("etcd is quick again, so this master's lease is %d s", LEASE_S)
+        self._published_reach = b""
+        log.info("etcd's latency is normal again, so this master's lease is %d s", LEASE_S)
 
     def show(self, reach: Reach | None) -> Transferee | None:
-        """Show this master's reach, or none. Returns the standby that asks to lead, if etcd tells that at once.
+        """Publish this master's `reach`, or delete it if None. Return the standby that requests the leadership, if
+        any.
 
-        This asks etcd even if there is nothing to show. A leader of etcd whose disk hangs still renews leases,
+        This queries etcd even if there is nothing to publish. A leader of etcd whose disk hangs still renews leases,
         although the other members have replaced it. It can't answer a read, so the client then turns to another.
         """
         key, value = self._leader_key + REACH, reach.encode() if reach else b""
         change = put(key, value, self._id) if value else delete(key, key + "~")
         operations = [
-            *([] if value == self._shown else [change]),
+            *([] if value == self._published_reach else [change]),
             get(self._leader_key + TRANSFEREE),
         ]
-        if value != self._shown:
-            self._shown = None
+        if value != self._published_reach:
+            self._published_reach = None
         leads = was_created(self._leader_key, self._revision)
         began_ms, timeout_ms = self._now_ms(), max(ETCD_ATTEMPT_MS, self.left_ms() // 4)
         try:
@@ -201,12 +209,12 @@ class LeaderLease:
         except Unavailable:
             return None
         finally:
-            self._note_answer(began_ms)
-        self._shown = value
+            self._record_latency(began_ms)
+        self._published_reach = value
         return Transferee.decode(read[-1][0].value) if reach and is_done and read[-1] else None
 
     def revoke(self) -> None:
-        """Let another master lead at once."""
+        """Revoke the lease, so that another master can lead at once."""
         self.end()
         self.is_long = False
         if self._id:
@@ -234,12 +242,12 @@ class LeaderLease:
         answer = self._etcd.request("lease/grant", {"TTL": lease_s}, timeout_ms)
         return _Grant(answer["ID"], lease_s, began_ms, self._now_ms() - began_ms)
 
-    def _note_answer(self, began_ms: int) -> None:
+    def _record_latency(self, began_ms: int) -> None:
         if self._now_ms() - began_ms > SLOW_MS:
             self._slow_ms = self._now_ms()
 
     def _set_end(self, began_ms: int, left_s: int) -> None:
-        self._note_answer(began_ms)
+        self._record_latency(began_ms)
         self.renewed_ms = began_ms
         self._until_ms = began_ms + left_s * 1000 - _MARGIN_MS
 
@@ -248,7 +256,7 @@ Result = TypeVar("Result")
 
 
 class Leadership:
-    """A lease that is renewed."""
+    """The asynchronous interface of a `LeaderLease`, which it renews in a thread of its own."""
 
     def __init__(self, access: Access, leader_key: str, name: str) -> None:
         self._etcd: Final = Etcd(access)
@@ -262,10 +270,10 @@ class Leadership:
         is_won = False
         try:
             # On a busy machine, the handshake and the login would use up much of the lease.
-            await leadership._do(
+            await leadership._in_thread(
                 partial(leadership._etcd.read, [get(leader_key)], leadership._etcd.patience_ms)
             )
-            is_won = await leadership._do(leadership._lease.win)
+            is_won = await leadership._in_thread(leadership._lease.win)
         finally:
             if not is_won:
                 await leadership.resign()
@@ -278,15 +286,15 @@ class Leadership:
 
     @property
     def claim(self) -> Claim:
-        """What this master's transactions depend on."""
+        """The fencing token for this master's transactions."""
         return self._lease.claim
 
     def left_ms(self) -> int:
-        """For how long no other master can lead."""
+        """Return how long it is certain that no other master can lead."""
         return self._lease.left_ms()
 
     def promise_ms(self) -> int:
-        """For how long a gateway may rely on this master."""
+        """Return how long a gateway may rely on this master."""
         return self._lease.promise_ms()
 
     @property
@@ -298,30 +306,32 @@ class Leadership:
         """Renew the lease once. Raises Deposed."""
         try:
             async with asyncio.timeout(self._lease.patience_ms() / 1000):
-                await self._do(self._lease.renew)
+                await self._in_thread(self._lease.renew)
         except TimeoutError as error:
             raise Deposed("the lease of this master couldn't be renewed in time") from error
 
     async def keep(self, transfer: LeaderTransfer, shown: Callable[[], Reach | None]) -> None:
         """Renew the lease until the leadership is lost or given away, then raise Deposed.
 
-        `shown` tells what this master shows of its reach.
+        `shown` returns the reach to publish, if any.
         """
         transfer.begin(now_ms())
         while True:
             due_ms = self._lease.renewed_ms + LEASE_RENEWAL_MS
             await asyncio.sleep((due_ms - awake_or_asleep_ms()) / 1000)
             await self.renew()
-            await self._do(self._lease.shorten)
-            transferee = await self._do(partial(self._lease.show, shown()))
+            await self._in_thread(self._lease.shorten)
+            transferee = await self._in_thread(partial(self._lease.show, shown()))
             if transferee and transfer.gives_way(now_ms(), shown(), transferee):
                 await asyncio.sleep(self.promise_ms() / 1000)  # nobody else could lead meanwhile
                 raise Deposed(f"{transferee.name} has a better network")
 
     async def resign(self) -> None:
-        """Let another master lead at once. Only for one that hasn't answered any gateway: they rely on its lease."""
+        """Revoke the lease, and close. Only call this before any gateway was answered, because gateways rely on the
+        lease.
+        """
         self._lease.end()
-        await self._do(self._lease.revoke)
+        await self._in_thread(self._lease.revoke)
         self.close()
 
     def close(self) -> None:
@@ -333,5 +343,5 @@ class Leadership:
         self._thread.submit(self._etcd.close)
         self._thread.shutdown(wait=False)
 
-    async def _do(self, work: Callable[[], Result]) -> Result:
+    async def _in_thread(self, work: Callable[[], Result]) -> Result:
         return await asyncio.get_running_loop().run_in_executor(self._thread, work)

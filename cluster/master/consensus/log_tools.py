@@ -1,4 +1,4 @@
-"""What an operator can do with the root log while no master runs: refill etcd, or go on without it."""
+"""Offline tools for the root log, used while no master runs: refill etcd, or continue without it."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from cluster.disk.leveldb import LevelDBStore
 from cluster.master.consensus.etcd_client import Access, Etcd
 from cluster.master.consensus.etcd_log import EtcdLog
 from cluster.master.consensus.leadership import Leadership
-from cluster.master.process import check_succession
+from cluster.master.process import checked_etcd_access
 from cluster.master.standby import Standby
 from cluster.metrics.master_meter import MasterMeter
 from quarkparsec.errors import InvalidInput, Rejected
@@ -24,8 +24,9 @@ from quarkparsec.root.store import RootStore, term_batch
 log = logging.getLogger("root log")
 
 TERMS_SKIPPED: Final = 2**20
-"""Slaves and gateways ignore masters whose term is lower than the last one that they have heard of. This master may
-not know the last terms of a log that is lost."""
+"""Slaves and gateways ignore masters with a lower term than the last one that they have seen. This master may not
+know the last terms of a lost log, so it skips this many.
+"""
 
 _LEAD_TIMEOUT_S: Final = RESPONSE_TIMEOUT_MS / 1000
 """The lease of a master that was just stopped ends within this time."""
@@ -47,7 +48,7 @@ async def refill_log(identity: Identity, name: str) -> None:
 
 
 async def leave_log(identity: Identity, name: str) -> None:
-    """Let this master go on alone, once it has the whole log. Raises Rejected, Unavailable."""
+    """Let master `name` continue without etcd, once it has applied the whole log. Raises Rejected, Unavailable."""
     access = _access(identity, name)
     with closing(LevelDBStore(identity.folder / name)) as database:
         position = _position(name, database)
@@ -58,15 +59,17 @@ async def leave_log(identity: Identity, name: str) -> None:
                 with closing(
                     Standby(identity, name, database, access, MasterMeter(database.path))
                 ) as standby:
-                    leadership = await _patiently(name, standby)
+                    leadership = await _win_with_timeout(name, standby)
                 root_log.leave(leadership.claim, _position(name, database), name)
                 await leadership.resign()
         database.write(position_batch(None), sync=True)
-        log.info("%s goes on alone after block %d", name, RootStore(database).head().number)
+        log.info(
+            "%s continues without etcd after block %d", name, RootStore(database).head().number
+        )
 
 
 def _access(identity: Identity, name: str) -> Access:
-    access = check_succession(identity, name)
+    access = checked_etcd_access(identity, name)
     if access is None:
         raise InvalidInput("the configuration names no etcd")
     return access
@@ -79,20 +82,20 @@ def _position(name: str, database: LevelDBStore) -> Position:
     return position
 
 
-async def _patiently(name: str, standby: Standby) -> Leadership:
-    """Lead, for the last time in this log."""
+async def _win_with_timeout(name: str, standby: Standby) -> Leadership:
+    """Wait until `standby` has applied the whole log and leads. Raises Rejected after a timeout."""
     try:
         async with asyncio.timeout(_LEAD_TIMEOUT_S):
             return await standby.until_leading()
     except TimeoutError as error:
-        raise Rejected(f"{name} can't go on alone: {standby.said}") from error
+        raise Rejected(f"{name} can't continue without etcd: {standby.status}") from error
 
 
 @asynccontextmanager
 async def _leading(
     identity: Identity, name: str, access: Access
 ) -> AsyncIterator[tuple[EtcdLog, Leadership]]:
-    """The log, with the leader key in hand."""
+    """Win the leadership for the context, and provide the log. Raises Rejected if another master leads."""
     with closing(Etcd(access)) as etcd:
         root_log = EtcdLog(etcd, identity.genesis.hash)
         leadership = await Leadership.win(access, root_log.leader_key, name)

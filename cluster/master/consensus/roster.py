@@ -1,4 +1,4 @@
-"""The roster: what operators wish for the hosts, and what the planner has decided.
+"""The roster: the desired state of the hosts, and the planner's decisions about masters and etcd members.
 
 It is a few keys in etcd, which are read and written together. The launcher of every host reads them each second, and
 brings its cluster.json up to date (cluster/hosts/roster_follower.py). So a host that was off learns everything when
@@ -85,19 +85,23 @@ class Change(msgspec.Struct, frozen=True, omit_defaults=True):
     """Further etcd members."""
 
 
-class Roster(msgspec.Struct, frozen=True, rename={"history": "addresses", "changes": "hosts"}):
-    """The contents. Each field is a key in etcd."""
+class Roster(
+    msgspec.Struct,
+    frozen=True,
+    rename={"history": "addresses", "changes": "hosts", "desired": "wishes"},
+):
+    """The roster's contents. Each field is stored under a key of its own in etcd."""
 
     history: dict[str, list[str]] = {}
     """The addresses that moved processes have had, by their names. The last one is the present one."""
     changes: list[Change] = []
-    wishes: Wishes = Wishes()
+    desired: Wishes = Wishes()
     learner: Learner | None = None
     launchers: dict[str, bool] = {}
     """The hosts whose launchers follow all of the roster, each with whether it runs etcd."""
 
     def applied_to(self, config: ClusterConfig) -> ClusterConfig:
-        """A copy of `config` with the changes that it lacks, and with the present addresses."""
+        """Return a copy of `config` with the changes that it lacks, and with the present addresses."""
         for change in self.changes:
             if change.number > (config.host_changes or 0):
                 config = with_change(config, change)
@@ -107,7 +111,7 @@ class Roster(msgspec.Struct, frozen=True, rename={"history": "addresses", "chang
     def changed(
         self, config: ClusterConfig, moved: Mapping[str, str], change: Change | None = None
     ) -> Roster:
-        """This roster with new hosts for the `moved` processes, and with `change`. Raises InvalidInput."""
+        """Return this roster with new hosts for the `moved` processes, and with `change`. Raises InvalidInput."""
         config, history, changes = self.applied_to(config), {**self.history}, [*self.changes]
         for name, host in moved.items():
             history[name] = [*history.get(name, ()), last_hosts(config)[name], host]
@@ -118,7 +122,7 @@ class Roster(msgspec.Struct, frozen=True, rename={"history": "addresses", "chang
         return roster
 
     def after(self, config: ClusterConfig, change: RosterChange) -> Roster:
-        """This roster after a change of the planner. `config` has this roster applied. Raises InvalidInput."""
+        """Return this roster after the planner's `change`. `config` has this roster applied. Raises InvalidInput."""
         match change:
             case BeginMove(learner):
                 return replace(self, learner=learner)
@@ -133,14 +137,15 @@ class Roster(msgspec.Struct, frozen=True, rename={"history": "addresses", "chang
             case Vacate(name):
                 return self.changed(config, {}, Change(vacant=(*(config.vacant or ()), name)))
             case FinishRetirement(host):
-                retirement = Change(retired=host, removed=self.wishes.leaving[host])
+                retirement = Change(retired=host, removed=self.desired.leaving[host])
                 return self.changed(config, {}, retirement).without(host)
             case FinishJoin(host):
-                return replace(self, wishes=self.wishes.without(host))
+                return replace(self, desired=self.desired.without(host))
 
     def awaited(self, config: ClusterConfig) -> dict[str, str]:
-        """The last hosts of the vacant names that count as away: no operator has retired those hosts."""
-        retired = {*self.wishes.leaving, *(change.retired for change in self.changes)}
+        """Return the last host of each vacant name that is expected back, because no operator has retired that
+        host."""
+        retired = {*self.desired.leaving, *(change.retired for change in self.changes)}
         last = {
             name: host
             for name, host in last_hosts(config).items()
@@ -149,9 +154,9 @@ class Roster(msgspec.Struct, frozen=True, rename={"history": "addresses", "chang
         return {name: host for name, host in last.items() if host not in retired}
 
     def without(self, host: str) -> Roster:
-        """This roster without the wish and the launcher of a host that is gone."""
+        """Return this roster without the requested change and the launcher of `host`."""
         launchers = {other: runs for other, runs in self.launchers.items() if other != host}
-        return replace(self, wishes=self.wishes.without(host), launchers=launchers)
+        return replace(self, desired=self.desired.without(host), launchers=launchers)
 
     def _placed(self, config: ClusterConfig, name: str, host: str, further: Change) -> Roster:
         """Return this roster with `name` on `host`. `further` adds that name, if `config` doesn't have it."""
@@ -162,7 +167,9 @@ class Roster(msgspec.Struct, frozen=True, rename={"history": "addresses", "chang
         return self.changed(config, {name: host}, filled if name in vacant else None)
 
     def control_plane(self, config: ClusterConfig) -> ControlPlane:
-        """What the planner needs, apart from etcd's membership. `config` has this roster applied."""
+        """Return the planner's view of the control plane, without etcd's membership. `config` has this roster
+        applied.
+        """
         hosts, last = hosts_of(config), last_hosts(config)
         masters = [master.name for master in config.masters]
         members = config.etcd.names if config.etcd else []
@@ -180,7 +187,7 @@ class Roster(msgspec.Struct, frozen=True, rename={"history": "addresses", "chang
             reserved={name: last[name] for name in config.vacant or () if name in last},
             former_hosts=former | {last[name] for name in members if name in last},
             zones=config.zones or {},
-            wishes=self.wishes,
+            desired=self.desired,
         )
 
 
@@ -223,7 +230,8 @@ class RosterStore:
             raise Corrupt(f"{where} is damaged: {error}") from error
 
     def write(self, before: Roster, after: Roster) -> None:
-        """Replace `before`, the result of the last `read`. Raises Unavailable if somebody else was faster."""
+        """Replace `before`, the result of the last `read`, by `after`. Raises Unavailable after a concurrent
+        change."""
         values = zip(self._keys, astuple(before), astuple(after), strict=True)
         changed = {key: new for key, old, new in values if new != old}
         if (etcd := self.etcd) is not None:
@@ -239,7 +247,7 @@ class RosterStore:
         # A request that was sent twice is refused, although its first copy has succeeded.
         present = dict(zip(self._keys, astuple(self.read()), strict=True))
         if any(present[key] != value for key, value in changed.items()):
-            raise Unavailable("the hosts have changed just now")
+            raise Unavailable("the roster was changed concurrently")
 
     def _decoded(self) -> Roster:
         fields = zip(msgspec.structs.fields(Roster), self._held, strict=True)
@@ -256,7 +264,7 @@ class RosterStore:
 
 
 def is_placed_by_planner(config: ClusterConfig) -> bool:
-    """Whether etcd is the one that `new-cluster` has set up, with one member on a host, and the same port on all."""
+    """Return whether `new-cluster` has set up this etcd, with one member per host and the same port on all."""
     etcd = config.etcd
     return (
         etcd is not None
@@ -266,18 +274,18 @@ def is_placed_by_planner(config: ClusterConfig) -> bool:
 
 
 def etcd_port(config: ClusterConfig) -> int:
-    """The port at which clients reach any member that the planner places."""
+    """Return the client port of the etcd members that the planner places, or 0 without etcd."""
     return config.etcd.endpoints[0].port if config.etcd else 0
 
 
 def master_port(config: ClusterConfig, name: str) -> int:
-    """The port of a master. A further one gets that of the first."""
+    """Return the port of master `name`. A master that `config` lacks gets the port of the first master."""
     ports = {master.name: master.port for master in config.masters}
     return ports.get(name, config.masters[0].port)
 
 
 def with_change(config: ClusterConfig, change: Change) -> ClusterConfig:
-    """A copy of the configuration after one change."""
+    """Return a copy of `config` after `change`."""
 
     def merged(old: list[Process], new: list[Process]) -> list[Process]:
         by_name = {process.name: process for process in (*old, *new)}
@@ -300,7 +308,7 @@ def with_change(config: ClusterConfig, change: Change) -> ClusterConfig:
 
 
 def new_hosts(config: ClusterConfig, history: Mapping[str, list[str]]) -> dict[str, str]:
-    """The present host of each process that the configuration has at a former one.
+    """Return the present host of each process that `config` still lists at a former host.
 
     An address that an operator has given to a process since then stays.
     """
@@ -312,27 +320,29 @@ def new_hosts(config: ClusterConfig, history: Mapping[str, list[str]]) -> dict[s
 
 
 def with_hosts(config: ClusterConfig, hosts: Mapping[str, str]) -> ClusterConfig:
-    """A copy of the configuration with other hosts for these processes."""
+    """Return a copy of `config` in which the processes named in `hosts` are on those hosts."""
 
-    def moved(name: str, one: Placed) -> Placed:
-        return replace(one, host=hosts.get(name, one.host))
+    def moved(name: str, process: Placed) -> Placed:
+        return replace(process, host=hosts.get(name, process.host))
 
     etcd = config.etcd
     if etcd is not None:
         etcd = replace(etcd, endpoints=tuple(map(moved, etcd.names, etcd.endpoints)))
     gateways = [  # an admin port on loopback stays there
-        replace(one, admin=moved(one.name, one.admin)) if one.admin.host == one.host else one
-        for one in config.gateways
+        replace(gateway, admin=moved(gateway.name, gateway.admin))
+        if gateway.admin.host == gateway.host
+        else gateway
+        for gateway in config.gateways
     ]
     return replace(
         config,
-        masters=[moved(one.name, one) for one in config.masters],
-        slaves=[moved(one.name, one) for one in config.slaves],
-        gateways=[moved(one.name, one) for one in gateways],
+        masters=[moved(master.name, master) for master in config.masters],
+        slaves=[moved(slave.name, slave) for slave in config.slaves],
+        gateways=[moved(gateway.name, gateway) for gateway in gateways],
         etcd=etcd,
     )
 
 
 def last_hosts(config: ClusterConfig) -> dict[str, str]:
-    """The host of each process, and the last one of those that are vacant."""
+    """Return the host of each process in `config`, including the last host of each vacant one."""
     return hosts_of(replace(config, vacant=UNSET))

@@ -17,8 +17,8 @@ from quarkparsec.shard.blocks.expiry import ProofWindow, ShardPruner
 from quarkparsec.state.saved_tries import copying_epochs
 from quarkparsec.state.stored import read_first_kept
 
-PROOF_WINDOW_LOOK_MS: Final = 10_000
-"""How often saved tries are looked at. Their window is minutes long."""
+PROOF_WINDOW_INTERVAL_MS: Final = 10_000
+"""How often saved tries are checked for expiry. Their window is minutes long."""
 
 Shards = Callable[[], list[OpenShard]]
 """Returns the shards that are open."""
@@ -26,26 +26,33 @@ Shards = Callable[[], list[OpenShard]]
 
 async def keep_pruning(shards: Shards) -> None:
     """Delete the blocks before the first kept one, until the task is cancelled."""
-    await _keep(shards, ShardPruner, lambda store: read_first_kept(store) > 0, DISK_LOOK_MS)
+    await _prune_in_turn(
+        shards, ShardPruner, lambda store: read_first_kept(store) > 0, DISK_LOOK_MS
+    )
 
 
 async def keep_proof_window(shards: Shards, window_ms: int) -> None:
-    """Delete the saved tries that are older than this, until the task is cancelled."""
+    """Delete the saved tries that are older than `window_ms`, until the task is cancelled."""
     window = partial(ProofWindow, window_ms=window_ms)
-    await _keep(shards, window, lambda store: any(copying_epochs(store, 0)), PROOF_WINDOW_LOOK_MS)
+    await _prune_in_turn(
+        shards, window, lambda store: any(copying_epochs(store, 0)), PROOF_WINDOW_INTERVAL_MS
+    )
 
 
-async def _keep(
+async def _prune_in_turn(
     shards: Shards,
     pruner: Callable[[Reader], Pruner],
     is_due: Callable[[Reader], bool],
-    look_ms: int,
+    interval_ms: int,
 ) -> None:
-    """`is_due` spares a database that needs no pruning a thread. It isn't asked again once it has said yes."""
+    """Run a `pruner` on each open database in turn, for ever. Sleep for `interval_ms` when none has work.
+
+    A database is skipped, and so needs no thread, until `is_due` first returns True for it.
+    """
     prunings: dict[OpenShard, Pruning] = {}
     while True:
         has_worked = False
-        prunings = {each: prunings[each] for each in shards() if each in prunings}
+        prunings = {shard: prunings[shard] for shard in shards() if shard in prunings}
         for shard in shards():
             # A disk that is full or damaged is reported by its shard's machine.
             with contextlib.suppress(Unavailable), shard.in_use():
@@ -57,4 +64,4 @@ async def _keep(
                     shard.in_thread
                 )
         if not has_worked:
-            await asyncio.sleep(look_ms / 1000)
+            await asyncio.sleep(interval_ms / 1000)

@@ -1,4 +1,4 @@
-"""Scrubbing: reads a slave's databases from time to time, to find damage while other replicas are whole.
+"""Scrubbing: reads a slave's databases from time to time, to find damage while other replicas are intact.
 
 Otherwise, a disk could damage rows that nobody reads for months, and they would be missed once the other replicas are
 gone. A damaged replica stops, and is copied anew from its leader.
@@ -31,7 +31,8 @@ SCRUB_ROWS: Final = 500
 """Rows that are read at once, in about a millisecond."""
 
 SCRUB_REST_FACTOR: Final = 100
-"""The scrubber rests for this many times as long, so it takes a hundredth of a core: a minute for a million rows."""
+"""After each read, the scrubber pauses this many times as long. So it uses 1 % of a core: a minute per million rows.
+"""
 
 LAST: Final = b"\xff"
 
@@ -40,21 +41,21 @@ class Scrubber:
     """Reads one database after the other, in small steps."""
 
     def __init__(self, shards: Callable[[], list[OpenShard]]) -> None:
-        """`shards`: those that are open and have other replicas."""
+        """`shards` returns the open shards that have other replicas."""
         self._shards: Final = shards
         self._read_ms: Final = WeakKeyDictionary[OpenShard, int]()
         """When each shard was read to its end. A shard that was just opened comes first."""
-        self._life: Final = asyncio.get_running_loop().create_task(self._live())
+        self._task: Final = asyncio.get_running_loop().create_task(self._run())
 
     def has_read(self, shard: OpenShard) -> bool:
-        """Whether a shard was read to its end, or to its first damage."""
+        """Return whether `shard` has been scrubbed to its end, or to its first damage."""
         return shard in self._read_ms
 
     def close(self) -> None:
         """Stop reading."""
-        self._life.cancel()
+        self._task.cancel()
 
-    async def _live(self) -> None:
+    async def _run(self) -> None:
         while True:
             # Reading takes minutes. A list would keep closed shards for so long, with their caches.
             while shard := min(

@@ -47,7 +47,7 @@ class Indexing:
         calls: Calls,
         request_master: SendRequest,
     ) -> None:
-        """`shards`: those that are open."""
+        """`shards` returns the open shards."""
         self._first_shard_count: Final = identity.genesis.shard_count
         self._is_enabled: Final = not identity.config.limits_in_force.is_index_disabled
         self._shards: Final = shards
@@ -61,8 +61,8 @@ class Indexing:
         """Run until the task is cancelled."""
         while True:
             self._indexers = {
-                each: self._indexers.get(each) or Indexer(is_enabled=self._is_enabled)
-                for each in self._shards()
+                shard: self._indexers.get(shard) or Indexer(is_enabled=self._is_enabled)
+                for shard in self._shards()
             }
             if not (await self._in_turn(self._index) or await self._in_turn(self._trace)):
                 await asyncio.sleep(INDEX_LOOK_MS / 1000)
@@ -71,7 +71,7 @@ class Indexing:
         """Do a piece of work for each shard. Returns whether there may be more at once."""
         has_more = False
         for shard, indexer in self._indexers.items():
-            # A shard that is away is asked again later, and a full disk is reported by its machine.
+            # An unavailable shard is retried later, and a full disk is reported by its machine.
             with contextlib.suppress(Unavailable):
                 has_more |= await work(shard, indexer)
         return has_more
@@ -90,7 +90,9 @@ class Indexing:
         return bool(tried) and await self._write(shard, partial(indexer.add_callees, tried=tried))
 
     async def _callees(self, shard: OpenShard, epoch: int) -> Callees:
-        """Raises Rejected, Unavailable."""
+        """Trace the shard's block of `epoch`, and return the accounts that it has called. Raises Rejected,
+        Unavailable.
+        """
         shard_count = self._first_shard_count
         if shard.shard_count != shard_count:
             answer = await self._request_master(ReadRootBlock(Epoch(epoch - 1), b""))
@@ -118,7 +120,7 @@ class Indexing:
             except Corrupt as damage:
                 self._damaged.add(shard)
                 log.warning(
-                    "shard %d is indexed no further: %s; check it with quarkparsec audit",
+                    "indexing of shard %d has stopped: %s; check it with quarkparsec audit",
                     shard.shard_id,
                     damage,
                 )

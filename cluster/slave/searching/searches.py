@@ -25,7 +25,7 @@ class Searches:
         self._count = 0
 
     async def handle(self, shard: OpenShard, query: SearchQuery) -> LogsResponse | Involved:
-        """The next page. Raises Unavailable, PrunedHistory, Corrupt."""
+        """Return the next page of results for `query`. Raises Unavailable, PrunedHistory, Corrupt."""
         await shard.reached(query.last)
         if self._count >= SEARCHES_MAX:
             raise Unavailable("too many searches are waiting, try again in a moment")

@@ -15,10 +15,10 @@ from quarkparsec.primitives.duty_cycle import DutyCycle
 from quarkparsec.shard.index.steps import Result, Steps
 
 SLICE_S: Final = 0.002
-"""The messages of an epoch wait no longer than this, and one step."""
+"""The length of a slice. The messages of an epoch wait at most this long, plus one step."""
 
 SHARE_PERCENT: Final = 40
-"""What all searches and the indexing together get of a slave's time, once they have used what was saved up."""
+"""The share of a slave's time that all searches and the indexing get together, after an initial burst."""
 
 
 class TimeSlices:
@@ -27,7 +27,7 @@ class TimeSlices:
     def __init__(self) -> None:
         self._lock: Final = asyncio.Lock()
         self._duty: Final = DutyCycle(monotonic() * 1000, SHARE_PERCENT)
-        self._rested_s = 0.0
+        self._next_slice_s = 0.0
         """When the next slice may begin."""
 
     async def run(self, steps: Steps[Result]) -> Result:
@@ -35,7 +35,7 @@ class TimeSlices:
         with closing(steps):
             while True:
                 async with self._lock:
-                    await asyncio.sleep(self._rested_s - monotonic())
+                    await asyncio.sleep(self._next_slice_s - monotonic())
                     try:
                         self._run_slice(steps)
                     except StopIteration as end:
@@ -52,4 +52,4 @@ class TimeSlices:
         finally:
             now_s = monotonic()
             rest_ms = self._duty.rest_ms((now_s - began_s) * 1000, now_s * 1000)
-            self._rested_s = now_s + rest_ms / 1000
+            self._next_slice_s = now_s + rest_ms / 1000

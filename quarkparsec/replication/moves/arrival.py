@@ -1,4 +1,4 @@
-"""A shard that is moving to this slave: step(event) → effects. At most one at a time.
+"""The target slave's state machine for a shard that is moving to it: step(event) → effects. One move at a time.
 
     Empty ──FetchShard──> Copying ──> Following ──CompleteCopy──> Completing ──> Whole ──topology──> Empty
       ^                      │            │                           │            │
@@ -10,7 +10,7 @@ is durable, and may become the only one at any moment, or be so already. So it i
 until the master decides: either the topology assigns the shard to this slave, and the copy becomes the shard, or the
 move has ended, and the copy is deleted.
 
-Until the cutover, a copy goes on without a master. The next master resumes the move, or ends it.
+Until the cutover, copying continues without a master. The next master resumes the move, or ends it.
 """
 
 from __future__ import annotations
@@ -33,10 +33,12 @@ from quarkparsec.wire.moves import (
 
 
 class Empty(NamedTuple):
-    pass
+    """No shard is moving to this slave."""
 
 
 class Copying(NamedTuple):
+    """The shard's snapshot is being fetched, verified and brought up to date."""
+
     shard_id: ShardId
     move: MoveId
 
@@ -49,11 +51,15 @@ class Following(NamedTuple):
 
 
 class Completing(NamedTuple):
+    """The shard is paused, and the copy replays its last blocks."""
+
     shard_id: ShardId
     move: MoveId
 
 
 class Whole(NamedTuple):
+    """The copy is complete and durable, and waits for the master's decision."""
+
     shard_id: ShardId
     move: MoveId
 
@@ -74,7 +80,7 @@ class MasterDown(NamedTuple):
 
 
 class HasCome(NamedTuple):
-    """The copy is correct so far, and close behind the shard."""
+    """The copy is verified, and lags only slightly behind the shard."""
 
     move: MoveId
 
@@ -92,22 +98,30 @@ class HasFailed(NamedTuple):
     reason: str
 
 
-class Given(NamedTuple):
+class ShardsAssigned(NamedTuple):
     """The topology assigns these shards to this slave."""
 
     shards: frozenset[ShardId]
 
 
 Event = Union[
-    FetchShard, CompleteCopy, EndMove, MasterUp, MasterDown, HasCome, IsWhole, HasFailed, Given
+    FetchShard,
+    CompleteCopy,
+    EndMove,
+    MasterUp,
+    MasterDown,
+    HasCome,
+    IsWhole,
+    HasFailed,
+    ShardsAssigned,
 ]
 
 
 # --- effects
 
 
-class Say(NamedTuple):
-    """Send a report to the master. If it is away, the report is dropped."""
+class SendReport(NamedTuple):
+    """Send a report to the master. The report is dropped if no master is connected."""
 
     report: MoveReport
 
@@ -142,14 +156,14 @@ class Adopt(NamedTuple):
     move: MoveId
 
 
-Effect = Union[Say, Copy, Complete, Discard, Adopt]
+Effect = Union[SendReport, Copy, Complete, Discard, Adopt]
 
 
 class Arrival:
-    """The shard that is moving here."""
+    """The state machine for the shard that is moving to this slave."""
 
     def __init__(self, found: Whole | None = None) -> None:
-        """`found`: a whole copy that an earlier run of this process left."""
+        """`found`: a complete copy that an earlier run of this process has left on the disk."""
         self._state: State = found or Empty()
         self._effects: list[Effect] = []
 
@@ -164,66 +178,67 @@ class Arrival:
         taken, self._effects = self._effects, []
         return taken
 
-    def _next(self, now: State, event: Event) -> State:
+    def _next(self, state: State, event: Event) -> State:
         match event:
             case FetchShard():
-                return self._fetch(now, event)
+                return self._fetch(state, event)
             case MasterUp():
-                return self._ask(now)
+                return self._repeat_report(state)
             case MasterDown():
-                return self._discard(now) if isinstance(now, Completing) else now
-            case Given():
-                return self._adopt(now, event)
-        if isinstance(now, Empty) or event.move != now.move:
-            return now
-        return self._go_on(now, event)
+                return self._discard(state) if isinstance(state, Completing) else state
+            case ShardsAssigned():
+                return self._adopt(state, event)
+        if isinstance(state, Empty) or event.move != state.move:
+            return state
+        return self._handle_move_event(state, event)
 
-    def _go_on(
-        self, now: Partial | Whole, event: CompleteCopy | EndMove | HasCome | IsWhole | HasFailed
+    def _handle_move_event(
+        self, state: Partial | Whole, event: CompleteCopy | EndMove | HasCome | IsWhole | HasFailed
     ) -> State:
         """Handle an event of the current move."""
-        match now, event:
+        match state, event:
             case _, EndMove():
-                return self._discard(now)
+                return self._discard(state)
             case Copying() | Following() | Completing(), HasFailed():
-                self._say(MoveFailed(now.shard_id, now.move, event.reason))
-                return self._discard(now)
+                self._report(MoveFailed(state.shard_id, state.move, event.reason))
+                return self._discard(state)
             case Copying(), HasCome():
-                self._say(CopyCaughtUp(now.shard_id, now.move))
-                return Following(now.shard_id, now.move)
+                self._report(CopyCaughtUp(state.shard_id, state.move))
+                return Following(state.shard_id, state.move)
             case Following(), CompleteCopy():
                 block_hash = Hash32(event.block_hash)
-                self._effects.append(Complete(now.shard_id, now.move, block_hash))
-                return Completing(now.shard_id, now.move)
+                self._effects.append(Complete(state.shard_id, state.move, block_hash))
+                return Completing(state.shard_id, state.move)
             case Completing(), IsWhole():
-                self._say(Arrived(now.shard_id, now.move))
-                return Whole(now.shard_id, now.move)
-        return now
+                self._report(Arrived(state.shard_id, state.move))
+                return Whole(state.shard_id, state.move)
+        return state
 
-    def _fetch(self, now: State, event: FetchShard) -> State:
-        """Start a copy. An earlier one belongs to a move that the master has ended or forgotten."""
-        self._discard(now)
+    def _fetch(self, state: State, event: FetchShard) -> State:
+        """Start a copy, and discard any earlier one: that belongs to a move that the master has ended or
+        forgotten."""
+        self._discard(state)
         self._effects.append(Copy(event.shard_id, event.move, event.source))
         return Copying(event.shard_id, event.move)
 
-    def _ask(self, now: State) -> State:
-        """Repeat the last report, which this master may not have heard."""
-        if isinstance(now, Whole):
-            self._say(Arrived(now.shard_id, now.move))
-        elif isinstance(now, Following):
-            self._say(CopyCaughtUp(now.shard_id, now.move))
-        return now
+    def _repeat_report(self, state: State) -> State:
+        """Repeat the last report, which a newly connected master may not have received."""
+        if isinstance(state, Whole):
+            self._report(Arrived(state.shard_id, state.move))
+        elif isinstance(state, Following):
+            self._report(CopyCaughtUp(state.shard_id, state.move))
+        return state
 
-    def _adopt(self, now: State, event: Given) -> State:
-        if not isinstance(now, Whole) or now.shard_id not in event.shards:
-            return now
-        self._effects.append(Adopt(now.shard_id, now.move))
+    def _adopt(self, state: State, event: ShardsAssigned) -> State:
+        if not isinstance(state, Whole) or state.shard_id not in event.shards:
+            return state
+        self._effects.append(Adopt(state.shard_id, state.move))
         return Empty()
 
-    def _discard(self, now: State) -> State:
-        if not isinstance(now, Empty):
-            self._effects.append(Discard(now.shard_id, now.move))
+    def _discard(self, state: State) -> State:
+        if not isinstance(state, Empty):
+            self._effects.append(Discard(state.shard_id, state.move))
         return Empty()
 
-    def _say(self, report: MoveReport) -> None:
-        self._effects.append(Say(report))
+    def _report(self, report: MoveReport) -> None:
+        self._effects.append(SendReport(report))

@@ -1,4 +1,4 @@
-"""How the master moves shards between slaves: step(now, event) → effects. One mover has one shard at a time.
+"""The master's state machine for live migration of one shard at a time: step(now, event) → effects.
 
 The states are in `states`, the messages in `wire.moves`. Rules:
 
@@ -11,7 +11,7 @@ The states are in `states`, the messages in `wire.moves`. Rules:
 5. Reports on the current move's copy count only from its target.
    If `Arrived` counted from any other slave, the source would delete the only copy.
 6. The master changes leaders by itself, so that is no failure. A move waits while the root machine refuses its hold.
-   If its own shard gets another leader, it begins again with a copy from that one.
+   If its own shard gets another leader, it restarts with a copy from that one.
 
 A slave that is to leave is drained: its shards move one after the other to the slave that holds the fewest. When the
 last one has moved, the slave is removed. If a move fails, the drain ends, and can be requested again.
@@ -51,10 +51,10 @@ from quarkparsec.replication.moves.states import (
     ReleaseShard,
     Reported,
     Resting,
+    SendOrder,
     SlaveDown,
     SlaveUp,
     State,
-    Tell,
     Underway,
     WritingTopology,
 )
@@ -79,13 +79,15 @@ from quarkparsec.wire.moves import (
 from quarkparsec.wire.operations import DrainView, Moves
 
 MOVE_SILENCE_MS: Final = 15_000
-"""A slave that copies a shard reports every second. After this long without a report, it is considered lost."""
+"""A slave that copies a shard reports every second. After this long without a report, the move fails."""
 
 MOVE_CUTOVER_MS: Final = 10_000
 """A shard doesn't work during the cutover. If that takes longer, the shard stays where it was."""
 
 MOVE_DEFERRAL_MS: Final = 20_000
-"""How long a move waits for its hold. A leader transfer may have it for 5 s, and the join may take as long."""
+"""How long a move retries to get its hold. A leader transfer may have the hold for 5 s, and the join may take as
+long.
+"""
 
 MOVE_RETRY_MS: Final = 250
 """The pause before a move asks again for its hold, or for a copy from a new leader."""
@@ -94,11 +96,11 @@ MOVE_LEADERS_MAX: Final = 5
 """A move fails if its shard gets more new leaders than this meanwhile."""
 
 MOVES_REMEMBERED: Final = 16
-"""Finished moves that operators can still see."""
+"""The number of finished moves that are kept for operators to see."""
 
 
 class Mover:
-    """The current move, and how the last ones ended."""
+    """The state machine of the current move or drain, with the results of the last moves."""
 
     def __init__(
         self,
@@ -107,7 +109,8 @@ class Mover:
         lacking_room: LackingRoom | None = None,
         last_number: int = 0,
     ) -> None:
-        """`last_number`: the moves are numbered from the next one on."""
+        """`lacking_room` finds the slaves without free space for a shard. Moves are numbered from `last_number` +
+        1."""
         self._lacking_room: Final = lacking_room
         self._term: Final = term
         self._topology = topology
@@ -116,14 +119,17 @@ class Mover:
         self._state: State = Resting()
         self._drain: Drain | None = None
         self._status: MoveStatus | None = None
-        """The status of the current move."""
+        """The status of the current move; None exactly if the state is `Resting`."""
         self._past: Final[deque[MoveStatus]] = deque(maxlen=MOVES_REMEMBERED)
         self._deadline_ms = 0
+        """When the current state times out or retries. It only has a meaning in the states `BeforeTheWrite`."""
         self._deferral_ends_ms = 0
+        """When the current move stops retrying to get its hold."""
         self._new_leaders = 0
-        """How many the shard has got during the current move."""
+        """The number of leader changes of the shard during the current move."""
         self._opens_by_ms: Final[dict[ShardId, int]] = {}
-        """Until when a shard's new leader may still be opening it."""
+        """For shards with a new leader: until when a failed copy is retried, because the leader may still be opening.
+        """
         self._now_ms = 0
         self._effects: list[Effect] = []
 
@@ -145,7 +151,7 @@ class Mover:
         return self._drain
 
     def view(self) -> Moves:
-        """What operators see."""
+        """Return the recent moves and the last drain, as operators see them."""
         drain = None if self._drain is None else DrainView(*self._drain[:3])
         return Moves([status.view() for status in self.statuses], drain)
 
@@ -161,7 +167,7 @@ class Mover:
 
     @property
     def under_way(self) -> str:
-        """The current activity as text; "" if there is none."""
+        """A description of the current move or drain; "" if there is none."""
         if self._drain is not None and self.is_draining:
             return f"{self._drain.name} is being drained"
         if isinstance(self._state, Resting):
@@ -169,8 +175,8 @@ class Mover:
         return f"shard {self._state.move.shard_id} is moving to {self._state.move.target}"
 
     def begin(self, now_ms: int, move: Move) -> list[Effect]:
-        """Move a shard. Raises Rejected."""
-        self._check_rest()
+        """Start `move`. Raises Rejected if it is impossible, or if this mover is busy."""
+        self._check_idle()
         check_move(self.fleet, move)
         if not (move.instead_of or move.is_more):
             move = move_to_lead(self.fleet.topology, move.shard_id, move.slave)
@@ -180,18 +186,21 @@ class Mover:
 
     def resume(self, now_ms: int, move: Underway) -> list[Effect]:
         """Wait for the copy of a move that an earlier master has begun."""
-        self._check_rest()
+        self._check_idle()
         self._now_ms = now_ms
         self._state = self._await_copy(move)
         return self._take_effects()
 
     def dismiss(self, now_ms: int, name: str, host_leaves: bool = False) -> list[Effect]:
-        """Move all shards of a slave elsewhere, then remove it. Raises Rejected."""
-        self._check_rest()
+        """Start to drain slave `name`: move all its shards elsewhere, then remove it. Raises Rejected.
+
+        If `host_leaves`, no shard goes to another slave of the same host.
+        """
+        self._check_idle()
         check_drain(self.fleet, name, host_leaves)
         self._now_ms = now_ms
         self._drain = Drain(name, False, "", host_leaves)
-        self._state = self._go_on_draining(self._drain)
+        self._state = self._continue_drain(self._drain)
         return self._take_effects()
 
     def cancel(self, now_ms: int, reason: str) -> list[Effect]:
@@ -205,57 +214,59 @@ class Mover:
         """Handle one event."""
         self._now_ms = now_ms
         if isinstance(event, Rearranged):
-            self._take_topology(event.topology)
+            self._adopt_topology(event.topology)
         elif isinstance(event, SlaveUp) and event.name not in self._connected:
             self._connected.add(event.name)
             return []  # only a resumed move can be waiting for this slave, and it has sent no order
         elif isinstance(event, SlaveDown):
             self._connected.discard(event.name)
         if isinstance(event, Reported):
-            self._state = self._hear(self._state, event)
+            self._state = self._handle_report(self._state, event)
         else:
             transition = TRANSITIONS[type(event)].get(type(self._state))
             if transition is not None:
                 self._state = transition(self, self._state, event)
         return self._take_effects()
 
-    def _take_topology(self, topology: Topology) -> None:
+    def _adopt_topology(self, topology: Topology) -> None:
         if not isinstance(self._state, WritingTopology):
             pairs = zip(self._topology.groups, topology.groups, strict=False)
-            for shard_id, (was, group) in enumerate(pairs):
-                if group.leader != was.leader:
+            for shard_id, (before, group) in enumerate(pairs):
+                if group.leader != before.leader:
                     self._opens_by_ms[ShardId(shard_id)] = self._now_ms + REJOIN_MS
         self._topology = topology
 
     # --- the stages of a move
 
     def _fetch(self, move: Move) -> State:
+        """Start an attempt at `move` under a new id: order the target to copy the shard from its leader."""
         self._number += 1
         move_id = MoveId(self._term, self._number)
         source = self._topology.holder(move.shard_id)
-        self._tell(move.slave, FetchShard(move.shard_id, move_id, source))
+        self._send(move.slave, FetchShard(move.shard_id, move_id, source))
         return self._await_copy(Underway(move_id, move.shard_id, source, move.slave, move))
 
     def _await_copy(self, move: Underway) -> State:
         now_ms = self._now_ms
         began_ms = self._status.began_ms if self._status else now_ms
         self._status = MoveStatus(move, MoveStage.COPYING, "", 0, 0, 0, began_ms, now_ms)
-        self._wait(MOVE_SILENCE_MS)
+        self._set_deadline(MOVE_SILENCE_MS)
         return AwaitingCopy(move)
 
-    def _hear(self, now: State, event: Reported) -> State:
-        """Handle the report of a slave, on the current move or on another one; rule 4."""
+    def _handle_report(self, state: State, event: Reported) -> State:
+        """Handle a slave's report on the current move, or tell the slave that its move has ended (rule 4)."""
         report = event.report
-        if not isinstance(now, Resting) and report.move == now.move.id:
-            move = REPORTS[type(report)].get(type(now))
-            if move is None or event.name not in _senders(now.move, report):
-                return now
-            return move(self, now, report)
-        if not isinstance(report, MoveFailed) and not self._took_place(event):
-            self._tell(event.name, EndMove(report.shard_id, report.move))
-        return now
+        if not isinstance(state, Resting) and report.move == state.move.id:
+            move = REPORTS[type(report)].get(type(state))
+            if move is None or event.name not in _senders(state.move, report):
+                return state
+            return move(self, state, report)
+        if not isinstance(report, MoveFailed) and not self._is_completed(event):
+            self._send(event.name, EndMove(report.shard_id, report.move))
+        return state
 
-    def _took_place(self, event: Reported) -> bool:
+    def _is_completed(self, event: Reported) -> bool:
+        """Return whether the topology shows that the move in the report has been completed."""
         report = event.report
         if report.shard_id >= self._topology.shard_count:
             return False
@@ -264,141 +275,145 @@ class Mover:
             return group.leader != event.name
         return event.name in group.replicas
 
-    def _note_progress(self, now: AwaitingCopy, report: CopyProgress) -> State:
-        self._wait(MOVE_SILENCE_MS)
-        self._show(
+    def _note_progress(self, state: AwaitingCopy, report: CopyProgress) -> State:
+        self._set_deadline(MOVE_SILENCE_MS)
+        self._update_status(
             stage=report.stage,
             rows=report.rows,
             size_bytes=report.size_bytes,
             total_bytes=report.total_bytes,
         )
-        return now
+        return state
 
-    def _hold(self, now: AwaitingCopy, _: CopyCaughtUp) -> State:
-        self._show(stage=MoveStage.CUTOVER)
+    def _hold(self, state: AwaitingCopy, _: CopyCaughtUp) -> State:
+        self._update_status(stage=MoveStage.CUTOVER)
         self._deferral_ends_ms = self._now_ms + MOVE_DEFERRAL_MS
-        return self._ask_for_hold(now.move)
+        return self._request_hold(state.move)
 
-    def _ask_for_hold(self, move: Underway) -> State:
-        # first, because a refusal comes at once, and sets an earlier time
-        self._wait(MOVE_CUTOVER_MS)
+    def _request_hold(self, move: Underway) -> State:
+        # The timer comes first, because a refusal is handled synchronously, and sets an earlier deadline.
+        self._set_deadline(MOVE_CUTOVER_MS)
         self._effects.append(HoldShard(move.shard_id))
         return AwaitingHold(move)
 
-    def _complete(self, now: AwaitingHold, event: Held) -> State:
-        move = now.move
+    def _complete(self, state: AwaitingHold, event: Held) -> State:
+        move = state.move
         if event.shard_id != move.shard_id:
-            return now
-        self._tell(move.target, CompleteCopy(move.shard_id, move.id, event.block_hash))
+            return state
+        self._send(move.target, CompleteCopy(move.shard_id, move.id, event.block_hash))
         return AwaitingArrival(move)
 
-    def _store(self, now: AwaitingArrival, _: Arrived) -> State:
-        self._effects.append(Rearrange(now.move.change))
-        return WritingTopology(now.move)
+    def _write_topology(self, state: AwaitingArrival, _: Arrived) -> State:
+        self._effects.append(Rearrange(state.move.change))
+        return WritingTopology(state.move)
 
-    def _arrive(self, now: WritingTopology, event: Rearranged) -> State:
-        """The topology is durable: the shard has moved; rule 1."""
-        move = now.move
+    def _finish_move(self, state: WritingTopology, event: Rearranged) -> State:
+        """Finish the move, whose topology is durable now (rule 1), and continue a drain."""
+        move = state.move
         group = event.topology.groups[move.shard_id]
         if move.target not in group.replicas:
-            return now
-        if (
-            group.leader == move.source
-        ):  # it still leads; a slave of 0.10.0 may have closed its pool
-            self._tell(move.source, EndMove(move.shard_id, move.id))
+            return state
+        # The source still leads, and a slave of release 0.10.0 may have closed its pool.
+        if group.leader == move.source:
+            self._send(move.source, EndMove(move.shard_id, move.id))
         self._end(MoveStage.DONE, "")
         if self._drain is None or self._drain.is_over:
             return Resting()
-        return self._go_on_draining(self._drain)
+        return self._continue_drain(self._drain)
 
     # --- leaders that change; rule 6
 
-    def _defer(self, now: AwaitingHold, event: RejectedByRoot) -> State:
-        waiting = Deferred(now.move)
+    def _defer(self, state: AwaitingHold, event: RejectedByRoot) -> State:
+        """Retry a refused hold after a pause, or fail the move if it has been deferred for too long."""
+        waiting = Deferred(state.move)
         if self._now_ms >= self._deferral_ends_ms:
             return self._fail(waiting, event.reason)
-        self._wait(MOVE_RETRY_MS)
+        self._set_deadline(MOVE_RETRY_MS)
         return waiting
 
-    def _follow_leader(self, now: BeforeTheWrite, event: Rearranged) -> State:
-        move = now.move
+    def _follow_leader(self, state: BeforeTheWrite, event: Rearranged) -> State:
+        """Restart the move with a copy from the new leader, if the shard's leader has changed."""
+        move = state.move
         leader = event.topology.holder(move.shard_id)
         if leader == move.source:
-            return now
+            return state
         self._new_leaders += 1
         if self._new_leaders > MOVE_LEADERS_MAX:
-            return self._fail(now, "the shard's leader keeps changing")
-        self._end_attempt(now)
+            return self._fail(state, "the shard's leader keeps changing")
+        self._end_attempt(state)
         # The replica that was to leave is still the one that does.
         change = move.change._replace(instead_of=move.change.instead_of or move.source)
-        self._wait(MOVE_RETRY_MS)
+        self._set_deadline(MOVE_RETRY_MS)
         return AwaitingLeader(move._replace(source=leader, change=change))
 
-    def _fail_resumed(self, now: AwaitingCopy, _: PoolClosed | Arrived) -> State:
-        """The last master had begun the cutover, and its hold is forgotten."""
-        return self._fail(now, "the master has changed during the cutover")
+    def _fail_resumed(self, state: AwaitingCopy, _: PoolClosed | Arrived) -> State:
+        """Fail a resumed move whose cutover the previous master had started, because that master's hold is lost."""
+        return self._fail(state, "the master has changed during the cutover")
 
-    def _fail_unless_opening(self, now: AwaitingCopy, report: MoveFailed) -> State:
-        if self._now_ms >= self._opens_by_ms.get(now.move.shard_id, 0):
-            return self._fail(now, report.reason)
-        self._end_attempt(now)
-        self._wait(MOVE_RETRY_MS)
-        return AwaitingLeader(now.move)
+    def _fail_unless_opening(self, state: AwaitingCopy, report: MoveFailed) -> State:
+        """Fail the move, unless the copy may have failed only because a new leader is still opening the shard."""
+        if self._now_ms >= self._opens_by_ms.get(state.move.shard_id, 0):
+            return self._fail(state, report.reason)
+        self._end_attempt(state)
+        self._set_deadline(MOVE_RETRY_MS)
+        return AwaitingLeader(state.move)
 
-    def _try_again(self, now: Deferred | AwaitingLeader) -> State:
-        if isinstance(now, Deferred):
-            return self._ask_for_hold(now.move)
+    def _retry(self, state: Deferred | AwaitingLeader) -> State:
+        if isinstance(state, Deferred):
+            return self._request_hold(state.move)
         try:
-            check_move(self.fleet, now.move.change)
+            check_move(self.fleet, state.move.change)
         except Rejected as refusal:
-            return self._fail(now, str(refusal))
-        return self._fetch(now.move.change)
+            return self._fail(state, str(refusal))
+        return self._fetch(state.move.change)
 
     # --- failures
 
-    def _end_attempt(self, now: BeforeTheWrite | WritingTopology) -> None:
-        move = now.move
+    def _end_attempt(self, state: BeforeTheWrite | WritingTopology) -> None:
+        move = state.move
         for name in (move.source, move.target):
-            self._tell(name, EndMove(move.shard_id, move.id))
-        # Without a hold of its own, it would release that of a leader transfer.
-        if not isinstance(now, AwaitingCopy | Deferred | AwaitingLeader):
+            self._send(name, EndMove(move.shard_id, move.id))
+        # A move that has no hold of its own would release a leader transfer's hold.
+        if not isinstance(state, AwaitingCopy | Deferred | AwaitingLeader):
             self._effects.append(ReleaseShard(move.shard_id))
 
-    def _fail(self, now: BeforeTheWrite | WritingTopology, reason: str) -> State:
-        """The shard stays where it is; rule 2."""
-        self._end_attempt(now)
+    def _fail(self, state: BeforeTheWrite | WritingTopology, reason: str) -> State:
+        """End the move, and any drain, as a failure. The shard stays where it is (rule 2)."""
+        self._end_attempt(state)
         self._end(MoveStage.FAILED, reason)
         if self._drain is not None and not self._drain.is_over:
             self._drain = Drain(self._drain.name, True, reason)
         return Resting()
 
-    def _lose_slave(self, now: BeforeTheWrite, event: SlaveUp | SlaveDown) -> State:
-        """Handle a slave whose connection broke, or was replaced by a new one: it may have missed an order."""
-        if event.name not in (now.move.source, now.move.target):
-            return now
-        return self._fail(now, f"the connection to {event.name} was lost")
+    def _handle_disconnect(self, state: BeforeTheWrite, event: SlaveUp | SlaveDown) -> State:
+        """Fail the move if its source or target has disconnected or reconnected: that slave may have missed an
+        order."""
+        if event.name not in (state.move.source, state.move.target):
+            return state
+        return self._fail(state, f"the connection to {event.name} was lost")
 
-    def _fail_as_told(
-        self, now: BeforeTheWrite | WritingTopology, event: RejectedByRoot | MoveFailed
+    def _fail_with_reason(
+        self, state: BeforeTheWrite | WritingTopology, event: RejectedByRoot | MoveFailed
     ) -> State:
-        return self._fail(now, event.reason)
+        return self._fail(state, event.reason)
 
-    def _check_deadline(self, now: BeforeTheWrite, _: Tick) -> State:
+    def _check_deadline(self, state: BeforeTheWrite, _: Tick) -> State:
         if self._now_ms < self._deadline_ms:
             self._effects.append(WakeAt(self._deadline_ms))
-            return now
-        if isinstance(now, Deferred | AwaitingLeader):
-            return self._try_again(now)
+            return state
+        if isinstance(state, Deferred | AwaitingLeader):
+            return self._retry(state)
         reason = (
-            "the shard didn't leave the epochs in time"
-            if isinstance(now, AwaitingHold)
-            else f"{now.move.target} didn't report in time"
+            "timed out waiting for the shard to pause for the cutover"
+            if isinstance(state, AwaitingHold)
+            else f"{state.move.target} didn't report in time"
         )
-        return self._fail(now, reason)
+        return self._fail(state, reason)
 
     # --- draining
 
-    def _go_on_draining(self, drain: Drain) -> State:
+    def _continue_drain(self, drain: Drain) -> State:
+        """Start the next move of `drain`, or remove its slave if that has no replicas left."""
         try:
             move = next_of_drain(self.fleet, drain.name, drain.host_leaves)
         except Rejected as refusal:
@@ -409,15 +424,15 @@ class Mover:
         self._effects.append(Dismiss(drain.name))
         return Resting()
 
-    def _finish_drain(self, now: Resting, event: Rearranged) -> State:
+    def _finish_drain(self, state: Resting, event: Rearranged) -> State:
         if self._drain is not None and event.topology.slave(self._drain.name) is None:
             self._drain = Drain(self._drain.name, True, "")
-        return now
+        return state
 
-    def _abandon_drain(self, now: Resting, event: RejectedByRoot) -> State:
+    def _abandon_drain(self, state: Resting, event: RejectedByRoot) -> State:
         if self._drain is not None:
             self._drain = Drain(self._drain.name, True, event.reason)
-        return now
+        return state
 
     # --- within
 
@@ -426,23 +441,23 @@ class Mover:
         """The topology, and the slaves that are connected."""
         return Fleet(self._topology, frozenset(self._connected), self._lacking_room)
 
-    def _check_rest(self) -> None:
+    def _check_idle(self) -> None:
         if self.under_way:
             raise Rejected(f"{self.under_way}; wait until that is done")
 
-    def _tell(self, name: str, order: MoveOrder) -> None:
-        self._effects.append(Tell(name, order))
+    def _send(self, name: str, order: MoveOrder) -> None:
+        self._effects.append(SendOrder(name, order))
 
-    def _wait(self, longest_ms: int) -> None:
+    def _set_deadline(self, longest_ms: int) -> None:
         self._deadline_ms = self._now_ms + longest_ms
         self._effects.append(WakeAt(self._deadline_ms))
 
-    def _show(self, **changes: Any) -> None:
+    def _update_status(self, **changes: Any) -> None:
         if self._status is not None:
             self._status = self._status._replace(changed_ms=self._now_ms, **changes)
 
     def _end(self, stage: MoveStage, reason: str) -> None:
-        self._show(stage=stage, reason=reason)
+        self._update_status(stage=stage, reason=reason)
         if self._status is not None:
             self._past.append(self._status)
         self._status, self._new_leaders = None, 0
@@ -453,7 +468,7 @@ class Mover:
 
 
 def _senders(move: Underway, report: MoveReport) -> tuple[str, ...]:
-    """The slaves whose report of this kind counts; rule 5."""
+    """Return the slaves from which a report of this type is accepted (rule 5)."""
     if isinstance(report, MoveFailed):
         return move.source, move.target
     return (move.source,) if isinstance(report, PoolClosed) else (move.target,)
@@ -467,30 +482,31 @@ def _before_the_write(transition: _Transition) -> dict[type, _Transition]:
 
 
 TRANSITIONS: Final[Mapping[type, Mapping[type, _Transition]]] = {
-    SlaveUp: _before_the_write(Mover._lose_slave),
-    SlaveDown: _before_the_write(Mover._lose_slave),
+    SlaveUp: _before_the_write(Mover._handle_disconnect),
+    SlaveDown: _before_the_write(Mover._handle_disconnect),
     Held: {AwaitingHold: Mover._complete},
     RejectedByRoot: {
         AwaitingHold: Mover._defer,
-        WritingTopology: Mover._fail_as_told,
+        WritingTopology: Mover._fail_with_reason,
         Resting: Mover._abandon_drain,
     },
     Rearranged: {
         **_before_the_write(Mover._follow_leader),
-        WritingTopology: Mover._arrive,
+        WritingTopology: Mover._finish_move,
         Resting: Mover._finish_drain,
     },
     Tick: _before_the_write(Mover._check_deadline),
 }
+"""The handler for each type of event, by state. Any other combination is ignored."""
 
 REPORTS: Final[Mapping[type, Mapping[type, _Transition]]] = {
     CopyProgress: {AwaitingCopy: Mover._note_progress},
     CopyCaughtUp: {AwaitingCopy: Mover._hold},
     PoolClosed: {AwaitingCopy: Mover._fail_resumed},
-    Arrived: {AwaitingArrival: Mover._store, AwaitingCopy: Mover._fail_resumed},
+    Arrived: {AwaitingArrival: Mover._write_topology, AwaitingCopy: Mover._fail_resumed},
     MoveFailed: {
         AwaitingCopy: Mover._fail_unless_opening,
-        **dict.fromkeys((AwaitingHold, Deferred, AwaitingArrival), Mover._fail_as_told),
+        **dict.fromkeys((AwaitingHold, Deferred, AwaitingArrival), Mover._fail_with_reason),
     },
 }
-"""What each report does in the states that wait for it."""
+"""The handler for each type of report on the current move, by state."""

@@ -1,9 +1,9 @@
-"""Several moves side by side, each with a `Mover` of its own: step(now, event) → effects.
+"""Concurrent moves, each run by its own `Mover`: step(now, event) → effects.
 
 Only the copies overlap. The root machine holds one shard at a time, so the cutovers take turns (`Deferred`).
 
-A copy outlasts its master. The standbys hear which copies are under way, and the next leading master waits for their
-reports instead of ordering them again.
+A copy survives a master failover. The standbys are told which copies are under way, and the next leading master waits
+for their reports instead of ordering them again.
 """
 
 from __future__ import annotations
@@ -33,14 +33,14 @@ from quarkparsec.wire.autopilot import CopyView
 from quarkparsec.wire.operations import Moves
 
 MOVES_MAX: Final = 8
-"""The moves that may be under way at once. Each one pauses its shard for a cutover, and those queue up."""
+"""The maximum of concurrent moves. Each pauses its shard for a cutover, and cutovers run one at a time."""
 
 _NUMBERS_PER_MOVER: Final = 2**24
 """Each mover numbers its moves within a range of its own, so that no two moves of a term have one id."""
 
 
 class Movers:
-    """The moves that are under way, and how the last ones ended. A drain is the first mover's, and runs alone."""
+    """A pool of `Mover`s. A drain always uses the first mover, and excludes all other moves."""
 
     def __init__(
         self, term: int, topology: Topology, lacking_room: LackingRoom | None = None
@@ -57,7 +57,7 @@ class Movers:
 
     @property
     def under_way(self) -> str:
-        """One of the current activities as text; "" if there is none."""
+        """A description of one of the current moves or drains; "" if there is none."""
         return next(filter(None, (mover.under_way for mover in self._movers)), "")
 
     @property
@@ -69,7 +69,9 @@ class Movers:
     def moves(self) -> dict[ShardId, Underway]:
         """The moves that are under way, by their shards."""
         states = (mover.state for mover in self._movers)
-        return {now.move.shard_id: now.move for now in states if not isinstance(now, Resting)}
+        return {
+            state.move.shard_id: state.move for state in states if not isinstance(state, Resting)
+        }
 
     @property
     def statuses(self) -> list[MoveStatus]:
@@ -88,13 +90,13 @@ class Movers:
         """The moves that another master could resume: their cutovers haven't begun."""
         states = (mover.state for mover in self._movers)
         return tuple(
-            CopyView(now.move.id, now.move.source, *now.move.change)
-            for now in states
-            if isinstance(now, AwaitingCopy | AwaitingHold | Deferred)
+            CopyView(state.move.id, state.move.source, *state.move.change)
+            for state in states
+            if isinstance(state, AwaitingCopy | AwaitingHold | Deferred)
         )
 
     def view(self) -> Moves:
-        """What operators see."""
+        """Return the recent moves and the last drain, as operators see them."""
         return Moves([status.view() for status in self.statuses], self._movers[0].view().drain)
 
     def begin(self, now_ms: int, move: Move, *, is_alone: bool = True) -> list[Effect]:
@@ -104,11 +106,11 @@ class Movers:
             other.shard_id == move.shard_id or other.target == move.slave for other in busy
         )
         if is_alone or has_clash or len(busy) == MOVES_MAX or self.is_draining:
-            self._check_rest()
-        return self._timed(self._idle_mover().begin(now_ms, move))
+            self._check_idle()
+        return self._with_single_timer(self._idle_mover().begin(now_ms, move))
 
     def resume(self, now_ms: int, copies: Iterable[CopyView]) -> list[Effect]:
-        """Go on with the `copies` of the last leading master, unless the topology has overtaken them."""
+        """Resume the previous leading master's `copies`, except those that the topology has made obsolete."""
         effects: list[Effect] = []
         for copy in copies:
             move, groups = move_of(copy), self.fleet.topology.groups
@@ -117,17 +119,17 @@ class Movers:
             if is_open and groups[move.shard_id].leader == copy.source:
                 under_way = Underway(copy.id, move.shard_id, copy.source, move.slave, move)
                 effects += self._idle_mover().resume(now_ms, under_way)
-        return self._timed(effects)
+        return self._with_single_timer(effects)
 
     def dismiss(self, now_ms: int, name: str, host_leaves: bool = False) -> list[Effect]:
         """Move all shards of a slave elsewhere, then remove it. Raises Rejected."""
-        self._check_rest()
-        return self._timed(self._movers[0].dismiss(now_ms, name, host_leaves))
+        self._check_idle()
+        return self._with_single_timer(self._movers[0].dismiss(now_ms, name, host_leaves))
 
     def cancel(self, now_ms: int, shard_id: ShardId, reason: str) -> list[Effect]:
-        """End the move of a shard as a failure, unless it is too late for that."""
+        """Fail the move of `shard_id` with `reason`, unless its topology is already being written."""
         mover = self._mover_of(shard_id)
-        return self._timed(mover.cancel(now_ms, reason)) if mover else []
+        return self._with_single_timer(mover.cancel(now_ms, reason)) if mover else []
 
     def step(self, now_ms: int, event: Event) -> list[Effect]:
         """Handle one event."""
@@ -137,11 +139,13 @@ class Movers:
         elif isinstance(event, RejectedByRoot):
             mover = self._movers[0] if event.shard_id is None else self._mover_of(event.shard_id)
             concerned = [mover] if mover else []
-        return self._timed([effect for mover in concerned for effect in mover.step(now_ms, event)])
+        return self._with_single_timer(
+            [effect for mover in concerned for effect in mover.step(now_ms, event)]
+        )
 
     # --- within
 
-    def _check_rest(self) -> None:
+    def _check_idle(self) -> None:
         if self.under_way:
             raise Rejected(f"{self.under_way}; wait until that is done")
 
@@ -155,8 +159,10 @@ class Movers:
     def _shard_of(mover: Mover) -> ShardId | None:
         return None if isinstance(mover.state, Resting) else mover.state.move.shard_id
 
-    def _timed(self, effects: list[Effect]) -> list[Effect]:
-        """Return `effects` for a driver with a single timer, which must ring at the earliest deadline of all."""
+    def _with_single_timer(self, effects: list[Effect]) -> list[Effect]:
+        """Replace the timers in `effects` by one for the earliest deadline of all movers. The driver has only one
+        timer.
+        """
         others: list[Effect] = [effect for effect in effects if not isinstance(effect, WakeAt)]
         deadlines = [mover.deadline_ms for mover in self._movers if mover.deadline_ms is not None]
         # The timer comes first, because carrying out another effect may set an earlier one.
@@ -164,5 +170,5 @@ class Movers:
 
 
 def move_of(copy: CopyView) -> Move:
-    """The change of the topology that `copy` is for."""
+    """Return the change of the topology that `copy` prepares."""
     return Move(copy.shard_id, copy.slave, copy.instead_of, copy.is_more, copy.is_preferred)

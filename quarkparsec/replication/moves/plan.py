@@ -1,6 +1,6 @@
 """Which moves are possible, and where the replicas of a drained slave or of a growing group go.
 
-A host's loss takes all its replicas. So each new replica goes to a host that has fewest of its shard's,
+A host fails with all its replicas. So a new replica goes to a host with the fewest replicas of that shard,
 even if that means waiting for a slave. `quarkparsec.replication.placement` chooses all other moves.
 """
 
@@ -18,7 +18,7 @@ SHARDS_PER_SLAVE_MAX: Final = 128
 
 
 LackingRoom = Callable[[ShardId], Container[str]]
-"""Finds the slaves whose disks have no room for a shard."""
+"""Returns the slaves whose disks lack the free space for a replica of a shard."""
 
 
 class Fleet(NamedTuple):
@@ -29,7 +29,7 @@ class Fleet(NamedTuple):
     lacking_room: LackingRoom | None = None
 
     def load(self, name: str) -> int:
-        """How many replicas a slave has."""
+        """Return the number of replicas on slave `name`."""
         return len(self.topology.held_by(name))
 
 
@@ -65,14 +65,14 @@ def check_drain(fleet: Fleet, name: str, host_leaves: bool = False) -> None:
 
 
 def next_of_drain(fleet: Fleet, name: str, host_leaves: bool = False) -> Move | None:
-    """The next move of a slave that is being drained; None once it has no replicas.
+    """Return the next move of the drain of slave `name`, or None once that slave has no replicas.
 
     Raises Rejected if the shard can't go anywhere.
     """
     shards = fleet.topology.held_by(name)
     if not shards:
         return None
-    own = next(each for each in fleet.topology.hosts() if name in each) if host_leaves else ()
+    own = next(names for names in fleet.topology.hosts() if name in names) if host_leaves else ()
     target = best_target(fleet._replace(connected=fleet.connected - {*own}), shards[0], name)
     if target is None or target not in fleet.connected:
         advice = f"; start {target}, or add a slave on another host" if target else ""
@@ -83,17 +83,22 @@ def next_of_drain(fleet: Fleet, name: str, host_leaves: bool = False) -> Move | 
 
 
 def best_target(fleet: Fleet, shard_id: ShardId, leaving: str = "") -> str | None:
-    """Where another replica of a shard should go, perhaps instead of that on the slave `leaving`.
+    """Return the best slave for a new replica of `shard_id`, which may replace the replica on slave `leaving`.
 
-    Its host has fewest. If possible, it is connected, has room, and is in a zone with fewest. Of those, it is
-    the emptiest.
+    The criteria, in order: the fewest replicas of the shard on the same host, being connected, free disk space, the
+    fewest replicas in the same zone, and the fewest replicas in all. Returns None if there is no candidate.
     """
     topology = fleet.topology
     replicas = topology.groups[shard_id].replicas
     staying = set(replicas) - {leaving}
-    # If the whole host of `leaving` is lost, its other slaves aren't worth waiting for.
+    # If the whole host of `leaving` is down, its other slaves aren't worth waiting for.
     lost = next(
-        (it for it in topology.hosts() if leaving in it and fleet.connected.isdisjoint(it)), ()
+        (
+            names
+            for names in topology.hosts()
+            if leaving in names and fleet.connected.isdisjoint(names)
+        ),
+        (),
     )
 
     full = fleet.lacking_room(shard_id) if fleet.lacking_room else ()
@@ -107,7 +112,8 @@ def best_target(fleet: Fleet, shard_id: ShardId, leaving: str = "") -> str | Non
 
 
 def next_to_grow(fleet: Fleet, replicas: int) -> Move | None:
-    """A shard that has fewer replicas than it should, with the place for one more. None if there is none."""
+    """Return a move that adds a replica to a shard with fewer than `replicas`, or None if no such move is
+    possible."""
     for shard_id, group in enumerate(fleet.topology.groups):
         if len(group.replicas) < replicas:
             target = best_target(fleet, ShardId(shard_id))
@@ -117,8 +123,10 @@ def next_to_grow(fleet: Fleet, replicas: int) -> Move | None:
 
 
 def move_to_lead(topology: Topology, shard_id: ShardId, slave: str) -> Move:
-    """The move that gives a slave a shard to lead. It replaces the leader's replica, unless replacing another one
-    leaves fewer on one host or in one zone."""
+    """Return the move after which `slave` leads `shard_id`.
+
+    The new replica replaces the leader's, unless replacing another one spreads the group better over hosts and zones.
+    """
     group = topology.groups[shard_id]
     old = min(
         (group.leader, *group.replicas),
@@ -130,7 +138,7 @@ def move_to_lead(topology: Topology, shard_id: ShardId, slave: str) -> Move:
 
 
 def after_move(topology: Topology, move: Move) -> Topology:
-    """The topology once a move is done. Unless it is `instead_of` a replica, its slave then leads the shard."""
+    """Return `topology` after `move`. The target then leads the shard, unless the move names `instead_of`."""
     shard_id, slave = move.shard_id, move.slave
     if move.instead_of:
         return topology.moved(move)

@@ -9,7 +9,7 @@
 - *AwaitingHold*: the copy has caught up; the shard is to leave the epochs.
 - *AwaitingArrival*: the shard makes no more blocks; the target completes its copy and makes it durable.
 - *WritingTopology*: the new topology may be durable already, so the move can't be cancelled.
-- *Deferred*: a detour from AwaitingHold, and back. Another shard is held, or this one is away.
+- *Deferred*: a detour from AwaitingHold, and back. Another shard is held, or this one is unreachable.
 - *AwaitingLeader*: a detour from any state before the write, back to AwaitingCopy. The shard has got another leader.
 
 Until WritingTopology, any other failure ends the move: the shard stays where it is, and keeps working.
@@ -28,7 +28,7 @@ from quarkparsec.wire.operations import MoveView
 
 
 class Underway(NamedTuple):
-    """A shard that is moving."""
+    """A move that is in progress."""
 
     id: MoveId
     shard_id: ShardId
@@ -36,11 +36,11 @@ class Underway(NamedTuple):
     """The slave that leads the shard."""
     target: str
     change: Move
-    """What the topology will say."""
+    """The change of the topology that completes the move."""
 
 
 class Resting(NamedTuple):
-    pass
+    """No shard is moving."""
 
 
 class AwaitingCopy(NamedTuple):
@@ -87,7 +87,7 @@ class MoveStatus(NamedTuple):
     """When the last report arrived, or when the move ended."""
 
     def view(self) -> MoveView:
-        """The form in which it is sent."""
+        """Return this status as a message for operators."""
         return MoveView(self.move.shard_id, self.move.source, self.move.target, *self[1:])
 
 
@@ -97,7 +97,7 @@ class Drain(NamedTuple):
     name: str
     is_over: bool
     reason: str
-    """Why the slave stays, if it does."""
+    """Why the drain has failed; "" unless it has."""
     host_leaves: bool = False
 
 
@@ -128,7 +128,7 @@ class RejectedByRoot(NamedTuple):
 
     reason: str
     shard_id: ShardId | None = None
-    """The shard that this was asked for; None for the removal of a slave."""
+    """The shard of the refused request; None if the request was to remove a slave."""
 
 
 Event = Union[SlaveUp, SlaveDown, Reported, Held, RejectedByRoot, Rearranged, Tick]
@@ -137,7 +137,7 @@ Event = Union[SlaveUp, SlaveDown, Reported, Held, RejectedByRoot, Rearranged, Ti
 # --- effects
 
 
-class Tell(NamedTuple):
+class SendOrder(NamedTuple):
     """Send an order to a slave."""
 
     name: str
@@ -168,4 +168,4 @@ class Dismiss(NamedTuple):
     name: str
 
 
-Effect = Union[Tell, HoldShard, ReleaseShard, Rearrange, Dismiss, WakeAt]
+Effect = Union[SendOrder, HoldShard, ReleaseShard, Rearrange, Dismiss, WakeAt]

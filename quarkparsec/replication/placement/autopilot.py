@@ -1,14 +1,15 @@
 """The autopilot: when the leading master takes the planner's next step, or doubles the shards, by itself.
 
 1. Only the planner's urgent steps run side by side. Any other waits until nothing moves. An operator goes first.
-2. A slave that doesn't work (`root.health`) is waited for, and nothing is leveled meanwhile. After
-   `replace_after_ms`, it is lost. So is a single replica that neither works nor makes progress for that long.
-3. A new slave is filled after a moment. One that was lost must first stay for as long as it may be away.
+2. A slave that doesn't work (`root.health`) is waited for, and nothing is balanced meanwhile. After
+   `replace_after_ms`, it counts as failed. So does a single replica that neither works nor makes progress for that
+   long.
+3. A new slave gets replicas after a short delay. One that had failed must first stay up for `replace_after_ms`.
 4. Leaders are spread by their number until there is a lasting backlog, and then by the work under such backlogs.
    So a quiet night undoes nothing. And while the slaves are the same, no shard returns to a place that it has left.
 5. The shards double only when all else is done, and there are fewer of them than slaves (`backlog`).
 6. A move that has failed is tried again after a pause, which doubles each time.
-7. While the autopilot is paused, it only grants wishes.
+7. While the autopilot is paused, it only carries out the changes that operators have requested (`desired_state`).
 8. Masters and etcd members have quorums of their own, so they needn't wait for a copy. They change one at a time.
 """
 
@@ -71,13 +72,15 @@ from quarkparsec.wire.health import (
 )
 
 LOOK_MS: Final = 2_000
-"""The time between two looks. By then, the slaves have reported what the last step has led to."""
+"""The interval between two planning passes. By then, the slaves have reported the results of the last step."""
 
 OPERATOR_MS: Final = 30_000
-"""After an operator's move or split, only lost replicas are replaced for so long: more requests may follow."""
+"""For so long after an operator's move or split, only failed replicas are replaced, since more requests may follow.
+"""
 
 RETURN_S: Final = 7 * 86_400
-"""For so long, a shard doesn't return for the sake of balance. Loads repeat with the days and the weeks."""
+"""For so long, load balancing doesn't move a shard back to a slave that it has left. Loads repeat daily and weekly.
+"""
 
 LOAD_MINUTES: Final = 30
 """The shards' loads are an average over about so many minutes of backlog."""
@@ -86,12 +89,12 @@ IDLE_CORES: Final = 0.5
 """A slave without a shard to lead is idle if it could have this much of a core."""
 
 STEPS_SHOWN: Final = 8
-"""The last steps, which operators see. The log has all."""
+"""The number of recent steps that operators see in the status. The log has all steps."""
 
 _FETCHING: Final = (ReplicaStage.COPYING, ReplicaStage.CATCHING_UP)
 
 ARRIVAL_MS: Final = 10_000
-"""A slave that connects gets replicas after this time, in which the others of its host have come, too."""
+"""A slave gets replicas this long after it connects. By then, the other slaves of its host have connected, too."""
 
 RETRY_MS: Final = (10_000, 3_600_000)
 """The first and the longest pause before a move that has failed is tried again."""
@@ -112,7 +115,7 @@ class Split(NamedTuple):
 
 
 class Situation(NamedTuple):
-    """What the rest of the master knows."""
+    """The autopilot's input from the other parts of the master."""
 
     topology: Topology
     status: ClusterHealth
@@ -120,8 +123,8 @@ class Situation(NamedTuple):
     """The slaves that can lead (`root.failover.eligibility`)."""
     is_changing: bool = False
     """Whether a shard is moving, or being split."""
-    no_split: str = ""
-    """Why the root chain would refuse a split, if it would."""
+    no_split: str | None = None
+    """Why the root chain would refuse a split; None if it would accept one."""
     calls_leave: bool = True
     """Whether the chain's rules let calls run outside their contracts' shards."""
     moves: Sequence[Move] = ()
@@ -129,7 +132,7 @@ class Situation(NamedTuple):
 
 
 class Autopilot:
-    """The decisions of one leading master. Each step that `look` returns must be answered with `ended`."""
+    """The placement decisions of one leading master. The driver calls `ended` for each step that `look` returns."""
 
     def __init__(
         self,
@@ -138,36 +141,43 @@ class Autopilot:
         minute: LastMinute,
         before: AutopilotView | None = None,
     ) -> None:
-        """`before`: what the last leading master has told."""
+        """`before`: the autopilot's last view under the previous leading master."""
         before = before or AutopilotView()
         self.running: Final[list[Step | Split]] = []
         """The steps that are under way."""
-        self.wishes = Wishes()
+        self.desired = Wishes()
         self._defaults: Final = defaults
         self._minute: Final = minute
         self._steps: Final = deque(before.steps, maxlen=STEPS_SHOWN)
-        self._waiting = ""
-        self._looked_with: AutopilotSettings | None = None
-        """The settings under which `_waiting` was found."""
+        self._wait_reason = ""
+        """Why the last planning pass has left something undone; "" if it hasn't."""
+        self._planned_with: AutopilotSettings | None = None
+        """The settings under which `_wait_reason` was found. Under other settings, it isn't shown."""
         self._reports: Final[dict[str, SlaveReport]] = {}
-        self._upkeep: Mapping[str, Upkeep] = {}
-        self._absences: Final = Absences()
-        """Only the slaves' absences. `_control` has those of masters and etcd members."""
+        self._maintenance_reports: Mapping[str, Upkeep] = {}
+        self._detector: Final = FailureDetector()
+        """The failure detector for slaves. `_control` has that for masters and etcd members."""
         self._control: Final = ControlPilot()
         self._usable: Set[str] = frozenset()
+        """The slaves that aren't on probation. When this set changes, `_vacated` and the back-offs are reset."""
         self._leaders: tuple[str, ...] = ()
         self._backlog = Backlog(now_ms)
         self._loads = before.loads
+        """Each shard's work relative to the average shard, as a moving average over the minutes with a backlog."""
         self._weighed_ms = now_ms
-        self._begins_ms: Final = now_ms + ARRIVAL_MS  # what the last master has told may be old
-        self._look_ms = self._begins_ms
+        self._first_pass_ms: Final = now_ms + ARRIVAL_MS  # the inherited status may be stale
+        self._next_pass_ms = self._first_pass_ms
+        """The earliest time of the next planning pass."""
         self._settled_ms = 0
-        """When the slaves will have reported what the last step has led to."""
+        """When the slaves will have reported the results of the last step."""
         self._operator_until_ms = 0
         self._split_from_ms = 0
-        """When the last load that didn't divide has left the minute, whose averages it distorts."""
+        """The earliest time for a split: a minute after the last load that couldn't be parallelized, which distorts
+        the averages.
+        """
         self._retries: Final = Retries[Replica]()
         self._vacated = before.vacated
+        """(shard, slave, wall clock in seconds) for each slave that a shard has left within `RETURN_S`."""
         self._planner: Final = Replanner()
         self._stalls: Final = StallDetector[Replica]()
         self._stalled: Set[Replica] = frozenset()
@@ -178,17 +188,17 @@ class Autopilot:
         return self._backlog.is_present
 
     def settings(self, topology: Topology) -> AutopilotSettings:
-        """The settings in force."""
+        """Return the settings in force: the defaults, overridden by those in `topology`."""
         return self._defaults.changed_to(topology.autopilot)
 
     def view(self, topology: Topology, copies: Sequence[CopyView] = ()) -> AutopilotView:
-        """What operators and the standbys are told. `copies`: those that are under way, whoever has begun them."""
-        settings, wishes = self.settings(topology), self.wishes
+        """Return the status for operators and standbys. `copies` are all copies in progress, including operators'."""
+        settings, desired = self.settings(topology), self.desired
         reasons = {
             step.move.shard_id: step.reason for step in self.running if isinstance(step, Step)
         }
-        is_current = settings == self._looked_with and (settings.is_on or wishes.leaving)
-        waiting = self._waiting if is_current else ""
+        is_current = settings == self._planned_with and (settings.is_on or desired.leaving)
+        waiting = self._wait_reason if is_current else ""
         return AutopilotView(
             settings,
             tuple(self._steps),
@@ -200,62 +210,75 @@ class Autopilot:
         )
 
     def resume(self, copy: CopyView) -> Step:
-        """Take on a move that the last leading master's autopilot has begun. It must be answered with `ended`."""
+        """Adopt a move that the previous master's autopilot has started. The driver calls `ended` for the returned
+        step.
+        """
         step = Step(move_of(copy), copy.instead_of or copy.source, copy.reason)
         self.running.append(step)
         return step
 
-    def is_wished(self, step: Step | Split, topology: Topology) -> bool:
-        """Whether a step serves a wish, so that a pause doesn't end it."""
+    def is_requested(self, step: Step | Split, topology: Topology) -> bool:
+        """Return whether `step` drains a retiring host. Pausing the autopilot doesn't cancel such a step."""
         return isinstance(step, Step) and step.source in self._leaving(topology)
 
     def lacking_room(self, topology: Topology, shard_id: ShardId) -> set[str]:
-        """The slaves that an operator's drain and a growing group should avoid."""
-        survey = Survey(topology, (), *self._disks(topology), leaving=self._leaving(topology))
-        return lacking_room(survey, shard_id)
+        """Return the slaves that shouldn't get a new replica of `shard_id`: nearly full ones, and retiring ones."""
+        snapshot = Survey(topology, (), *self._disks(topology), leaving=self._leaving(topology))
+        return lacking_room(snapshot, shard_id)
 
     def hear(self, slave: str, report: SlaveReport) -> None:
-        """A slave has reported."""
+        """Record the latest `report` of `slave`."""
         self._reports[slave] = report
 
     def committed(self, transactions: Mapping[ShardId, int]) -> None:
-        """A block has so many transactions in each shard."""
+        """Record the number of `transactions` of each shard in a new root block."""
         self._backlog.committed(transactions)
 
     def give_way(self, now_ms: int) -> None:
-        """An operator is moving or splitting shards; rule 1."""
+        """Suspend automatic steps for a while, because an operator is moving or splitting shards (rule 1)."""
         self._operator_until_ms = now_ms + OPERATOR_MS
 
     def look(self, now_ms: int, now_s: int, situation: Situation) -> Step | Split | None:
-        """The step to begin now, if any. Call it at least once a second. `now_s` is the wall clock."""
+        """Return the step to start now, if any. Call this at least once a second. `now_s` is the wall clock."""
         settings = self.settings(situation.topology)
         self._watch_slaves(now_ms, now_s, situation.status, settings)
         self._control.watch(now_ms, now_s, situation.status, settings)
         self._watch_load(now_ms, situation)
-        self._upkeep = {each.name: each.upkeep for each in situation.status.processes}
+        self._maintenance_reports = {
+            process.name: process.upkeep for process in situation.status.processes
+        }
         self._watch_replicas(now_ms, situation, settings)
-        is_blocked = (situation.is_changing or self.running) and not 0 < len(
-            situation.moves
-        ) < MOVES_MAX
-        if is_blocked or now_ms < self._look_ms or not (settings.is_on or self.wishes.leaving):
+        can_move_beside = 0 < len(situation.moves) < MOVES_MAX
+        is_blocked = (situation.is_changing or self.running) and not can_move_beside
+        if (
+            is_blocked
+            or now_ms < self._next_pass_ms
+            or not (settings.is_on or self.desired.leaving)
+        ):
             return None
-        self._vacated = tuple([each for each in self._vacated if now_s < each[2] + RETURN_S])
+        self._vacated = tuple(
+            [
+                (shard_id, name, left_s)
+                for shard_id, name, left_s in self._vacated
+                if now_s < left_s + RETURN_S
+            ]
+        )
         choice = self._choose(now_ms, situation, settings)
         if isinstance(choice, str):
-            self._waiting, self._looked_with = choice, settings
-            self._look_ms = now_ms + LOOK_MS
+            self._wait_reason, self._planned_with = choice, settings
+            self._next_pass_ms = now_ms + LOOK_MS
             return None
-        self._waiting = ""
+        self._wait_reason = ""
         self.running.append(choice)
         self._steps.append(StepView(now_s, choice.action, choice.reason))
         return choice
 
     def ended(self, now_ms: int, now_s: int, step: Step | Split, error: str = "") -> None:
-        """A step is done, or has failed."""
+        """Record that `step` is done, or has failed with `error`."""
         self.running.remove(step)
         self._settled_ms = now_ms + LOOK_MS
-        self._look_ms = now_ms + RETRY_MS[0] if error else max(now_ms, self._begins_ms)
-        self._show_error(step.action, error)
+        self._next_pass_ms = now_ms + RETRY_MS[0] if error else max(now_ms, self._first_pass_ms)
+        self._record_error(step.action, error)
         if not isinstance(step, Step):
             return
         shard_id = step.move.shard_id
@@ -270,57 +293,64 @@ class Autopilot:
     def look_at_control_plane(
         self, now_ms: int, situation: Situation, control: ControlPlane
     ) -> tuple[ControlChange, Description | None] | None:
-        """The change to make now, if any; rule 8. `control` must have been read after the last change was made."""
-        if control.wishes.leaving != self.wishes.leaving:
-            self._waiting, self._look_ms = "", max(now_ms, self._begins_ms)
-        self.wishes = control.wishes
-        if now_ms < self._begins_ms:
+        """Return the next change to the masters or etcd members with its description, if one is due (rule 8).
+
+        `control` must have been read after the last change was made.
+        """
+        if control.desired.leaving != self.desired.leaving:
+            self._wait_reason, self._next_pass_ms = "", max(now_ms, self._first_pass_ms)
+        self.desired = control.desired
+        if now_ms < self._first_pass_ms:
             return None
-        survey, is_on = self._survey(now_ms, situation), self.settings(situation.topology).is_on
-        change = self._control.look(now_ms, survey, control, is_on=is_on)
-        return None if change is None else (change, describe(change, survey, control))
+        snapshot, is_on = (
+            self._snapshot(now_ms, situation),
+            self.settings(situation.topology).is_on,
+        )
+        change = self._control.look(now_ms, snapshot, control, is_on=is_on)
+        return None if change is None else (change, describe(change, snapshot, control))
 
     def changed_control_plane(
         self,
         now_ms: int,
         now_s: int,
         change: ControlChange,
-        words: Description | None,
+        description: Description | None,
         error: str = "",
     ) -> None:
-        """A change was made, or its host's ports weren't found open."""
+        """Record that `change` was made, or has failed with `error` because its host's ports are blocked."""
         self._control.ended(now_ms, change, has_failed=bool(error))
-        if words is not None:
-            self._steps.append(StepView(now_s, *words, error))
+        if description is not None:
+            self._steps.append(StepView(now_s, *description, error))
 
-    def _show_error(self, action: str, error: str) -> None:
+    def _record_error(self, action: str, error: str) -> None:
         shown = [index for index, view in enumerate(self._steps) if view.action == action]
         for index in shown[-1:]:
             self._steps[index] = replace(self._steps[index], error=error)
 
     def _leaving(self, topology: Topology) -> set[str]:
-        return {place.name for place in topology.slaves if place.host in self.wishes.leaving}
+        """Return the slaves on retiring hosts."""
+        return {place.name for place in topology.slaves if place.host in self.desired.leaving}
 
     # --- watching
 
     def _watch_slaves(
         self, now_ms: int, now_s: int, status: ClusterHealth, settings: AutopilotSettings
     ) -> None:
-        """Rules 2 and 3."""
-        absences = self._absences
+        """Update which slaves are disconnected, failed or ready for replicas (rules 2 and 3)."""
+        detector = self._detector
         slaves = [process for process in status.processes if process.kind == "slave"]
-        absences.look(now_ms, now_s, slaves, settings.replace_after_ms)
-        for name in self._reports.keys() - absences.fit_from_ms.keys():
+        detector.update(now_ms, now_s, slaves, settings.replace_after_ms)
+        for name in self._reports.keys() - detector.fit_from_ms.keys():
             del self._reports[name]
-        before, self._usable = self._usable, absences.hosts.keys() - absences.distrusted
-        if (before and before != self._usable) or not (settings.is_on or self.wishes.leaving):
+        before, self._usable = self._usable, detector.hosts.keys() - detector.on_probation
+        if (before and before != self._usable) or not (settings.is_on or self.desired.leaving):
             self._vacated = ()
             self._retries.clear()
 
     def _watch_replicas(
         self, now_ms: int, situation: Situation, settings: AutopilotSettings
     ) -> None:
-        """Rule 2. A replica isn't to blame while its shard has no leader to follow."""
+        """Update which replicas have stalled (rule 2). A replica doesn't stall while its shard has no leader."""
         idle: dict[Replica, int | None] = {}
         for shard_id, views in enumerate(situation.status.replicas):
             has_leader = any(view.stage is ReplicaStage.LEADING for view in views)
@@ -338,19 +368,19 @@ class Autopilot:
         return 0
 
     def _watch_load(self, now_ms: int, situation: Situation) -> None:
-        """Rule 4."""
+        """Sample the backlog, and update the shards' average loads once a minute while it lasts (rule 4)."""
         leaders, count = situation.topology.holders, situation.topology.shard_count
         if self._leaders and count != len(self._leaders):
             self._vacated = ()
         if leaders != self._leaders:
             self._leaders, self._backlog = leaders, Backlog(now_ms)
-        cores = {name: each.cores for name, each in self._reports.items() if each.cores}
-        spare = {name for name, use in cores.items() if use.own + use.idle >= IDLE_CORES}
+        cores = {name: report.cores for name, report in self._reports.items() if report.cores}
+        with_free_core = {name for name, use in cores.items() if use.own + use.idle >= IDLE_CORES}
         self._backlog.sample(
             now_ms,
-            {each.shard_id: each.waiting for each in self._leading()},
+            {report.shard_id: report.waiting for report in self._leading()},
             max([cores[name].own for name in cores.keys() & leaders], default=0),
-            has_idle_slave=bool(spare.intersection(situation.able).difference(leaders)),
+            has_idle_slave=bool(with_free_core.intersection(situation.able).difference(leaders)),
         )
         if now_ms >= self._weighed_ms + WINDOW_MS and self._backlog.is_lasting:
             work = self._backlog.work(self._minute.whole(now_ms), count)
@@ -359,19 +389,19 @@ class Autopilot:
             self._weighed_ms = now_ms
 
     def _leading(self) -> list[ReplicaReport]:
-        replicas = (each for report in self._reports.values() for each in report.replicas)
-        return [each for each in replicas if each.stage is ReplicaStage.LEADING]
+        replicas = (replica for report in self._reports.values() for replica in report.replicas)
+        return [replica for replica in replicas if replica.stage is ReplicaStage.LEADING]
 
     def _disks(self, topology: Topology) -> tuple[dict[ShardId, int], dict[str, int]]:
-        """The size of each shard, and the least free space that a slave of each host reports."""
-        heard = self._reports.keys() & self._upkeep.keys()
+        """Return the size of each shard, and for each host the least free space that one of its slaves reports."""
+        reporting = self._reports.keys() & self._maintenance_reports.keys()
         free = [
-            (free_bytes, each.host)
-            for each in topology.slaves
-            if each.name in heard
-            and (free_bytes := self._upkeep[each.name].free_bytes) is not None
+            (free_bytes, slave.host)
+            for slave in topology.slaves
+            if slave.name in reporting
+            and (free_bytes := self._maintenance_reports[slave.name].free_bytes) is not None
         ]
-        sizes = {each.shard_id: each.size_bytes for each in self._leading()}
+        sizes = {report.shard_id: report.size_bytes for report in self._leading()}
         return sizes, {host: free_bytes for free_bytes, host in sorted(free, reverse=True)}
 
     # --- choosing
@@ -379,130 +409,130 @@ class Autopilot:
     def _choose(
         self, now_ms: int, situation: Situation, settings: AutopilotSettings
     ) -> Step | Split | str:
-        """A step, or why something stays undone, or "" if nothing does."""
-        survey = self._survey(now_ms, situation)
+        """Return the next step. If there is none, return why something stays undone, or "" if nothing does."""
+        snapshot = self._snapshot(now_ms, situation)
 
         def step_of(rules: Sequence[Rule]) -> Step | None:
-            return self._planner.next_step(now_ms, survey, rules)
+            return self._planner.next_step(now_ms, snapshot, rules)
 
         if now_ms < self._operator_until_ms:
-            step = replace_lost(survey) if settings.is_on else None
+            step = replace_lost(snapshot) if settings.is_on else None
             return step or "an operator has just moved or split shards"
-        if survey.moves or now_ms < self._settled_ms:
+        if snapshot.moves or now_ms < self._settled_ms:
             return step_of(URGENT if settings.is_on else (drain,)) or ""
         if not settings.is_on:
-            return step_of((drain,)) or why_undrained(survey)
-        if unrest := self._unrest(now_ms, survey):
-            return step_of(REPAIRS) or why_undrained(survey) or unrest
+            return step_of((drain,)) or why_undrained(snapshot) or ""
+        if unsettled := self._why_unsettled(now_ms, snapshot):
+            return step_of(REPAIRS) or why_undrained(snapshot) or unsettled
         return (
             step_of(RULES)
-            or why_unreplaced(survey)
-            or why_undrained(survey)
-            or self._split(now_ms, survey, situation, settings)
+            or why_unreplaced(snapshot)
+            or why_undrained(snapshot)
+            or self._split(now_ms, snapshot, situation, settings)
         )
 
-    def _survey(self, now_ms: int, situation: Situation) -> Survey:
+    def _snapshot(self, now_ms: int, situation: Situation) -> Survey:
         topology, reports = situation.topology, self._reports
-        fit_from_ms = self._absences.fit_from_ms
+        fit_from_ms = self._detector.fit_from_ms
         replicas = {
-            (ShardId(at), it) for at, one in enumerate(topology.groups) for it in one.replicas
+            (ShardId(shard_id), name)
+            for shard_id, group in enumerate(topology.groups)
+            for name in group.replicas
         }
         working = {
-            (ShardId(shard_id), each.slave)
+            (ShardId(shard_id), view.slave)
             for shard_id, views in enumerate(situation.status.replicas)
-            for each in views
-            if each.stage.is_working
+            for view in views
+            if view.stage.is_working
         }
         fit = {name for name in situation.able if now_ms >= fit_from_ms.get(name, now_ms + 1)}
-        names = {each.name for each in topology.slaves}
+        names = {slave.name for slave in topology.slaves}
         return Survey(
             topology,
             self._loads,
             *self._disks(topology),
             away=names - reports.keys(),
-            lost=names & self._absences.lost,
+            lost=names & self._detector.lost,
             unfit=names - fit,
-            detached={each for each in replicas - working if each[1] in reports},
+            detached={
+                (shard_id, name) for shard_id, name in replicas - working if name in reports
+            },
             failed=self._retries.paused(now_ms),
-            vacated={each[:2] for each in self._vacated},
+            vacated={(shard_id, name) for shard_id, name, _ in self._vacated},
             stalled=self._stalled & replicas,
             faults={view.name: view.fault for view in situation.status.processes if view.fault},
             leaving=self._leaving(topology),
-            concessions=self.wishes.concessions,
+            concessions=self.desired.concessions,
             moves=tuple(situation.moves),
         )
 
-    def _unrest(self, now_ms: int, survey: Survey) -> str:
-        """What is about to change the balance anyway; "" if nothing is."""
-        if awaited := survey.away - survey.lost - survey.leaving:
+    def _why_unsettled(self, now_ms: int, snapshot: Survey) -> str | None:
+        """Return a reason to postpone load balancing, or None: some change is about to shift the balance anyway."""
+        if awaited := snapshot.away - snapshot.lost - snapshot.leaving:
             name = min(awaited)
-            patience_ms = self.settings(survey.topology).replace_after_ms
+            timeout_ms = self.settings(snapshot.topology).replace_after_ms
             left_s = (
-                self._absences.away_since_ms.get(name, now_ms) + patience_ms - now_ms
+                self._detector.away_since_ms.get(name, now_ms) + timeout_ms - now_ms
             ) // 1_000
-            state = "has a faulty disk" if name in survey.faults else "is away"
-            return f"{name} {state}, and counts as lost in {left_s} s"
-        fit_from_ms = self._absences.fit_from_ms
+            state = "has a faulty disk" if name in snapshot.faults else "is disconnected"
+            return f"{name} {state}, and will be replaced in {left_s} s"
+        fit_from_ms = self._detector.fit_from_ms
         if coming := [name for name, from_ms in fit_from_ms.items() if now_ms < from_ms]:
             left_s = (fit_from_ms[min(coming)] - now_ms) // 1_000
             return f"{min(coming)} has just connected, and can get replicas in {left_s} s"
-        if attaching := survey.detached - survey.stalled:
+        if attaching := snapshot.detached - snapshot.stalled:
             shard_id, name = min(attaching)
             return f"the replica of shard {shard_id} on {name} isn't attached"
-        for number, group in enumerate(survey.topology.groups):
+        for number, group in enumerate(snapshot.topology.groups):
             first = group.replicas[0]
-            can_lead = first not in survey.unfit and (number, first) not in survey.stalled
+            can_lead = first not in snapshot.unfit and (number, first) not in snapshot.stalled
             if can_lead and first != group.leader:
                 return f"{first} is about to lead shard {number}"
-        return ""
+        return None
 
     def _split(
-        self, now_ms: int, survey: Survey, situation: Situation, settings: AutopilotSettings
+        self, now_ms: int, snapshot: Survey, situation: Situation, settings: AutopilotSettings
     ) -> Split | str:
-        """Rule 5."""
-        count, slaves = survey.topology.shard_count, len(survey.places) - len(survey.unfit)
+        """Return a split if one is due (rule 5). Otherwise return what prevents it, or "" if none is needed."""
+        count, slaves = snapshot.topology.shard_count, len(snapshot.places) - len(snapshot.unfit)
         if not (count < slaves and self._backlog.is_lasting):
             return ""
         if not self._backlog.has_idle_slave:
-            return (
-                "there is a backlog, but no slave without a shard has had half a core for a minute"
-            )
+            return "there is a backlog, but a split needs a slave that leads no shard and has had half a core free for 60 s"
         minute = self._minute.whole(now_ms)
         if reason := self._backlog.why_undivided(minute, count, calls_leave=situation.calls_leave):
             self._split_from_ms = now_ms + WINDOW_MS
             return f"slaves are idle under a backlog, but a split wouldn't help: {reason}"
         if now_ms < self._split_from_ms:
-            return "the backlog hasn't divided for a whole minute yet"
+            return "the load must stay parallel for 60 s before a split"
         if 2 * count > settings.max_shards:
             return f"a split would use idle slaves, but needs --max-shards {2 * count}"
-        if 2 * max(survey.counts.values()) > SHARDS_PER_SLAVE_MAX:
+        if 2 * max(snapshot.counts.values()) > SHARDS_PER_SLAVE_MAX:
             return "a split would give a slave too many replicas"
-        if not survey.has_room_for_split:
-            return "a split would use idle slaves, but a disk lacks the room for it"
+        if not snapshot.has_room_for_split:
+            return "a split would use idle slaves, but a disk lacks the free space for it"
         idle = f"{slaves - count} of {slaves} slaves lead no shard"
-        reason = f"a backlog that would divide has lasted for a minute, while {idle}"
+        reason = f"a backlog that a split would relieve has lasted for a minute, while {idle}"
         return situation.no_split or Split(2 * count, reason)
 
 
-# The autopilot's memory for the control plane: who is lost, which hosts have failed, and a learner's age.
-
-
 class Description(NamedTuple):
-    """A change as operators see it. Anybody can read this, so a host is named after a slave."""
+    """A change of the control plane in words. The text is public, so it names a host by one of its slaves."""
 
     action: str
     reason: str
 
 
 class ControlPilot:
-    """What one leading master remembers between two looks at the control plane."""
+    """The autopilot's state for the control plane: failed masters and etcd members, back-offs, and the learner's
+    age."""
 
     def __init__(self) -> None:
         self.waiting = ""
-        """What the change that is due waits for, if anything."""
+        """Why the change that is due can't be made yet; "" if nothing is blocked."""
         self.retries: Final = Retries[str]()
-        """By host."""
-        self._absences: Final = Absences()
+        """The back-off for each host to which a move has failed."""
+        self._detector: Final = FailureDetector()
         self._leader = ""
         self._learner: Learner | None = None
         self._learner_since_ms = 0
@@ -512,34 +542,34 @@ class ControlPilot:
     ) -> None:
         """Note which masters and etcd members work."""
         processes = [view for view in status.processes if view.kind in ("master", "etcd")]
-        self._absences.look(now_ms, now_s, processes, settings.replace_after_ms)
+        self._detector.update(now_ms, now_s, processes, settings.replace_after_ms)
         self._leader = next(
             (view.name for view in processes if view.leads and view.kind == "master"), ""
         )
 
     def look(
-        self, now_ms: int, survey: Survey, control: ControlPlane, *, is_on: bool
+        self, now_ms: int, snapshot: Survey, control: ControlPlane, *, is_on: bool
     ) -> ControlChange | None:
         """Return the change to make now, if any."""
         if control.learner != self._learner:
             self._learner, self._learner_since_ms = control.learner, now_ms
-        absences, places = self._absences, {**control.masters, **control.members}
+        detector, places = self._detector, {**control.masters, **control.members}
         # What is known of a process that has just moved may be about its old host.
-        known = {name for name, host in places.items() if absences.hosts.get(name) == host}
+        known = {name for name, host in places.items() if detector.hosts.get(name) == host}
         circumstances = Circumstances(
             is_on,
-            idle=places.keys() - known | known & absences.away_since_ms.keys(),
-            lost=known & absences.lost,
+            idle=places.keys() - known | known & detector.away_since_ms.keys(),
+            lost=known & detector.lost,
             failed_hosts=self.retries.paused(now_ms),
             leader=self._leader,
             learner_ms=now_ms - self._learner_since_ms,
         )
-        choice = next_change(survey, control, circumstances)
+        choice = next_change(snapshot, control, circumstances)
         self.waiting = choice.reason if isinstance(choice, Wait) else ""
         return None if isinstance(choice, Wait) else choice
 
     def ended(self, now_ms: int, change: ControlChange, *, has_failed: bool) -> None:
-        """Note that `change` was made, or that its host's ports weren't found open."""
+        """Update the back-off of the host of `change`. `has_failed`: its ports were blocked."""
         match change:
             case BeginMove(Learner(host=host)) | MoveMaster(host=host) if has_failed:
                 self.retries.failed(now_ms, host)
@@ -549,34 +579,33 @@ class ControlPilot:
                 self.retries.succeeded(host)
 
 
-def describe(change: ControlChange, survey: Survey, control: ControlPlane) -> Description | None:
-    """Return the words for a change that begins or ends something, and None for those in between."""
+def describe(change: ControlChange, snapshot: Survey, control: ControlPlane) -> Description | None:
+    """Return the description of a change that starts or ends an operation, or None for an intermediate change."""
 
     def named(host: str) -> str:
-        slaves = [place.name for place in survey.topology.slaves if place.host == host]
-        return (
-            f"the host of {next(iter(slaves or control.wishes.leaving.get(host, ())), 'no slave')}"
-        )
+        slaves = [place.name for place in snapshot.topology.slaves if place.host == host]
+        return f"the host of {next(iter(slaves or control.desired.leaving.get(host, ())), 'no slave')}"
 
     match change:
         case BeginMove(Learner(name, host), reason) | MoveMaster(name, host, reason):
             return Description(f"move {name} to {named(host)}", reason)
         case AbandonMove(Learner(name, host), error):
-            return Description(f"give up moving {name} to {named(host)}", error)
+            return Description(f"abort moving {name} to {named(host)}", error)
         case Vacate(name):
-            return Description(f"take {name} from its host", "that host is being retired")
+            return Description(f"remove {name} from its host", "that host is being retired")
         case FinishRetirement(host):
-            return Description(f"retire {named(host)}", "an operator has asked for that")
+            return Description(f"retire {named(host)}", "an operator has requested it")
     return None
 
 
 def outcome_text(change: ControlChange) -> str:
-    """Return what the log says after a change that `describe` has no words for. The log may name addresses."""
+    """Return the log line for a change that `describe` doesn't cover. Unlike the status, the log may name
+    addresses."""
     match change:
         case AddLearner(host):
             return f"etcd has a learner on {host}"
         case Promote(host):
-            return f"the etcd member on {host} has its vote"
+            return f"the etcd member on {host} was promoted to a voting member"
         case RemoveMember(host):
             return f"the etcd member on {host} was removed"
         case FinishMove(Learner(name, host)):
@@ -588,33 +617,35 @@ def outcome_text(change: ControlChange) -> str:
     return str(change)
 
 
-# Which processes are away, which of those are lost, and which have been back for long enough to get work.
+class FailureDetector:
+    """A failure detector with a timeout: which processes are down, which have failed, and which may get work.
 
-
-class Absences:
-    """A process that is connected but makes no progress counts as away (`root.health`)."""
+    A process that is connected but makes no progress counts as down (`root.health`). After each `update`, every
+    process is in exactly one of `away_since_ms` and `fit_from_ms`.
+    """
 
     def __init__(self) -> None:
         self.away_since_ms: dict[str, int] = {}
-        """By the names of the processes that are away."""
+        """For each process that is down: since when."""
         self.fit_from_ms: dict[str, int] = {}
-        """By the names of all other processes: from when they may get work."""
-        self.distrusted: Set[str] = frozenset()
-        """The processes that have been lost, and haven't become fit since."""
+        """For each process that works: from when it may get work."""
+        self.on_probation: Set[str] = frozenset()
+        """The processes that have failed, and haven't stayed up for a whole timeout since."""
         self.hosts: dict[str, str] = {}
-        """Where each process was at the last look."""
+        """The host of each process at the last update."""
 
     @property
     def lost(self) -> Set[str]:
-        """The processes whose work is to be done elsewhere."""
-        return self.distrusted & self.away_since_ms.keys()
+        """The processes that have failed and are still down, so that they should be replaced."""
+        return self.on_probation & self.away_since_ms.keys()
 
-    def look(
-        self, now_ms: int, now_s: int, processes: Iterable[ProcessView], patience_ms: int
+    def update(
+        self, now_ms: int, now_s: int, processes: Iterable[ProcessView], timeout_ms: int
     ) -> None:
-        """Note who is away now. The wall clock, `now_s`, only says how long that was so before this master.
+        """Update the state from `processes`. The wall clock `now_s` only dates outages that began under another
+        master.
 
-        A process is lost after `patience_ms`, and must then stay for as long to be fit again.
+        A process has failed once it is down for `timeout_ms`. It must then stay up for as long before it gets work.
         """
         views = {process.name: process for process in processes}
         self._forget_moved({name: process.host for name, process in views.items()})
@@ -627,32 +658,29 @@ class Absences:
         }
         self.fit_from_ms = {
             name: self.fit_from_ms.get(
-                name, now_ms + (patience_ms if name in self.distrusted else ARRIVAL_MS)
+                name, now_ms + (timeout_ms if name in self.on_probation else ARRIVAL_MS)
             )
             for name in views.keys() - away.keys()
         }
         fit = {name for name, from_ms in self.fit_from_ms.items() if now_ms >= from_ms}
-        overdue = {name for name, since_ms in away.items() if now_ms >= since_ms + patience_ms}
-        self.distrusted = (views.keys() & self.distrusted) - fit | overdue
+        overdue = {name for name, since_ms in away.items() if now_ms >= since_ms + timeout_ms}
+        self.on_probation = (views.keys() & self.on_probation) - fit | overdue
 
     def _forget_moved(self, hosts: dict[str, str]) -> None:
-        """A process on a new host isn't to blame for its old one."""
+        """Reset the state of the processes whose entry in `hosts` has changed: their failures were the old host's."""
         moved = {name for name, host in hosts.items() if self.hosts.get(name, host) != host}
-        self.hosts, self.distrusted = hosts, self.distrusted - moved
+        self.hosts, self.on_probation = hosts, self.on_probation - moved
         for name in moved:
             self.away_since_ms.pop(name, None)
             self.fit_from_ms.pop(name, None)
 
 
-# Exponential back-off for moves that have failed.
-
-
 class Retries(Generic[Target]):
-    """The targets of failed moves. The pause doubles with each failure."""
+    """Exponential back-off for the targets of failed moves. The pause doubles with each failure."""
 
     def __init__(self) -> None:
         self._failures: Final[dict[Target, tuple[int, int]]] = {}
-        """When each target has failed last, and the pause since."""
+        """For each target: the time of its last failure, and the length of the pause that began then."""
 
     def failed(self, now_ms: int, target: Target) -> None:
         """Note that a move to `target` has failed."""
@@ -668,5 +696,5 @@ class Retries(Generic[Target]):
         self._failures.clear()
 
     def paused(self, now_ms: int) -> set[Target]:
-        """The targets that mustn't be tried yet."""
+        """Return the targets that are still backing off."""
         return {target for target, times_ms in self._failures.items() if now_ms < sum(times_ms)}

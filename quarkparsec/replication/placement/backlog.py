@@ -1,6 +1,7 @@
-"""Backlog detection: whether transactions have kept waiting for a minute, and whether a split would divide them.
+"""Backlog detection: whether transactions have kept waiting for a minute, and whether a split would relieve that.
 
-A split can't be undone, so what hasn't been seen to divide counts as if it didn't. Two things must divide:
+A split can't be undone, so load counts as serial unless it was seen to be parallel. Two things must divide between
+shards:
 
 - *The senders.* Each leader says which half of its shard would have the waiting transactions.
 - *The calls.* Those that change one slot run one after another, however many shards there are (`root.load`).
@@ -20,19 +21,21 @@ from quarkparsec.root.load.minute import BUCKET_MS, PAYMENT_US, WINDOW_MS, Perio
 from quarkparsec.types import ShardId
 
 LASTING_SHARE: Final = 0.8
-"""What holds in this share of a minute's seconds is lasting."""
+"""A condition counts as lasting if it holds in this share of a minute's samples."""
 
 BACKLOG_BLOCKS: Final = 2
-"""Without a backlog, no more transactions wait than the block that is being made and the next one take."""
+"""There is a backlog if more transactions wait than fit into so many blocks: the current one and the next."""
 
 RECENT_BLOCKS: Final = 8
-"""The largest of so many blocks shows what a block can take."""
+"""The capacity of a block is estimated as the largest of so many recent blocks."""
 
 SATURATED_CORES: Final = 0.8
-"""A slave that uses this much of a core can't do more, even if its clients wait before they send on."""
+"""A slave that uses this much of a core is saturated, even if its clients throttle themselves and few transactions
+wait.
+"""
 
 HALF_SHARE_MAX: Final = 0.75
-"""Senders divide if no half would have more than this share of the longest backlog."""
+"""The senders divide well enough if, after a split, the longest backlog would be at most this share of what it is."""
 
 
 class _Second(NamedTuple):
@@ -44,7 +47,7 @@ class _Second(NamedTuple):
 
 
 class Backlog:
-    """The last minute, or less if the shards or their leaders have changed since."""
+    """A sliding window of one sample per second. It covers the last minute, or the time since the leaders changed."""
 
     def __init__(self, now_ms: int) -> None:
         self._began_ms: Final = now_ms
@@ -53,7 +56,7 @@ class Backlog:
         self._committed = Counter[ShardId]()
 
     def committed(self, transactions: Mapping[ShardId, int]) -> None:
-        """A block has so many transactions in each shard."""
+        """Record the number of `transactions` of each shard in a new root block."""
         self._committed.update(transactions)
         self._blocks.append(sum(transactions.values()))
 
@@ -65,7 +68,11 @@ class Backlog:
         *,
         has_idle_slave: bool,
     ) -> None:
-        """Note what waits in the halves of each shard, and how much of a core the busiest leader uses."""
+        """Take a sample, at most once a second.
+
+        `waiting` has the number of pending transactions in each half of each shard. `busiest_cores` is the CPU use of
+        the busiest slave that leads a shard.
+        """
         if self._seconds and now_ms < self._seconds[-1].at_ms + BUCKET_MS:
             return
         count, taken = sum(map(sum, waiting.values())), max(self._blocks, default=0)
@@ -84,38 +91,46 @@ class Backlog:
     @property
     def is_lasting(self) -> bool:
         """Whether there has been a backlog for a minute."""
-        return self._lasts([each.is_backlog for each in self._seconds])
+        return self._is_lasting([second.is_backlog for second in self._seconds])
 
     @property
     def has_idle_slave(self) -> bool:
-        """Whether a slave with a core to spare has led no shard for a minute."""
-        return self._lasts([each.has_idle_slave for each in self._seconds])
+        """Whether, for a minute, there has been a slave that leads no shard and has free CPU time."""
+        return self._is_lasting([second.has_idle_slave for second in self._seconds])
 
     def work(self, minute: Period, shard_count: int) -> list[float]:
-        """The work of each shard, as a multiple of the average."""
-        counts = sum((each.committed for each in self._seconds), Counter[ShardId]())
+        """Return the work of each shard in `minute`, as a multiple of the average."""
+        counts = sum((second.committed for second in self._seconds), Counter[ShardId]())
         work_us = [
-            PAYMENT_US * counts[each] + WORK_PER_RUN * minute.ran_us[each]
-            for each in map(ShardId, range(shard_count))
+            PAYMENT_US * counts[shard_id] + WORK_PER_RUN * minute.ran_us[shard_id]
+            for shard_id in map(ShardId, range(shard_count))
         ]
-        return [shard_count * each / max(1, sum(work_us)) for each in work_us]
+        return [shard_count * shard_us / max(1, sum(work_us)) for shard_us in work_us]
 
-    def why_undivided(self, minute: Period, shard_count: int, *, calls_leave: bool) -> str:
-        """Why a split wouldn't divide the load; "" if it would. `calls_leave`: whether calls may run anywhere."""
+    def why_undivided(self, minute: Period, shard_count: int, *, calls_leave: bool) -> str | None:
+        """Return why a split wouldn't divide the load, or None if it would.
+
+        `calls_leave`: whether calls may run outside their contracts' shards.
+        """
         if bottleneck := find_bottleneck(minute, 2 * shard_count, calls_leave=calls_leave):
             return bottleneck.reason
         # Second by second, because two senders that take turns don't make two shards busy.
         seconds = [
-            each.waiting.values() for each in self._seconds if each.waiting and each.is_backlog
+            second.waiting.values()
+            for second in self._seconds
+            if second.waiting and second.is_backlog
         ]
-        part = max(1, round((1 - LASTING_SHARE) * len(seconds)))
-        for some in (seconds[at : at + part] for at in range(len(seconds) - part + 1)):
-            before = sum(max(map(sum, each)) for each in some)
-            after = sum(max(map(max, each)) for each in some)
+        window_size = max(1, round((1 - LASTING_SHARE) * len(seconds)))
+        for window in (
+            seconds[at : at + window_size] for at in range(len(seconds) - window_size + 1)
+        ):
+            before = sum(max(map(sum, halves)) for halves in window)
+            after = sum(max(map(max, halves)) for halves in window)
             if after > HALF_SHARE_MAX * before:
                 return "most waiting transactions are from senders that would stay in one shard"
-        return ""
+        return None
 
-    def _lasts(self, seconds: list[bool]) -> bool:
-        is_whole = bool(seconds) and self._seconds[-1].at_ms >= self._began_ms + WINDOW_MS
-        return is_whole and sum(seconds) >= LASTING_SHARE * len(seconds)
+    def _is_lasting(self, seconds: list[bool]) -> bool:
+        """Return whether the window is a full minute long, and at least `LASTING_SHARE` of `seconds` are true."""
+        is_full_minute = bool(seconds) and self._seconds[-1].at_ms >= self._began_ms + WINDOW_MS
+        return is_full_minute and sum(seconds) >= LASTING_SHARE * len(seconds)

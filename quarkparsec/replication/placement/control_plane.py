@@ -29,7 +29,7 @@ class Member(NamedTuple):
 
     has_vote: bool
     works: bool
-    """With a vote: it commits writes, and reaches the others. Without one: its ports answer."""
+    """For a voter: whether it commits writes and reaches the others. For a learner: whether its ports answer."""
     has_started: bool = True
 
 
@@ -42,19 +42,26 @@ class ControlPlane:
     members: Mapping[str, str] = field(default_factory=dict)
     """The host of each etcd member by its name; "" for a vacant one."""
     membership: Mapping[str, Member] | None = None
-    """By host. None if etcd isn't the node's own, so that it is never changed."""
+    """etcd's members by their hosts. None if the node didn't set up this etcd, whose membership it then never
+    changes.
+    """
     learner: Learner | None = None
     launchers: Mapping[str, bool] = field(default_factory=dict)
-    """The hosts whose launchers start what the roster gives them, each with whether that includes etcd."""
+    """The hosts whose launchers follow the roster, each with whether its launcher also runs etcd."""
     reserved: Mapping[str, str] = field(default_factory=dict)
-    """The last host of each vacant name. cluster.json still has it there, so that host takes no other of its kind."""
+    """The last host of each vacant name. cluster.json still lists it there, so that host can't take a second master
+    or member.
+    """
     former_hosts: Set[str] = frozenset()
     """The hosts that have had an etcd member."""
     zones: Mapping[str, str] = field(default_factory=dict)
-    wishes: Wishes = field(default_factory=Wishes)
+    desired: Wishes = field(default_factory=Wishes)
 
     def runs_etcd(self, host: str) -> bool:
-        """Whether the node runs etcd on a host, and not the operator. An unknown host is like all others."""
+        """Return whether the launcher, and not the operator, runs etcd on `host`.
+
+        For an unknown host, that is assumed if it holds for all known hosts.
+        """
         return self.launchers.get(host, bool(self.launchers) and all(self.launchers.values()))
 
     @property
@@ -139,7 +146,7 @@ class MoveMaster:
 
 @dataclass(frozen=True)
 class Vacate:
-    """Record in the roster that no host has a master or a member."""
+    """Record in the roster that the master or etcd member `name` has no host."""
 
     name: str
 
@@ -153,14 +160,14 @@ class DismissSlave:
 
 @dataclass(frozen=True)
 class FinishRetirement:
-    """Record in the roster that a host has retired, and delete that wish."""
+    """Record in the roster that `host` has retired, and remove it from the desired state."""
 
     host: str
 
 
 @dataclass(frozen=True)
 class FinishJoin:
-    """Delete the wish of a new host, which has all that it should get."""
+    """Remove a new `host` from the desired state, because it has all processes that it should get."""
 
     host: str
 

@@ -1,22 +1,23 @@
-"""The planner's rules for masters and etcd members: the next single change, from what is there now.
+"""Reconciliation of masters and etcd members: the rules that choose the next single change from the present state.
 
-They keep no state, so a new leading master goes on where the last one stopped. The first rule with a change decides:
+They keep no state, so a new leading master continues where the last one stopped. The first rule with a change
+decides:
 
-1. Give a member that has rebuilt itself its vote back, and remove members that the roster has given up.
+1. Give a member that has rebuilt itself its vote back, and remove members that the roster no longer lists.
 2. Finish the move that is under way. No other member changes meanwhile.
 3. Vacate what doesn't work on a retiring host.
-4. Move an etcd member, and then a master, if it is vacant, lost, on a retiring host, or shares a zone needlessly.
-5. Retire a host that has nothing left, and close the wish of a new host that has all it should get.
+4. Move an etcd member, and then a master, if it is vacant, failed, on a retiring host, or shares a zone needlessly.
+5. Retire a host that has nothing left, and finish the join of a new host that has all it should get.
 
     BeginMove ─> AddLearner ─> Promote ─> RemoveMember (the old one) ─> FinishMove
         └────────────┴───────────┴─ overdue, or not wanted any more ─> AbandonMove ─> RemoveMember (the new one)
 
-**A member goes only after its successor works.** A lost one goes just before the promotion, so that the majority
+**A member goes only after its successor works.** A failed one goes just before the promotion, so that the majority
 never grows beyond the working members. Where the operator runs etcd, it takes no learner while a voter is down.
-There, a lost member has to go first.
+There, a failed member has to go first.
 
-While the autopilot is paused, nothing counts as lost, and zones matter only for a host that is joining. An etcd
-member that the operator runs is only ever moved for a wish.
+While the autopilot is paused, nothing counts as failed, and zones matter only for a host that is joining. An etcd
+member that the operator runs is only ever moved at an operator's request.
 """
 
 from __future__ import annotations
@@ -46,25 +47,25 @@ from quarkparsec.root.survival import majority
 from quarkparsec.root.topology import Sharing, SlavePlace, sharing
 
 LEARNER_MS: Final = 90_000
-"""A new etcd member has so long to work. Its launcher hears of it within seconds, and etcd holds only megabytes."""
+"""The timeout for a new etcd member to work. Its launcher starts it within seconds, and etcd holds only megabytes."""
 
 OPERATORS_LEARNER_MS: Final = 3_600_000
-"""A new etcd member that the operator must start has so long to work."""
+"""The timeout for a new etcd member that the operator has to start by hand."""
 
 UNREACHED_LEARNER_MS: Final = 30_000
-"""A learner that runs, but whose ports don't answer, is given up sooner. A firewall won't open by itself."""
+"""The shorter timeout for a learner that runs, but whose ports don't answer. A firewall won't open by itself."""
 
 
 class Circumstances(NamedTuple):
-    """What the autopilot has found out over time."""
+    """What the autopilot has observed over time, which the stateless rules can't see in a snapshot."""
 
     is_on: bool = False
     idle: Set[str] = frozenset()
-    """The masters and members that are away, or make no progress."""
+    """The masters and etcd members that are disconnected, or make no progress."""
     lost: Set[str] = frozenset()
-    """The masters and members that have been idle for too long."""
+    """The masters and etcd members that have been in `idle` for so long that they count as failed."""
     failed_hosts: Set[str] = frozenset()
-    """Where moves have failed lately."""
+    """The hosts to which a move has failed recently."""
     leader: str = ""
     """The leading master. Moving it pauses the chain, so another one is preferred."""
     learner_ms: int = 0
@@ -72,7 +73,7 @@ class Circumstances(NamedTuple):
 
 
 class Wait(NamedTuple):
-    """Why a change that is due can't be made now. Anybody can read this, so it names no addresses."""
+    """Why a change that is due can't be made now. The text is public, so it names no addresses."""
 
     reason: str
 
@@ -90,11 +91,11 @@ _Places = Mapping[str, str]
 
 
 def next_change(
-    survey: Survey, control: ControlPlane, now: Circumstances
+    snapshot: Survey, control: ControlPlane, observed: Circumstances
 ) -> ControlChange | Wait | None:
-    """Return the next change, or what the first one that is due waits for, or None if nothing is due."""
+    """Return the next change. If all due changes are blocked, return the first one's `Wait`; if none is due, None."""
     first_wait = None
-    for choice in _Rules(survey, control, now).choices():
+    for choice in _Rules(snapshot, control, observed).choices():
         if not isinstance(choice, Wait):
             return choice
         first_wait = first_wait or choice
@@ -102,7 +103,7 @@ def next_change(
 
 
 def apart_first(hosts: Sequence[str], zones: Mapping[str, str]) -> list[str]:
-    """The hosts of a new cluster, in an order in which the first ones are in as many zones as possible."""
+    """Return `hosts` in an order in which each prefix covers as many zones as possible."""
 
     def earlier_in_zone(host: str) -> int:
         return sum(zones.get(other, "") == zones.get(host) for other in hosts[: hosts.index(host)])
@@ -111,52 +112,53 @@ def apart_first(hosts: Sequence[str], zones: Mapping[str, str]) -> list[str]:
 
 
 class _Rules:
-    """One look at the control plane."""
+    """One evaluation of the rules for a snapshot of the control plane."""
 
-    def __init__(self, survey: Survey, control: ControlPlane, now: Circumstances) -> None:
-        self._survey: Final = survey
+    def __init__(self, snapshot: Survey, control: ControlPlane, observed: Circumstances) -> None:
+        self._snapshot: Final = snapshot
         self._control: Final = control
-        self._now: Final = now
-        self._wishes: Final = control.wishes
+        self._observed: Final = observed
+        self._desired: Final = control.desired
         self._membership: Final[Mapping[str, Member]] = control.membership or {}
         self._members: Final = {} if control.membership is None else control.members
         """The members that may be changed."""
         self._slaves: Final = {
-            survey.places[names[0]].host: names for names in survey.topology.hosts()
+            snapshot.places[names[0]].host: names for names in snapshot.topology.hosts()
         }
 
     def choices(self) -> Iterator[ControlChange | Wait]:
-        yield from self._tidy_membership()
+        """Yield the changes that are due, and the reasons for those that are blocked, in the order of the rules."""
+        yield from self._repair_membership()
         if self._control.learner is not None and self._control.membership is not None:
-            yield self._go_on_moving(self._control.learner)
+            yield self._continue_member_move(self._control.learner)
             move = self._best_move(self._control.masters)
             if (
                 move
-                and move.name in self._now.idle
+                and move.name in self._observed.idle
                 and not self._control.runs_etcd(self._control.learner.host)
             ):
                 yield self._move_master(move)  # a repair needn't wait for the operator
             return
         for name, host in (*self._members.items(), *self._control.masters.items()):
-            if host in self._wishes.leaving and name in self._now.idle:
+            if host in self._desired.leaving and name in self._observed.idle:
                 yield Vacate(name)
         member_move, master_move = map(self._best_move, (self._members, self._control.masters))
         if member_move is not None:
             yield self._begin_member_move(member_move)
         if master_move is not None:
             yield self._move_master(master_move)
-        for host in self._wishes.leaving:
+        for host in self._desired.leaving:
             yield from self._retire(host)
         if member_move is None and master_move is None:
             yield from (
-                FinishJoin(host) for host in self._wishes.joining if self._has_settled(host)
+                FinishJoin(host) for host in self._desired.joining if self._has_settled(host)
             )
             yield from self._unplaced()
 
     # --- etcd's membership
 
-    def _tidy_membership(self) -> Iterator[ControlChange]:
-        """Rule 1."""
+    def _repair_membership(self) -> Iterator[ControlChange]:
+        """Yield promotions of rebuilt members, and removals of members that the roster no longer lists (rule 1)."""
         hosts = set(filter(None, self._members.values()))
         for host, member in self._membership.items():
             if host in hosts and member.works and not member.has_vote:
@@ -169,11 +171,11 @@ class _Rules:
 
     def _begin_member_move(self, move: _Move) -> ControlChange | Wait:
         learner = Learner(move.name, move.host)
-        waits = (step for step in self._clear_the_way(learner) if isinstance(step, Wait))
+        waits = (step for step in self._blockers(learner) if isinstance(step, Wait))
         return next(waits, None) or BeginMove(learner, move.reason)
 
-    def _go_on_moving(self, learner: Learner) -> ControlChange | Wait:
-        """Rule 2."""
+    def _continue_member_move(self, learner: Learner) -> ControlChange | Wait:
+        """Return the next step of the move of `learner`, or what it waits for (rule 2)."""
         old_host, new = self._members.get(learner.name, ""), self._membership.get(learner.host)
         if new is not None and new.has_vote and old_host not in self._membership:
             return FinishMove(learner)
@@ -181,43 +183,52 @@ class _Rules:
             if self._can_spare(old_host):
                 return RemoveMember(old_host)
             return Wait(f"etcd would have no majority without the old {learner.name}")
-        if abandonment := self._abandonment(learner, old_host):
+        if abandonment := self._abort_if_due(learner, old_host):
             return abandonment
         if new is None:
             return self._admit(learner)
         if new.works:
             old = self._membership.get(old_host)
-            is_down = old is not None and not old.works and learner.name in self._now.idle
+            is_down = old is not None and not old.works and learner.name in self._observed.idle
             return RemoveMember(old_host) if is_down else Promote(learner.host)
         if new.has_started:
             return Wait(f"{learner.name} runs on its new host, but {_UNREACHED}")
         if self._control.runs_etcd(learner.host):
             return Wait(f"{learner.name} is starting on its new host")
-        return Wait(f"start {learner.name} on its new host, as run-host says there")
+        return Wait(
+            f"start {learner.name} on its new host, with the command that run-host prints there"
+        )
 
     def _admit(self, learner: Learner) -> ControlChange:
-        """A member can't rebuild itself during a move, so a move that would have to wait for one ends instead."""
+        """Return the change that adds `learner` to etcd, or that removes a member which blocks it.
+
+        If the move would have to wait for a member, abort it instead, because no member can rebuild itself during a
+        move.
+        """
         removals = []
-        for step in self._clear_the_way(learner):
+        for step in self._blockers(learner):
             if isinstance(step, Wait):
                 return AbandonMove(learner, step.reason, is_host_to_blame=False)
             removals.append(step)
         return removals[0] if removals else AddLearner(learner.host)
 
-    def _abandonment(self, learner: Learner, old_host: str) -> AbandonMove | None:
-        """Return the end of a move whose new member doesn't vote and work yet, if it should end."""
+    def _abort_if_due(self, learner: Learner, old_host: str) -> AbandonMove | None:
+        """Return the change that aborts the move of `learner` if it has timed out or is no longer wanted, or else
+        None.
+        """
         if error := self._why_overdue(learner):
             return AbandonMove(learner, error, is_host_to_blame=True)
-        if learner.host in self._wishes.leaving:
+        if learner.host in self._desired.leaving:
             return AbandonMove(learner, "that host is being retired", is_host_to_blame=False)
         new = self._membership.get(learner.host)
         can_stop = old_host in self._membership and not (new and new.has_vote)
-        if can_stop and not self._reason(self._members, learner.name, learner.host):
-            return AbandonMove(learner, "that isn't needed any more", is_host_to_blame=False)
+        if can_stop and not self._reason_to_move(self._members, learner.name, learner.host):
+            return AbandonMove(learner, "the move is no longer needed", is_host_to_blame=False)
         return None
 
-    def _why_overdue(self, learner: Learner) -> str:
-        new, age_ms = self._membership.get(learner.host), self._now.learner_ms
+    def _why_overdue(self, learner: Learner) -> str | None:
+        """Return the error with which the move of `learner` has timed out, or None if it hasn't."""
+        new, age_ms = self._membership.get(learner.host), self._observed.learner_ms
         is_ours = self._control.runs_etcd(learner.host)
         if (
             is_ours
@@ -228,13 +239,17 @@ class _Rules:
         ):
             return f"it {_UNREACHED}"
         if age_ms >= (LEARNER_MS if is_ours else OPERATORS_LEARNER_MS):
-            return "it didn't work there in time; read its log, and check that host's firewall"
-        return ""
+            return "it didn't become healthy there in time; read its log, and check that host's firewall"
+        return None
 
-    def _clear_the_way(self, learner: Learner) -> Iterator[RemoveMember | Wait]:
-        """etcd has room for one learner. And only a repair may go on while a voter is down, if etcd allows that."""
+    def _blockers(self, learner: Learner) -> Iterator[RemoveMember | Wait]:
+        """Yield what blocks adding `learner`: a removal for each member that may go, and a `Wait` for each other one.
+
+        etcd accepts one learner at a time. While a voter is down, only a repair may proceed, and only if etcd allows
+        it.
+        """
         launchers, new_host = self._control.launchers, learner.host
-        is_repair = not self._members.get(learner.name) or learner.name in self._now.idle
+        is_repair = not self._members.get(learner.name) or learner.name in self._observed.idle
         working = [host for host, member in self._membership.items() if member.works]
         passes_voters = is_repair and all(map(launchers.get, working))
         names = {host: name for name, host in self._control.voters.items()}
@@ -243,14 +258,14 @@ class _Rules:
             if member.has_vote and (member.works or passes_voters):
                 continue
             name = names.get(host, "a learner")
-            is_retiring = host in self._wishes.leaving and name in self._now.idle
+            is_retiring = host in self._desired.leaving and name in self._observed.idle
             if not (is_retiring or self._is_lost(self._members, name, new_host)):
                 yield Wait(f"etcd takes no new member until {name} works, or its host is retired")
             elif host in self._membership:
                 yield RemoveMember(host)
 
     def _can_spare(self, host: str) -> bool:
-        """Whether the other voters are a working majority of their own."""
+        """Return whether etcd would have a working majority without the member on `host`."""
         others = [
             member
             for other, member in self._membership.items()
@@ -261,20 +276,23 @@ class _Rules:
     # --- masters
 
     def _move_master(self, move: _Move) -> ControlChange | Wait:
-        """A working master stops before its successor has the chain, so the others must be enough meanwhile."""
-        masters, idle = self._control.masters, self._now.idle
+        """Return `move` as a change, or a `Wait` if too few other masters work.
+
+        A working master stops before its successor has the chain, so the other masters must suffice meanwhile.
+        """
+        masters, idle = self._control.masters, self._observed.idle
         others = [name for name, host in masters.items() if host and name != move.name]
         needed = min(majority(len(masters)), max(1, len(others)))
         works = masters[move.name] and move.name not in idle
         if works and sum(name not in idle for name in others) < needed:
-            return Wait(f"{move.name} moves once more of the other masters work")
+            return Wait(f"{move.name} can't move until more of the other masters work")
         return MoveMaster(*move)
 
     # --- choosing a move; rule 4
 
     def _best_move(self, places: _Places) -> _Move | None:
         """Return the most urgent move, to the host where it is furthest from the others."""
-        control, now = self._control, self._now
+        control, observed = self._control, self._observed
         companions = set(
             (control.masters if places is self._members else control.members).values()
         )
@@ -282,66 +300,73 @@ class _Rules:
         def rank(move: _Move) -> tuple[object, ...]:
             old_host = places[move.name]
             return (
-                bool(old_host) and move.name not in now.idle,
-                old_host not in self._wishes.leaving,
+                bool(old_host) and move.name not in observed.idle,
+                old_host not in self._desired.leaving,
                 self._sharing({**places, move.name: move.host}),
                 not self._is_fit(move.host),
                 move.host not in companions,  # a master reaches a member on its own host best
                 move.host != control.members.get(move.name.replace("master", "etcd")),
-                move.host not in self._wishes.joining,
+                move.host not in self._desired.joining,
                 old_host in companions and places is control.masters,
-                old_host == control.masters.get(now.leader),
+                old_host == control.masters.get(observed.leader),
             )
 
         moves = (
             _Move(name, host, reason)
             for host in self._free_hosts(places)
             for name in places
-            if (reason := self._reason(places, name, host))
+            if (reason := self._reason_to_move(places, name, host))
         )
         return min(moves, key=rank, default=None)
 
     def _free_hosts(self, places: _Places) -> Iterator[str]:
-        """Only a host with a slave in the topology counts, because the leading master has reached that slave."""
-        survey = self._survey
-        barred = {*places.values(), *self._wishes.leaving, *self._now.failed_hosts}
+        """Yield the hosts that can take one of the processes in `places`.
+
+        Only hosts with a slave in the topology count, because the leading master is known to reach them.
+        """
+        snapshot = self._snapshot
+        barred = {*places.values(), *self._desired.leaving, *self._observed.failed_hosts}
         barred |= self._membership.keys() if places is self._members else set()
         for host, names in self._slaves.items():
-            is_usable = survey.away.isdisjoint(names) and survey.fullness(names[0]) < 1
+            is_usable = snapshot.away.isdisjoint(names) and snapshot.fullness(names[0]) < 1
             if is_usable and host in self._control.launchers and host not in barred:
                 yield host
 
-    def _reason(self, places: _Places, name: str, new_host: str) -> str:
-        """Return why `name` should move to `new_host`; "" if it shouldn't."""
+    def _reason_to_move(self, places: _Places, name: str, new_host: str) -> str | None:
+        """Return why `name` should move to `new_host`, or None if it shouldn't."""
         reserved = self._control.reserved
         if any(reserved.get(other) == new_host for other in places.keys() - {name}):
-            return ""
+            return None
         if not (old_host := places[name]):
-            return "no host has it"
+            return "it has no host"
         if self._is_lost(places, name, new_host):
-            return f"{name} stays away"
-        if not (self._control.zones or old_host in self._wishes.leaving):
-            return ""
+            return f"{name} has been down for too long"
+        if not (self._control.zones or old_host in self._desired.leaving):
+            return None
         before, after = self._sharing(places), self._sharing({**places, name: new_host})
-        if old_host in self._wishes.leaving:
-            is_allowed = after.is_as_safe_as(before) or self._survey.concessions_now.zones
-            return "its host is being retired" if is_allowed else ""
-        if after < before and name not in self._now.idle and self._is_fit(new_host):
-            return "it shares a zone" if self._may_move(places, old_host, new_host) else ""
-        return ""
+        if old_host in self._desired.leaving:
+            is_allowed = after.is_as_safe_as(before) or self._snapshot.concessions_now.zones
+            return "its host is being retired" if is_allowed else None
+        if after < before and name not in self._observed.idle and self._is_fit(new_host):
+            return "it shares a zone" if self._may_move(places, old_host, new_host) else None
+        return None
 
     def _is_lost(self, places: _Places, name: str, new_host: str) -> bool:
-        now = self._now
-        return now.is_on and name in now.lost and self._may_move(places, places[name], new_host)
+        observed = self._observed
+        return (
+            observed.is_on
+            and name in observed.lost
+            and self._may_move(places, places[name], new_host)
+        )
 
     def _may_move(self, places: _Places, old_host: str, new_host: str) -> bool:
-        """Whether a move is allowed although nobody has retired or replaced its old host."""
+        """Return whether a process may move without a request to retire `old_host`."""
         runs_both = all(map(self._control.runs_etcd, (old_host, new_host)))
-        is_automatic = self._now.is_on and (runs_both or places is not self._members)
-        return is_automatic or new_host in self._wishes.joining
+        is_automatic = self._observed.is_on and (runs_both or places is not self._members)
+        return is_automatic or new_host in self._desired.joining
 
     def _is_fit(self, host: str) -> bool:
-        return self._survey.unfit.isdisjoint(self._slaves.get(host, ()))
+        return self._snapshot.unfit.isdisjoint(self._slaves.get(host, ()))
 
     def _sharing(self, places: _Places) -> Sharing:
         zones = self._control.zones
@@ -353,11 +378,12 @@ class _Rules:
             ]
         )
 
-    # --- wishes; rule 5
+    # --- the desired state; rule 5
 
     def _retire(self, host: str) -> Iterator[ControlChange | Wait]:
-        survey, slaves = self._survey, self._slaves.get(host, ())
-        if any(survey.counts[name] for name in slaves):
+        """Yield the next steps of retiring `host`, once its slaves have no replicas left."""
+        snapshot, slaves = self._snapshot, self._slaves.get(host, ())
+        if any(snapshot.counts[name] for name in slaves):
             return
         masters = self._control.masters
         names = [
@@ -365,25 +391,28 @@ class _Rules:
         ]
         for name in names:
             others = {other for other, place in masters.items() if place not in ("", host)}
-            is_spare = bool(others - self._now.idle) if name in masters else self._can_spare(host)
-            if is_spare and survey.concessions_now.hosts:
+            is_spare = (
+                bool(others - self._observed.idle) if name in masters else self._can_spare(host)
+            )
+            if is_spare and snapshot.concessions_now.hosts:
                 yield Vacate(name)
             yield Wait(f"no other host can take {name} as safely; add one")
         if names or host in self._control.strays:
             return
         if not slaves:
             yield FinishRetirement(host)
-        elif not survey.moves:
+        elif not snapshot.moves:
             yield DismissSlave(slaves[0])
 
     def _has_settled(self, host: str) -> bool:
-        """Whether a new host has been considered for every move, and not passed over for a passing reason."""
+        """Return whether a new `host` has been eligible for all moves, and wasn't skipped for a temporary reason."""
         is_known = host in self._slaves and host in self._control.launchers
-        return is_known and self._is_fit(host) and host not in self._now.failed_hosts
+        return is_known and self._is_fit(host) and host not in self._observed.failed_hosts
 
     def _unplaced(self) -> Iterator[Wait]:
+        """Yield a `Wait` for the vacant or failed processes that can't be placed."""
         places = (*self._control.masters.items(), *self._members.items())
-        lost = self._now.lost if self._now.is_on else ()
+        lost = self._observed.lost if self._observed.is_on else ()
         for name, host in self._members.items():
             if name in lost and not self._control.runs_etcd(host):
                 yield Wait(

@@ -1,4 +1,4 @@
-"""What a wish would lead to: the planner's own steps, played to their end before anything moves."""
+"""Dry runs of the planner: what a change of the desired state would lead to, simulated before anything moves."""
 
 from __future__ import annotations
 
@@ -41,20 +41,20 @@ from quarkparsec.wire.health import Survival
 
 
 class Cluster(NamedTuple):
-    """All that the planner places."""
+    """Everything that the planner places: the replicas, the masters and the etcd members."""
 
-    survey: Survey
+    snapshot: Survey
     control: ControlPlane
     idle: Set[str] = frozenset()
     """The masters and etcd members that don't work."""
 
     @property
     def survival(self) -> Survival:
-        """How many hosts and zones may be lost."""
-        control, topology = self.control, self.survey.topology
+        """How many hosts and zones may fail without stopping the chain."""
+        control, topology = self.control, self.snapshot.topology
         hosts = {place.name: place.host for place in topology.slaves}
         hosts |= {**control.masters, **control.members}
-        away = self.idle | self.survey.away
+        away = self.idle | self.snapshot.away
 
         def quorum(what: str, names: tuple[str, ...], needed: int = 0) -> Quorum:
             placed = [name for name in names if hosts[name]]
@@ -72,25 +72,25 @@ class Cluster(NamedTuple):
         )
 
     def recovered(self, gone: Set[str]) -> Cluster:
-        """This cluster once everything works again, except what is idle on the `gone` hosts."""
-        survey, places = self.survey, {**self.control.masters, **self.control.members}
-        away = {name for name in survey.away if survey.places[name].host in gone}
+        """Return this cluster with all processes working again, except those that are down on the hosts in `gone`."""
+        snapshot, places = self.snapshot, {**self.control.masters, **self.control.members}
+        away = {name for name in snapshot.away if snapshot.places[name].host in gone}
         idle = {name for name in self.idle if places.get(name) in gone}
-        return Cluster(replace(survey, away=away), self.control, idle)
+        return Cluster(replace(snapshot, away=away), self.control, idle)
 
 
 class Forecast(NamedTuple):
-    """A cluster now, and once all wishes are granted."""
+    """A cluster before and after its desired state is reached."""
 
     before: Cluster
-    """With the new wish."""
+    """The present cluster, with the requested change added to its desired state."""
     after: Cluster
 
     @property
     def copies(self) -> int:
         """How many replicas will be copied."""
         pairs = zip(
-            self.before.survey.topology.groups, self.after.survey.topology.groups, strict=True
+            self.before.snapshot.topology.groups, self.after.snapshot.topology.groups, strict=True
         )
         return sum(len({*new.replicas} - {*old.replicas}) for old, new in pairs)
 
@@ -107,8 +107,10 @@ class Forecast(NamedTuple):
 
     @property
     def lowers_survival(self) -> bool:
-        """Whether fewer hosts or zones may be lost afterwards, at once or when absent hosts have returned."""
-        gone = self.before.control.wishes.leaving.keys()
+        """Whether fewer host or zone failures are tolerated afterwards, either at once or when down hosts have
+        recovered.
+        """
+        gone = self.before.control.desired.leaving.keys()
         return _is_lower(self.after, self.before) or _is_lower(
             self.after.recovered(gone), self.before.recovered(gone)
         )
@@ -116,7 +118,7 @@ class Forecast(NamedTuple):
     @property
     def filled_disks(self) -> dict[str, float]:
         """The hosts whose disks will be filled beyond the high watermark, each with how full it will be."""
-        before, after = self.before.survey, self.after.survey
+        before, after = self.before.snapshot, self.after.snapshot
         return {
             place.host: after.fullness(name)
             for name, place in after.places.items()
@@ -125,34 +127,35 @@ class Forecast(NamedTuple):
 
 
 def of_retirement(cluster: Cluster, replicas: int, host: str, names: tuple[str, ...]) -> Forecast:
-    """Forecast the retirement of `host` and of those that are leaving already, with the fewest concessions.
+    """Forecast the retirement of `host`, along with hosts that are already retiring, with the fewest concessions.
 
-    `names` are its slaves and gateways. `replicas`: how many each shard should have. Raises Rejected if no concession
-    helps, and Unavailable if a shard can't be copied now.
+    `names` are the host's slaves and gateways. `replicas` is the number of replicas that each shard should have.
+    Raises Rejected if no concession helps, and Unavailable if a shard can't be copied now.
     """
-    survey, obstacle = cluster.survey, ""
-    leaving = survey.leaving | {name for name in names if name in survey.places}
-    for shard_id, name in replace(survey, leaving=leaving).to_drain:
-        if not survey.has_quorum(shard_id):
+    snapshot, obstacle = cluster.snapshot, ""
+    leaving = snapshot.leaving | {name for name in names if name in snapshot.places}
+    for shard_id, name in replace(snapshot, leaving=leaving).to_drain:
+        if not snapshot.has_quorum(shard_id):
             raise Unavailable(f"shard {shard_id} has no quorum, so it can't be copied from {name}")
     for (zones, hosts), disks in product(
         ((False, False), (True, False), (True, True)), (False, True)
     ):
         concessions = Concessions(zones, hosts, disks)
-        wishes = cluster.control.wishes.with_leaving(host, names, concessions)
+        desired = cluster.control.desired.with_leaving(host, names, concessions)
         before = Cluster(
-            replace(survey, leaving=leaving, concessions=concessions),
-            replace(cluster.control, wishes=wishes),
+            replace(snapshot, leaving=leaving, concessions=concessions),
+            replace(cluster.control, desired=desired),
             cluster.idle,
         )
-        after, obstacle = _granted(before, replicas)
-        # If no zone may be lost in the end, a move that parts the zones meanwhile mustn't block the wish.
+        after, obstacle = _converge(before, replicas)
+        # If the result tolerates no zone failure anyway, concede zones, so that they can't block the retirement
+        # later.
         is_free = not zones and after.recovered(gone=frozenset()).survival.zones == 0
-        if not (after.control.wishes.leaving or is_free):
+        if not (after.control.desired.leaving or is_free):
             return Forecast(before, after)
     cause, _, remedy = obstacle.partition("; ")
     if (
-        len({place.host for name, place in survey.places.items() if name not in leaving})
+        len({place.host for name, place in snapshot.places.items() if name not in leaving})
         < replicas
     ):
         cause = f"the other hosts are too few for {replicas} replicas"
@@ -161,20 +164,20 @@ def of_retirement(cluster: Cluster, replicas: int, host: str, names: tuple[str, 
 
 
 def of_growth(cluster: Cluster, replicas: int) -> Forecast:
-    """Forecast a cluster with so many replicas, whose control plane has the further names as vacant ones.
+    """Forecast growing to `replicas` replicas. The control plane of `cluster` lists the further processes as vacant.
 
     Raises Rejected if the hosts can't take them.
     """
-    after, obstacle = _granted(cluster, replicas)
-    survey = after.survey
-    for shard_id in map(ShardId, range(survey.topology.shard_count)):
-        if survey.sharing(shard_id).hosts != [1] * replicas:
+    after, obstacle = _converge(cluster, replicas)
+    snapshot = after.snapshot
+    for shard_id in map(ShardId, range(snapshot.topology.shard_count)):
+        if snapshot.sharing(shard_id).hosts != [1] * replicas:
             raise Rejected(
                 f"{replicas} replicas need {replicas} running hosts with slaves; "
-                "add one with quarkparsec run-host --join, or start those that are away"
+                "add one with quarkparsec run-host --join, or start the hosts that are down"
             )
-    for name, place in survey.places.items():
-        if survey.fullness(name) > max(1, cluster.survey.fullness(name)):
+    for name, place in snapshot.places.items():
+        if snapshot.fullness(name) > max(1, cluster.snapshot.fullness(name)):
             raise Rejected(f"the disk of {place.host} is too small for its replicas")
     if not all((*after.control.masters.values(), *after.control.members.values())):
         raise Rejected(obstacle)
@@ -182,43 +185,46 @@ def of_growth(cluster: Cluster, replicas: int) -> Forecast:
 
 
 def of_replacement(cluster: Cluster, host: str, zone: str | None, free_bytes: int) -> Forecast:
-    """Compare the lost `host`, if it worked, with an empty machine in its place, perhaps in another `zone`."""
+    """Compare the failed `host`, as if it worked, with an empty replacement with `free_bytes`, perhaps in another
+    `zone`.
+    """
     before = cluster.recovered(gone=frozenset())
-    survey, zones = before.survey, {**before.control.zones, **({host: zone} if zone else {})}
-    free = {**survey.free_bytes, host: free_bytes - survey.held_bytes[host]}
-    after = Cluster(replace(survey, free_bytes=free), replace(before.control, zones=zones))
+    snapshot, zones = before.snapshot, {**before.control.zones, **({host: zone} if zone else {})}
+    free = {**snapshot.free_bytes, host: free_bytes - snapshot.held_bytes[host]}
+    after = Cluster(replace(snapshot, free_bytes=free), replace(before.control, zones=zones))
     return Forecast(before, after)
 
 
 def _is_lower(after: Cluster, before: Cluster) -> bool:
+    """Return whether `after` tolerates fewer host or zone failures than `before`."""
     new, old = after.survival, before.survival
     return new.hosts < old.hosts or (new.zones is not None and new.zones < (old.zones or 0))
 
 
-def _granted(cluster: Cluster, replicas: int) -> tuple[Cluster, str]:
-    """Return the cluster after all steps that its wishes allow, and what the planner waits for then."""
-    # Whatever is away may stay so, and newcomers will be fit.
-    survey = replace(cluster.survey, lost=cluster.survey.away, unfit=frozenset())
-    while move := next_to_grow(_fleet(survey), replicas):
-        survey = survey.with_topology(survey.topology.moved(move))
-    while step := drain(survey):
-        survey = survey.after(step.move)
-    cluster = cluster._replace(survey=survey)
+def _converge(cluster: Cluster, replicas: int) -> tuple[Cluster, str]:
+    """Run the planner to its end. Return the resulting cluster, and what the planner then waits for, or ""."""
+    # Assume that disconnected slaves stay down, and that new slaves become eligible.
+    snapshot = replace(cluster.snapshot, lost=cluster.snapshot.away, unfit=frozenset())
+    while move := next_to_grow(_fleet(snapshot), replicas):
+        snapshot = snapshot.with_topology(snapshot.topology.moved(move))
+    while step := drain(snapshot):
+        snapshot = snapshot.after(step.move)
+    cluster = cluster._replace(snapshot=snapshot)
     while True:
-        choice = next_change(cluster.survey, cluster.control, Circumstances(idle=cluster.idle))
+        choice = next_change(cluster.snapshot, cluster.control, Circumstances(idle=cluster.idle))
         if choice is None or isinstance(choice, Wait):
-            return cluster, why_undrained(cluster.survey) or (choice.reason if choice else "")
+            return cluster, why_undrained(cluster.snapshot) or (choice.reason if choice else "")
         cluster = _after(cluster, choice)
 
 
-def _fleet(survey: Survey) -> Fleet:
-    connected = frozenset(survey.places.keys() - survey.away)
-    return Fleet(survey.topology, connected, lambda shard_id: lacking_room(survey, shard_id))
+def _fleet(snapshot: Survey) -> Fleet:
+    connected = frozenset(snapshot.places.keys() - snapshot.away)
+    return Fleet(snapshot.topology, connected, lambda shard_id: lacking_room(snapshot, shard_id))
 
 
 def _after(cluster: Cluster, change: ControlChange) -> Cluster:
     """Return the cluster once `change` is made, and whatever it starts works."""
-    survey, control, idle = cluster
+    snapshot, control, idle = cluster
     membership = dict(control.membership or {})
     match change:
         case BeginMove(learner):
@@ -238,15 +244,16 @@ def _after(cluster: Cluster, change: ControlChange) -> Cluster:
         case Vacate(name):
             control = _placed(control, name, "")
         case DismissSlave(name):
-            survey = replace(
-                survey, topology=survey.topology.left(name), away=survey.away - {name}
+            snapshot = replace(
+                snapshot, topology=snapshot.topology.left(name), away=snapshot.away - {name}
             )
         case FinishRetirement(host) | FinishJoin(host):
-            control = replace(control, wishes=control.wishes.without(host))
-    return Cluster(survey, control, idle)
+            control = replace(control, desired=control.desired.without(host))
+    return Cluster(snapshot, control, idle)
 
 
 def _placed(control: ControlPlane, name: str, host: str) -> ControlPlane:
+    """Return `control` with the master or etcd member `name` on `host`."""
     reserved = {other: last for other, last in control.reserved.items() if other != name}
     control = replace(control, reserved=reserved)
     if name in control.masters:

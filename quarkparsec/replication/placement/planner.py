@@ -1,14 +1,14 @@
-"""The planner: the next move of a replica, and its reason. The first of these rules that finds one decides.
+"""The placement planner: the next move of a replica, and its reason. The first rule that finds a move decides.
 
-1. Replace a replica whose slave is lost, or that has stalled.
+1. Replace a replica whose slave has failed, or that has stalled.
 2. Move a replica off a host that is being retired.
 3. Separate replicas that share a host or a zone.
 4. Relieve a disk that is nearly full.
-5. Level the leaders by their work, if possible among the replicas that a shard has, because that needs no copy.
-6. Level the other replicas by their number and size.
+5. Balance the leaders by their work, if possible among the replicas that a shard has, because that needs no copy.
+6. Balance the other replicas by their number and size.
 
-**No move lowers what the cluster survives,** unless an operator has made that concession to rule 2. A new replica is
-complete before the old one goes. Rule 1 gives up only a replica that doesn't work, and never puts more on one host.
+**No move lowers the fault tolerance,** unless an operator has made that concession to rule 2. A new replica is
+complete before the old one goes. Rule 1 drops only a replica that doesn't work, and never puts more on one host.
 Rules 3 to 6 move only shards whose replicas all work, and never put more on one host or in one zone.
 
 **Rules 1 and 2 find moves beside those that are under way.** A host sends one copy at a time, and receives one.
@@ -43,13 +43,13 @@ REPLAN_MS: Final = 60_000
 """Every block changes sizes and free space. That alone leads to a new plan only after this time."""
 
 IDLE_WEIGHT: Final = 0.1
-"""An idle shard's weight, relative to an average shard. It takes its part of the memory, and wakes rarely."""
+"""An idle shard's weight, relative to an average shard. It still takes its share of the memory, but rarely runs."""
 
 LEAST_GAIN: Final = 0.25
 """A move must gain this share of the weight that it moves, or it isn't worth its work."""
 
 TOLERANCE: Final = 0.1
-"""Slaves that differ by a smaller share are even. Measurements vary by that much."""
+"""Slaves whose loads differ by less than this share count as balanced. Measurements vary by that much."""
 
 SIZE_UNIT_BYTES: Final = 256 * 2**20
 """Replicas are weighed in whole units, so small ones are spread by their number, and growth rarely moves one."""
@@ -58,16 +58,16 @@ _ROUNDING: Final = 1e-9
 
 
 class Step(NamedTuple):
-    """A move, and why it is made. Unless it is `instead_of` a replica, its slave will lead the shard."""
+    """A move with its reason. The target will lead the shard, unless the move names `instead_of`."""
 
     move: Move
     source: str
-    """The slave that gives up its replica, or the lead."""
+    """The slave that loses its replica, or only the leadership."""
     reason: str
     dropped: str = ""
-    """If `source` gives up only the lead to a new replica: the slave whose replica that one replaces."""
+    """If `source` loses only the leadership to a new replica: the slave whose replica is replaced."""
     is_temporary: bool = False
-    """Whether the shard may return for the sake of balance as soon as the reason has passed."""
+    """Whether load balancing may move the shard back as soon as the reason has passed."""
 
     @property
     def action(self) -> str:
@@ -76,84 +76,98 @@ class Step(NamedTuple):
         return f"move {what} of shard {self.move.shard_id} from {self.source} to {self.move.slave}"
 
 
-def replace_lost(survey: Survey) -> Step | None:
-    """Rule 1. The shards that have lost most come first."""
-    targets = _Targets(survey, concessions=Concessions(zones=True))  # better than a lost replica
-    groups = survey.topology.groups
+def replace_lost(snapshot: Survey) -> Step | None:
+    """Return a move that replaces a failed or stalled replica (rule 1). Shards with the most replicas down come
+    first.
+    """
+    targets = _Targets(
+        snapshot, concessions=Concessions(zones=True)
+    )  # better than a failed replica
+    groups = snapshot.topology.groups
     for shard_id, old in sorted(
-        survey.to_replace, key=lambda it: -len(survey.away & {*groups[it[0]].replicas})
+        snapshot.to_replace,
+        key=lambda replica: -len(snapshot.away & {*groups[replica[0]].replicas}),
     ):
-        if survey.can_begin_copy(shard_id) and (new := targets.best(shard_id, old)):
-            why = f"{old} stays away" if old in survey.lost else "that replica makes no progress"
-            return Step(Move(shard_id, new, old), old, survey.faults.get(old, why))
+        if snapshot.can_begin_copy(shard_id) and (new := targets.best(shard_id, old)):
+            why = (
+                f"{old} has been down for too long"
+                if old in snapshot.lost
+                else "that replica makes no progress"
+            )
+            return Step(Move(shard_id, new, old), old, snapshot.faults.get(old, why))
     return None
 
 
-def drain(survey: Survey) -> Step | None:
-    """Rule 2."""
-    targets = _Targets(survey, concessions=survey.concessions_now)
-    for shard_id, old in survey.to_drain:
-        if survey.can_begin_copy(shard_id) and (new := targets.best(shard_id, old)):
+def drain(snapshot: Survey) -> Step | None:
+    """Return a move that takes a replica off a retiring host (rule 2)."""
+    targets = _Targets(snapshot, concessions=snapshot.concessions_now)
+    for shard_id, old in snapshot.to_drain:
+        if snapshot.can_begin_copy(shard_id) and (new := targets.best(shard_id, old)):
             reason = f"the host of {old} is being retired"
             return Step(Move(shard_id, new, old), old, reason, is_temporary=True)
     return None
 
 
-def why_unreplaced(survey: Survey) -> str:
-    """Why rule 1 finds no move for a lost replica; "" if there is none."""
-    return _obstacle(survey, survey.to_replace)
+def why_unreplaced(snapshot: Survey) -> str | None:
+    """Return why rule 1 finds no move, or None if no replica needs replacing."""
+    return _obstacle(snapshot, snapshot.to_replace)
 
 
-def why_undrained(survey: Survey) -> str:
-    """Why rule 2 finds no move for a replica on a retiring host; "" if there is none."""
-    if step := drain(replace(survey, concessions=Concessions(zones=True, hosts=True, disks=True))):
+def why_undrained(snapshot: Survey) -> str | None:
+    """Return why rule 2 finds no move, or None if no replica is on a retiring host."""
+    if step := drain(
+        replace(snapshot, concessions=Concessions(zones=True, hosts=True, disks=True))
+    ):
         return (
-            f"moving the replicas of {step.source} would lower what the cluster survives, or fill a disk; "
+            f"moving the replicas of {step.source} would lower the cluster's fault tolerance, or fill a disk; "
             "add a host, or run retire-host again to accept that"
         )
-    return _obstacle(survey, survey.to_drain)
+    return _obstacle(snapshot, snapshot.to_drain)
 
 
-def _obstacle(survey: Survey, replicas: Sequence[Replica]) -> str:
+def _obstacle(snapshot: Survey, replicas: Sequence[Replica]) -> str | None:
+    """Return why the first of `replicas` can't be moved, or None if `replicas` is empty."""
     for shard_id, name in replicas:
-        if not survey.has_quorum(shard_id):
+        if not snapshot.has_quorum(shard_id):
             return f"shard {shard_id} can't be copied without {name}"
-        if any(failed == shard_id for failed, _ in survey.failed):
+        if any(failed == shard_id for failed, _ in snapshot.failed):
             return f"a copy of shard {shard_id} has failed, and will be tried again"
         return f"no other host has room for the replicas of {name}; add one"
-    return ""
+    return None
 
 
-def lacking_room(survey: Survey, shard_id: ShardId) -> set[str]:
-    """The slaves that a further replica of a shard would have to leave again: full ones, and leaving ones."""
-    full = {name for name in survey.places if survey.fullness(name, shard_id) > HIGH_WATERMARK}
-    return full | survey.leaving
+def lacking_room(snapshot: Survey, shard_id: ShardId) -> set[str]:
+    """Return the slaves that a new replica of `shard_id` would have to leave again: nearly full and retiring ones."""
+    full = {name for name in snapshot.places if snapshot.fullness(name, shard_id) > HIGH_WATERMARK}
+    return full | snapshot.leaving
 
 
-def separate(survey: Survey) -> Step | None:
-    """Rule 3."""
-    return next(separations(survey), None)
+def separate(snapshot: Survey) -> Step | None:
+    """Return a move that separates replicas which share a host or a zone (rule 3)."""
+    return next(separations(snapshot), None)
 
 
-def separations(survey: Survey) -> Iterator[Step]:
-    """One step for each shard whose replicas could be further apart."""
-    targets = _Targets(survey)
-    for shard_id in survey.whole_shards:
-        before, group = survey.sharing(shard_id), survey.topology.groups[shard_id]
+def separations(snapshot: Survey) -> Iterator[Step]:
+    """Yield one move for each shard whose replicas could be spread over more hosts or zones."""
+    targets = _Targets(snapshot)
+    for shard_id in snapshot.whole_shards:
+        before, group = snapshot.sharing(shard_id), snapshot.topology.groups[shard_id]
         for old in reversed(group.replicas) if before.zones[0] > 1 else ():
             new = targets.best(shard_id, old)
-            if new and (after := survey.sharing(shard_id, old, new)) < before:
+            if new and (after := snapshot.sharing(shard_id, old, new)) < before:
                 place = "zone" if after.hosts == before.hosts else "host"
                 yield Step(Move(shard_id, new, old), old, f"its replicas share a {place}")
                 break
 
 
-def relieve_disks(survey: Survey) -> Step | None:
-    """Rule 4. The largest replica that fits elsewhere goes first."""
-    targets = _Targets(survey)
-    for shard_id in sorted(survey.whole_shards, key=lambda it: -survey.sizes_bytes.get(it, 0)):
-        for old in survey.topology.groups[shard_id].replicas:
-            if survey.fullness(old) > HIGH_WATERMARK and (new := targets.best(shard_id, old)):
+def relieve_disks(snapshot: Survey) -> Step | None:
+    """Return a move off a nearly full disk (rule 4). The largest replica that fits elsewhere goes first."""
+    targets = _Targets(snapshot)
+    for shard_id in sorted(
+        snapshot.whole_shards, key=lambda shard: -snapshot.sizes_bytes.get(shard, 0)
+    ):
+        for old in snapshot.topology.groups[shard_id].replicas:
+            if snapshot.fullness(old) > HIGH_WATERMARK and (new := targets.best(shard_id, old)):
                 return Step(
                     Move(shard_id, new, old),
                     old,
@@ -163,40 +177,54 @@ def relieve_disks(survey: Survey) -> Step | None:
     return None
 
 
-def level_leaders(survey: Survey) -> Step | None:
-    """Rule 5."""
-    levels, groups = Levels.of_leaders(survey), survey.topology.groups
-    targets = _Targets(survey, levels)
-    led = [it for it in survey.whole_shards if groups[it].leader == groups[it].replicas[0]]
+def level_leaders(snapshot: Survey) -> Step | None:
+    """Return a move that balances the leaders' work (rule 5). Leader transfers are preferred, since they need no
+    copy.
+    """
+    levels, groups = Levels.of_leaders(snapshot), snapshot.topology.groups
+    targets = _Targets(snapshot, levels)
+    led = [
+        shard
+        for shard in snapshot.whole_shards
+        if groups[shard].leader == groups[shard].replicas[0]
+    ]
     transfers = (
-        (it, groups[it].leader, new)
-        for it in led
-        for new in groups[it].replicas[1:]
-        if new not in survey.unfit | survey.leaving and (it, new) not in survey.failed
+        (shard, groups[shard].leader, new)
+        for shard in led
+        for new in groups[shard].replicas[1:]
+        if new not in snapshot.unfit | snapshot.leaving and (shard, new) not in snapshot.failed
     )
-    for shard_id, old, new in _by_gain(survey, levels, transfers):
-        return Step(Move(shard_id, new), old, _uneven(levels, old, new, "leads"))
-    copies = ((it, groups[it].leader, new) for it in led for new in targets.one_of_each_host(it))
-    for shard_id, old, new in _by_gain(survey, levels, copies):
-        dropped = move_to_lead(survey.topology, shard_id, new).instead_of
+    for shard_id, old, new in _by_gain(snapshot, levels, transfers):
+        return Step(Move(shard_id, new), old, _describe_imbalance(levels, old, new, "leads"))
+    copies = (
+        (shard, groups[shard].leader, new)
+        for shard in led
+        for new in targets.one_of_each_host(shard)
+    )
+    for shard_id, old, new in _by_gain(snapshot, levels, copies):
+        dropped = move_to_lead(snapshot.topology, shard_id, new).instead_of
         if targets.is_safe(shard_id, dropped or old, new):
-            return Step(Move(shard_id, new), old, _uneven(levels, old, new, "leads"), dropped)
+            return Step(
+                Move(shard_id, new), old, _describe_imbalance(levels, old, new, "leads"), dropped
+            )
     return None
 
 
-def level_replicas(survey: Survey) -> Step | None:
-    """Rule 6."""
-    levels, groups = Levels.of_replicas(survey), survey.topology.groups
-    targets = _Targets(survey, levels)
+def level_replicas(snapshot: Survey) -> Step | None:
+    """Return a move that balances the secondaries by their number and size (rule 6)."""
+    levels, groups = Levels.of_replicas(snapshot), snapshot.topology.groups
+    targets = _Targets(snapshot, levels)
     copies = (
         (shard_id, old, new)
-        for shard_id in survey.whole_shards
+        for shard_id in snapshot.whole_shards
         for new in targets.one_of_each_host(shard_id)
         for old in groups[shard_id].replicas[1:]
     )
-    for shard_id, old, new in _by_gain(survey, levels, copies):
+    for shard_id, old, new in _by_gain(snapshot, levels, copies):
         if targets.is_safe(shard_id, old, new):
-            return Step(Move(shard_id, new, old), old, _uneven(levels, old, new, "stores"))
+            return Step(
+                Move(shard_id, new, old), old, _describe_imbalance(levels, old, new, "stores")
+            )
     return None
 
 
@@ -207,53 +235,61 @@ REPAIRS: Final[Sequence[Rule]] = (*URGENT, separate, relieve_disks)
 RULES: Final[Sequence[Rule]] = (*REPAIRS, level_leaders, level_replicas)
 
 
-def next_step(survey: Survey, rules: Sequence[Rule] = RULES) -> Step | None:
-    """What to do next; None if nothing is gained by any move."""
-    return next(filter(None, (rule(survey) for rule in rules)), None)
+def next_step(snapshot: Survey, rules: Sequence[Rule] = RULES) -> Step | None:
+    """Return the step of the first of `rules` that finds one, or None."""
+    return next(filter(None, (rule(snapshot) for rule in rules)), None)
 
 
-def plan(survey: Survey, rules: Sequence[Rule] = RULES) -> Iterator[Step]:
-    """All steps, if nothing else changes meanwhile."""
-    while step := next_step(survey, rules):
+def plan(snapshot: Survey, rules: Sequence[Rule] = RULES) -> Iterator[Step]:
+    """Yield all steps that `rules` would take, assuming that nothing else changes meanwhile."""
+    while step := next_step(snapshot, rules):
         yield step
-        survey = survey.after(step.move)
+        snapshot = snapshot.after(step.move)
 
 
 class Replanner:
-    """Plans only after a change. On a large cluster, finding that nothing is to be done takes a tenth of a second."""
+    """Skips planning while the cluster is unchanged. On a large cluster, a pass without a result takes 0.1 s."""
 
     def __init__(self) -> None:
         self._settled: tuple[Survey, Sequence[Rule], set[str]] | None = None
-        """What the last plan was made from, without the sizes, if it had no step."""
+        """The inputs of the last pass, without the sizes; None if that pass has found a step."""
         self._sizes_bytes: tuple[object, ...] = ()
         self._planned_ms = 0
 
-    def next_step(self, now_ms: int, survey: Survey, rules: Sequence[Rule]) -> Step | None:
+    def next_step(self, now_ms: int, snapshot: Survey, rules: Sequence[Rule]) -> Step | None:
         """Return what `rules` do next, or None if they found nothing for the same cluster before."""
-        nearly_full = {name for name in survey.places if survey.fullness(name) > HIGH_WATERMARK}
-        outline = replace(survey, sizes_bytes={}, free_bytes={}), rules, nearly_full
-        sizes_bytes = survey.sizes_bytes, survey.free_bytes
+        nearly_full = {
+            name for name in snapshot.places if snapshot.fullness(name) > HIGH_WATERMARK
+        }
+        inputs = replace(snapshot, sizes_bytes={}, free_bytes={}), rules, nearly_full
+        sizes_bytes = snapshot.sizes_bytes, snapshot.free_bytes
         is_recent = now_ms < self._planned_ms + REPLAN_MS
-        if outline == self._settled and (is_recent or sizes_bytes == self._sizes_bytes):
+        if inputs == self._settled and (is_recent or sizes_bytes == self._sizes_bytes):
             return None
-        step = next_step(survey, rules)
-        self._settled = None if step else outline
+        step = next_step(snapshot, rules)
+        self._settled = None if step else inputs
         self._sizes_bytes, self._planned_ms = sizes_bytes, now_ms
         return step
 
 
 _Option = tuple[ShardId, str, str]
-"""A shard, the slave that carries it, and one that could."""
+"""A candidate move: a shard, its present slave, and a possible target."""
 
 
-def _by_gain(survey: Survey, levels: Levels, options: Iterable[_Option]) -> list[_Option]:
-    """The options that are worth it, the best first."""
-    allowed = (each for each in options if (each[0], each[2]) not in survey.vacated)
-    gains = {each: gain for each in allowed if (gain := levels.gain(*each))}
+def _by_gain(snapshot: Survey, levels: Levels, options: Iterable[_Option]) -> list[_Option]:
+    """Return the `options` that gain enough, the best first. No shard returns to a slave that it has recently
+    left."""
+    allowed = (
+        (shard_id, old, new)
+        for shard_id, old, new in options
+        if (shard_id, new) not in snapshot.vacated
+    )
+    gains = {option: gain for option in allowed if (gain := levels.gain(*option))}
     return sorted(gains, key=gains.__getitem__, reverse=True)
 
 
-def _uneven(levels: Levels, old: str, new: str, verb: str) -> str:
+def _describe_imbalance(levels: Levels, old: str, new: str, verb: str) -> str:
+    """Return the reason for a balancing move from slave `old` to slave `new`. `verb` is "leads" or "stores"."""
     more, fewer = levels.counts[old], levels.counts[new]
     if more > fewer + 1:
         return f"{old} {verb} {counted(more, 'shard')}, and {new} {verb} {fewer or 'none'}"
@@ -266,10 +302,13 @@ class _Targets:
     """The slaves that can take a new replica."""
 
     def __init__(
-        self, survey: Survey, levels: Levels | None = None, concessions: Concessions | None = None
+        self,
+        snapshot: Survey,
+        levels: Levels | None = None,
+        concessions: Concessions | None = None,
     ) -> None:
-        """Only the urgent rules name `concessions`. Those rules also use unfit slaves, and fill disks further."""
-        self._survey: Final = survey
+        """Only the urgent rules pass `concessions`. They may also use `unfit` slaves, and fill disks further."""
+        self._snapshot: Final = snapshot
         self._is_urgent: Final = concessions is not None
         self._concessions: Final = concessions or Concessions()
         if levels is not None:
@@ -277,78 +316,85 @@ class _Targets:
 
     @cached_property
     def _levels(self) -> Levels:
-        return Levels.of_replicas(self._survey)
+        return Levels.of_replicas(self._snapshot)
 
     @cached_property
     def _hosts(self) -> list[list[str]]:
-        """The slaves of each host that may get a replica, by what they carry."""
-        survey = self._survey
-        barred = survey.away | survey.leaving | (frozenset() if self._is_urgent else survey.unfit)
+        """For each host, its slaves that may get a replica, the least loaded first."""
+        snapshot = self._snapshot
+        barred = (
+            snapshot.away | snapshot.leaving | (frozenset() if self._is_urgent else snapshot.unfit)
+        )
         return [
-            sorted([it for it in names if it not in barred], key=self._levels.carried)
-            for names in survey.topology.hosts()
+            sorted([name for name in names if name not in barred], key=self._levels.carried)
+            for names in snapshot.topology.hosts()
         ]
 
     def one_of_each_host(self, shard_id: ShardId) -> Iterator[str]:
-        """The slave that carries least, on each host with room for a shard."""
+        """Yield the least loaded slave of each host that can take a replica of `shard_id`."""
         for names in self._hosts:
-            if found := next((it for it in names if self._has_room(shard_id, it)), None):
+            if found := next((name for name in names if self._has_room(shard_id, name)), None):
                 yield found
 
     def is_safe(self, shard_id: ShardId, old: str, new: str) -> bool:
-        """Whether a shard survives as much with a replica on `new` instead of `old`, apart from the concessions."""
-        before, after = self._survey.sharing(shard_id), self._survey.sharing(shard_id, old, new)
+        """Return whether moving the replica from `old` to `new` keeps the shard's fault tolerance, apart from
+        concessions.
+        """
+        before, after = (
+            self._snapshot.sharing(shard_id),
+            self._snapshot.sharing(shard_id, old, new),
+        )
         if self._concessions.zones:
             before = before._replace(zones=after.zones)
         return self._concessions.hosts or after.is_as_safe_as(before)
 
     def best(self, shard_id: ShardId, old: str) -> str | None:
-        """Where the replica on `old` is furthest from the others, and then where least is carried.
+        """Return the best target for the replica on `old`: furthest from the other replicas, and then least loaded.
 
-        If all of the safest hosts are receiving a copy, the replica waits for one of them.
+        Returns None if there is no target, or if the best one's host is receiving a copy: the replica then waits for
+        it.
         """
-        survey = self._survey
+        snapshot = self._snapshot
 
         def rank(name: str) -> tuple[object, ...]:
-            is_full = survey.fullness(name, shard_id) > HIGH_WATERMARK
-            hindrances = is_full, name in survey.unfit, survey.is_receiving(name)
-            return survey.sharing(shard_id, old, name), *hindrances, self._levels.carried(name)
+            is_full = snapshot.fullness(name, shard_id) > HIGH_WATERMARK
+            hindrances = is_full, name in snapshot.unfit, snapshot.is_receiving(name)
+            return snapshot.sharing(shard_id, old, name), *hindrances, self._levels.carried(name)
 
         safe = (
             name for name in self.one_of_each_host(shard_id) if self.is_safe(shard_id, old, name)
         )
         best = min(safe, key=rank, default=None)
-        return None if best is None or survey.is_receiving(best) else best
+        return None if best is None or snapshot.is_receiving(best) else best
 
     def _has_room(self, shard_id: ShardId, name: str) -> bool:
-        survey, watermark = self._survey, HIGH_WATERMARK if self._is_urgent else LOW_WATERMARK
+        snapshot, watermark = self._snapshot, HIGH_WATERMARK if self._is_urgent else LOW_WATERMARK
         return (
-            name not in survey.topology.groups[shard_id].replicas
-            and (shard_id, name) not in survey.failed
-            and survey.counts[name] < SHARDS_PER_SLAVE_MAX
-            and survey.fullness(name, shard_id) <= (1 if self._concessions.disks else watermark)
+            name not in snapshot.topology.groups[shard_id].replicas
+            and (shard_id, name) not in snapshot.failed
+            and snapshot.counts[name] < SHARDS_PER_SLAVE_MAX
+            and snapshot.fullness(name, shard_id) <= (1 if self._concessions.disks else watermark)
         )
 
 
-# Load leveling: what each slave and each host carries, and what it gains to move a shard's weight between two.
-#
-# A move gains if it lowers the sum of the squares of what the slaves carry. If it leaves that as it is, as between a
-# slave with one shard and a slave with none, the hosts decide in the same way. So no series of moves comes back to
-# where it began.
-
-
 class Levels:
-    """The weights of some replicas, summed up by slave and by host. An average shard weighs 1."""
+    """Load balancing: the weights of replicas, summed by slave and by host. An average shard weighs 1.
+
+    A move gains if it lowers the sum of the squares of the slaves' loads. If it leaves that sum unchanged, as between
+    a slave with one shard and a slave with none, the hosts' loads decide in the same way. So no series of moves
+    returns to where it began.
+    """
 
     def __init__(
-        self, survey: Survey, amounts: Sequence[float], holders: Iterable[Iterable[str]]
+        self, snapshot: Survey, amounts: Sequence[float], holders: Iterable[Iterable[str]]
     ) -> None:
         """`amounts` is each shard's weight in any unit, and `holders` are the slaves that carry it."""
         average = sum(amounts) / len(amounts)
         self._weights: Final = [
-            IDLE_WEIGHT + (1 - IDLE_WEIGHT) * (it / average if average else 1) for it in amounts
+            IDLE_WEIGHT + (1 - IDLE_WEIGHT) * (amount / average if average else 1)
+            for amount in amounts
         ]
-        self._host_of: Final = {name: place.host for name, place in survey.places.items()}
+        self._host_of: Final = {name: place.host for name, place in snapshot.places.items()}
         self._slave_counts: Final = Counter(self._host_of.values())
         self.counts: Final = Counter[str]()
         """How many shards each slave carries."""
@@ -361,32 +407,34 @@ class Levels:
                 self._hosts[self._host_of[name]] += weight
 
     @classmethod
-    def of_leaders(cls, survey: Survey) -> Levels:
-        """The shards' work, at the slaves that should lead them. A failover doesn't change that."""
-        groups, loads = survey.topology.groups, survey.loads or [1]
+    def of_leaders(cls, snapshot: Survey) -> Levels:
+        """Return the shards' work, counted at their preferred leaders. So a failover doesn't change the result."""
+        groups, loads = snapshot.topology.groups, snapshot.loads or [1]
         # After a split, both halves weigh as their parent did.
-        weights = [loads[each % len(loads)] for each in range(len(groups))]
-        return cls(survey, weights, [it.replicas[:1] for it in groups])
+        weights = [loads[shard_id % len(loads)] for shard_id in range(len(groups))]
+        return cls(snapshot, weights, [group.replicas[:1] for group in groups])
 
     @classmethod
-    def of_replicas(cls, survey: Survey) -> Levels:
-        """The shards' sizes, at all slaves that have them."""
-        groups = survey.topology.groups
-        sizes = [survey.sizes_bytes.get(ShardId(each), 0) for each in range(len(groups))]
+    def of_replicas(cls, snapshot: Survey) -> Levels:
+        """Return the shards' sizes, counted at all slaves that have a replica."""
+        groups = snapshot.topology.groups
+        sizes = [snapshot.sizes_bytes.get(ShardId(shard_id), 0) for shard_id in range(len(groups))]
         units = [1 + size // SIZE_UNIT_BYTES for size in sizes]
-        return cls(survey, units, [each.replicas for each in groups])
+        return cls(snapshot, units, [group.replicas for group in groups])
 
     def carried(self, slave: str) -> tuple[float, float]:
-        """What a slave carries, and what an average one of its host does."""
+        """Return the load of `slave`, and the average load of the slaves on its host."""
         host = self._host_of[slave]
         return self._slaves[slave], self._hosts[host] / self._slave_counts[host]
 
     def percent(self, slave: str) -> int:
-        """A slave's share of all weight."""
+        """Return the load of `slave` as a percentage of the total load."""
         return round(100 * self._slaves[slave] / sum(self._hosts.values()))
 
     def gain(self, shard_id: ShardId, old: str, new: str) -> tuple[float, float] | None:
-        """What the slaves gain if a shard's weight moves, and what the hosts do. None if that is too little."""
+        """Return the gain among slaves and among hosts if `shard_id` moves from `old` to `new`; None if it is too
+        small.
+        """
         weight, gap = self._weights[shard_id], self._slaves[old] - self._slaves[new]
         if gap < weight - _ROUNDING:
             return None
@@ -395,13 +443,20 @@ class Levels:
             return None
         of_slaves = _gain(weight, (self._slaves[old], 1), (self._slaves[new], 1))
         hosts = self._host_of[old], self._host_of[new]
-        of_hosts = _gain(weight, *[(self._hosts[it], self._slave_counts[it]) for it in hosts])
+        of_hosts = _gain(
+            weight, *[(self._hosts[host], self._slave_counts[host]) for host in hosts]
+        )
         return (of_slaves, of_hosts) if of_slaves or of_hosts else None
 
 
 def _gain(weight: float, old: tuple[float, int], new: tuple[float, int]) -> float:
-    """Half of what the sum of squares falls by, or 0. Both sides are a weight, and the slaves that share it."""
-    (more, its_slaves), (less, others) = old, new
-    gap = (more - weight / 2) / its_slaves - (less + weight / 2) / others
-    is_even = less / others > (1 - TOLERANCE) * more / its_slaves
-    return 0 if is_even or gap < LEAST_GAIN * weight / max(its_slaves, others) else weight * gap
+    """Return half of the drop in the sum of squares if `weight` moves from `old` to `new`, or 0 if that is too small.
+
+    `old` and `new` each are a load, and the number of slaves that share it.
+    """
+    (more, old_slaves), (less, new_slaves) = old, new
+    gap = (more - weight / 2) / old_slaves - (less + weight / 2) / new_slaves
+    is_even = less / new_slaves > (1 - TOLERANCE) * more / old_slaves
+    return (
+        0 if is_even or gap < LEAST_GAIN * weight / max(old_slaves, new_slaves) else weight * gap
+    )

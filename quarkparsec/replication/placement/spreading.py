@@ -1,4 +1,4 @@
-"""When the leading master spreads contracts by itself (`chain.live_spreading`).
+"""The policy by which the leading master spreads a contract's storage by itself (`chain.live_spreading`).
 
 That can't be undone, so all of this must hold in most seconds of a whole minute:
 
@@ -23,23 +23,23 @@ from quarkparsec.root.topology import Topology
 from quarkparsec.types import Address, Recipient, shard_of
 
 LASTING_MS: Final = WINDOW_MS
-"""For so long, a contract's storage must limit the chain."""
+"""How long a contract's storage must be the chain's bottleneck before it is spread."""
 
 CORES_MIN: Final = 3
 """With fewer cores for all slaves, spreading costs more than it gains."""
 
 SPARE_CORES_MIN: Final = 0.75
-"""The time that the other leading slaves must have to spare, all together."""
+"""The free CPU time, in cores, that the other leading slaves must have in total."""
 
 UNEVEN_CHANGES: Final = 2
-"""A slave with so many times the others' average of changes has far more."""
+"""A slave counts as a hotspot if it has so many times the other slaves' average of changes."""
 
 CONTRACT_SHARE_MIN: Final = 1 / 128
 """A contract with a smaller share of its slave's changes stays plain. Dozens of tokens may share one slave."""
 
 
 class SpreadingPolicy:
-    """The contracts that one leading master has watched and chosen."""
+    """Watches the load under one leading master, and chooses the contracts to spread."""
 
     def __init__(self, minute: LastMinute) -> None:
         self._minute: Final = minute
@@ -57,7 +57,7 @@ class SpreadingPolicy:
     def look(
         self, now_ms: int, topology: Topology, exempt: Container[Recipient], *, has_backlog: bool
     ) -> None:
-        """Judge the present load, and perhaps choose contracts. Call this at least once a second."""
+        """Sample the load, and add contracts to `chosen` if they qualify. Call this at least once a second."""
         samples = self._samples
         if samples and now_ms < samples[-1][0] + BUCKET_MS:
             return
@@ -78,7 +78,7 @@ class SpreadingPolicy:
                 )
 
     def forget_load(self) -> None:
-        """Begin a new minute, because the last one no longer shows the chain as it is."""
+        """Discard the samples, because they no longer reflect the chain's load."""
         self._samples.clear()
 
     def _limiting(self, topology: Topology, exempt: Container[Recipient]) -> dict[Address, str]:
@@ -89,12 +89,14 @@ class SpreadingPolicy:
             return {}
         return {
             contract: slave
-            for slave in self._overworked(topology, SATURATED_CORES if is_full else PRESSED_CORES)
-            for contract in _burdens(slave, load, topology, exempt)
+            for slave in self._overloaded_slaves(
+                topology, SATURATED_CORES if is_full else PRESSED_CORES
+            )
+            for contract in _hot_contracts(slave, load, topology, exempt)
         }
 
-    def _overworked(self, topology: Topology, use_min: float) -> list[str]:
-        """Return the slaves that meet condition 2, and use at least this much of a core."""
+    def _overloaded_slaves(self, topology: Topology, use_min: float) -> list[str]:
+        """Return the slaves that meet condition 2, and use at least `use_min` of a core."""
         cores = self._minute.cores
         if (
             cores.sample.total < CORES_MIN
@@ -111,10 +113,10 @@ class SpreadingPolicy:
         ]
 
 
-def _burdens(
+def _hot_contracts(
     slave: str, load: Period, topology: Topology, exempt: Container[Recipient]
 ) -> list[Address]:
-    """Return the contracts of a slave that meet conditions 3 and 4, the busiest first."""
+    """Return the contracts on `slave` that meet conditions 3 and 4, the busiest first."""
     holders, changes = topology.holders, Counter[str]()
     for shard_id, count in load.changes.items():
         changes[holders[shard_id]] += count

@@ -1,4 +1,4 @@
-"""A cluster as the planner sees it: where replicas are, which of them work, and where there is room."""
+"""The planner's snapshot of a cluster: where the replicas are, which of them work, and where there is free space."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from quarkparsec.root.topology import Move, Sharing, SlavePlace, Topology, shari
 from quarkparsec.types import ShardId
 
 RESERVE_BYTES: Final = 256 * 2**20
-"""What counts as used on any disk: twice the free space below which a slave refuses new work."""
+"""Space that counts as used on every disk: twice the free space below which a slave refuses new work."""
 
 Replica = tuple[ShardId, str]
 """A shard, and a slave that has it or could have it."""
@@ -23,30 +23,30 @@ Replica = tuple[ShardId, str]
 
 @dataclass(frozen=True)
 class Survey:
-    """Whatever is left out is taken to be equal, plenty or well."""
+    """The planner's input. Missing data means the best case: equal loads, enough free space, and healthy slaves."""
 
     topology: Topology
     loads: Sequence[float] = ()
     """The recent work of each shard, in any unit."""
     sizes_bytes: Mapping[ShardId, int] = field(default_factory=dict)
     free_bytes: Mapping[str, int] = field(default_factory=dict)
-    """By host. Its slaves share a disk."""
+    """The free disk space of each host. The slaves of a host share a disk."""
     away: Set[str] = frozenset()
     """The slaves that aren't connected, or whose disks take no writes."""
     lost: Set[str] = frozenset()
-    """The slaves that have been away for so long that their replicas are to be replaced."""
+    """The slaves that have been in `away` for so long that they count as failed, and their replicas are replaced."""
     unfit: Set[str] = frozenset()
-    """The slaves that get a replica only instead of a lost one: they can't lead, or have only just come."""
+    """The slaves that only the urgent rules may use: they can't lead, or have only just connected."""
     detached: Set[Replica] = frozenset()
     """The replicas that don't count for their quorum, although their slaves are connected."""
     failed: Set[Replica] = frozenset()
-    """Where moves have failed lately."""
+    """The targets of moves that have failed recently."""
     vacated: Set[Replica] = frozenset()
-    """The places that shards have lately left. They don't return there for the sake of balance."""
+    """The slaves that shards have left recently. Load balancing doesn't move a shard back there."""
     stalled: Set[Replica] = frozenset()
     """The replicas that have neither worked nor made progress for so long that they are to be replaced."""
     faults: Mapping[str, str] = field(default_factory=dict)
-    """What is wrong with the disks of slaves that count as away, by slave."""
+    """The disk error of each slave that is in `away` because of its disk."""
     leaving: Set[str] = frozenset()
     """The slaves of the hosts that are being retired."""
     concessions: Concessions = field(default_factory=Concessions)
@@ -61,22 +61,24 @@ class Survey:
 
     @property
     def concessions_now(self) -> Concessions:
-        """None is made while a slave is expected back, because that slave may make it needless."""
+        """The concessions in force. None applies while a slave is expected to reconnect, which may make them
+        needless.
+        """
         return Concessions() if self.away - self.lost - self.leaving else self.concessions
 
     def can_begin_copy(self, shard_id: ShardId) -> bool:
-        """Whether a shard can be copied now: it has a quorum, and its leader's host sends no other copy."""
+        """Return whether `shard_id` can be copied now: it has a quorum, and its leader's host sends no other copy."""
         sending = {self._leaders_host(move.shard_id) for move in self.moves}
         return self.has_quorum(shard_id) and self._leaders_host(shard_id) not in sending
 
     def is_receiving(self, slave: str) -> bool:
-        """Whether a copy is being made on the host of `slave`."""
+        """Return whether a shard is being copied to the host of `slave`."""
         host = self.places[slave].host
         return any(self.places[move.slave].host == host for move in self.moves)
 
     @cached_property
     def to_replace(self) -> list[Replica]:
-        """The replicas that have stalled, and those of the lost slaves, in the order of their slaves."""
+        """The replicas that have stalled or are on failed slaves, sorted by slave."""
         of_lost = {
             (shard_id, name) for name in self.lost for shard_id in self.topology.held_by(name)
         }
@@ -91,7 +93,7 @@ class Survey:
     @cached_property
     def places(self) -> Mapping[str, SlavePlace]:
         """The slaves by their names."""
-        return {each.name: each for each in self.topology.slaves}
+        return {slave.name: slave for slave in self.topology.slaves}
 
     @cached_property
     def counts(self) -> Counter[str]:
@@ -102,24 +104,31 @@ class Survey:
     def whole_shards(self) -> list[ShardId]:
         """The shards all of whose replicas work."""
         shards = map(ShardId, range(self.topology.shard_count))
-        return [it for it in shards if self._working(it) == self.topology.groups[it].replicas]
+        return [
+            shard
+            for shard in shards
+            if self._working(shard) == self.topology.groups[shard].replicas
+        ]
 
     def has_quorum(self, shard_id: ShardId) -> bool:
-        """Whether a shard makes blocks, so that it can be copied."""
+        """Return whether the shard's leader and a majority of its replicas work. Only then can it be copied."""
         group, working = self.topology.groups[shard_id], self._working(shard_id)
         return group.leader in working and len(working) >= majority(len(group.replicas))
 
     def sharing(self, shard_id: ShardId, old: str = "", new: str = "") -> Sharing:
-        """How a shard's replicas share hosts and zones, perhaps with one on `new` instead of `old`."""
+        """Return how the shard's replicas share hosts and zones, optionally with the one on `old` moved to `new`."""
         replicas = self.topology.groups[shard_id].replicas
-        slaves = [self.places[new if each == old else each] for each in replicas]
-        key = tuple(sorted([(each.host, each.zone) for each in slaves]))
+        slaves = [self.places[new if name == old else name] for name in replicas]
+        key = tuple(sorted([(slave.host, slave.zone) for slave in slaves]))
         if key not in self._sharings:
             self._sharings[key] = sharing(slaves)
         return self._sharings[key]
 
     def fullness(self, slave: str, arriving: ShardId | None = None) -> float:
-        """How much of the disk space that they can have the shards on a slave's host take, perhaps with one more."""
+        """Return the share of their available disk space that the shards on the host of `slave` use.
+
+        `arriving` adds a replica of that shard. The result is 0 if the host's free space is unknown.
+        """
         host = self.places[slave].host
         if host not in self.free_bytes:
             return 0
@@ -129,18 +138,21 @@ class Survey:
 
     @property
     def has_room_for_split(self) -> bool:
-        """Whether the shards could take twice their space, as they may until both halves have been swept."""
+        """Whether all disks can hold their shards twice, as they may have to until garbage collection after a
+        split."""
         held = self.held_bytes
         return all(
-            free >= held[it] + RESERVE_BYTES for it, free in self.free_bytes.items() if it in held
+            free >= held[host] + RESERVE_BYTES
+            for host, free in self.free_bytes.items()
+            if host in held
         )
 
     def after(self, move: Move) -> Survey:
-        """This cluster once a move is done."""
+        """Return this snapshot as it would be after `move`."""
         return self.with_topology(after_move(self.topology, move))
 
     def with_topology(self, topology: Topology) -> Survey:
-        """This cluster with its replicas elsewhere, and with the free space that this leaves."""
+        """Return this snapshot with `topology`, and with the free space adjusted for the replicas that have moved."""
         then = replace(self, topology=topology)
         free_bytes = {
             host: free + self.held_bytes[host] - then.held_bytes[host]
@@ -152,12 +164,14 @@ class Survey:
         return self.places[self.topology.holder(shard_id)].host
 
     def _working(self, shard_id: ShardId) -> tuple[str, ...]:
-        present = [it for it in self.topology.groups[shard_id].replicas if it not in self.away]
-        return tuple([it for it in present if (shard_id, it) not in self.detached])
+        present = [
+            name for name in self.topology.groups[shard_id].replicas if name not in self.away
+        ]
+        return tuple([name for name in present if (shard_id, name) not in self.detached])
 
     @cached_property
     def _sharings(self) -> dict[tuple[tuple[str, str], ...], Sharing]:
-        """Most shards have their replicas on the same few sets of hosts."""
+        """A cache for `sharing`. Most shards have their replicas on the same few sets of hosts."""
         return {}
 
     @cached_property

@@ -1,4 +1,6 @@
-"""What operators have asked of the planner. The planner grants these wishes even while the autopilot is paused."""
+"""The desired state: the changes that operators have requested. They are carried out even while the autopilot is
+paused.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +20,7 @@ class Concessions(Struct, frozen=True, omit_defaults=True):
 
 
 class Wishes(Struct, frozen=True, omit_defaults=True):
-    """The hosts that are joining or retiring. A wish is deleted once it is granted."""
+    """The hosts that are joining or retiring. A host's entry is deleted once its change is complete."""
 
     joining: tuple[str, ...] = ()
     """New hosts, which get a master and an etcd member if that keeps those further apart."""
@@ -27,17 +29,17 @@ class Wishes(Struct, frozen=True, omit_defaults=True):
     concessions: Concessions = Concessions()
 
     def with_joining(self, host: str) -> Wishes:
-        """Return a copy with the wish that `host` joins."""
+        """Return a copy with the request that `host` joins."""
         others = self.without(host)
         return replace(others, joining=(*others.joining, host))
 
     def with_leaving(self, host: str, names: tuple[str, ...], concessions: Concessions) -> Wishes:
-        """Return a copy with the wish that `host` retires. The `concessions` replace the earlier ones."""
+        """Return a copy with the request that `host` retires. `concessions` replaces the earlier concessions."""
         others = self.without(host)
         return replace(others, leaving={**others.leaving, host: names}, concessions=concessions)
 
     def without(self, host: str) -> Wishes:
-        """Return a copy without the wish that concerns `host`."""
+        """Return a copy without any request for `host`."""
         leaving = {other: names for other, names in self.leaving.items() if other != host}
         joining = tuple(other for other in self.joining if other != host)
         return Wishes(joining, leaving, self.concessions if leaving else Concessions())

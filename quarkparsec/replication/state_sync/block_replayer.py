@@ -1,4 +1,4 @@
-"""Keeps the copy of a shard up to date: it replays the blocks that the shard has made since.
+"""Block replay: keeps the copy of a shard up to date by executing the blocks that the shard has made since.
 
 A copy starts at the place on the root chain where the shard was when it was copied. Each block is executed on the
 copy's state. It must give the same header again, and that must fit the root chain. So once the copy's last block is
@@ -34,7 +34,7 @@ class RootPlace(NamedTuple):
 
 
 BEFORE_ALL: Final = RootPlace(Epoch(0), ZERO_HASH)
-"""Where the new half of a split shard begins: it has the old shard's last block, and has followed no root block."""
+"""The place of a new shard after a split: it has its parent's last block, but has applied no root block yet."""
 
 
 class BlockReplayer:
@@ -61,11 +61,11 @@ class BlockReplayer:
 
     @property
     def named_by(self) -> Epoch:
-        """A root block that names the copy's last block."""
+        """The number of a root block that commits the copy's last block."""
         return self._blocks.born if self._root == BEFORE_ALL else self._root.epoch
 
     def first_missing(self, epoch: Epoch) -> Epoch:
-        """The first root block whose hash is needed to follow the shard to `epoch`."""
+        """Return the first root block whose hash the copy needs to advance to `epoch`."""
         oldest = epoch - HISTORY_WINDOW
         following = 0 if self._root == BEFORE_ALL else self._root.epoch + 1
         return Epoch(max(following, oldest))
@@ -100,9 +100,9 @@ class BlockReplayer:
         blocks: Iterable[ShardBlock],
         hashes: Callable[[int, int], Sequence[Hash32]],
     ) -> None:
-        """Execute the next blocks until the copy has that of `epoch`, or they run out. Raises Corrupt.
+        """Execute `blocks` until the copy has the block of `epoch`, or they run out. Raises Corrupt.
 
-        `blocks` is read no further than necessary. `hashes` gives those of the root blocks from a first to a last.
+        `blocks` is read no further than necessary. `hashes` returns the root blocks' hashes for a range of numbers.
         """
         remaining = iter(blocks)
         while self._header.number < epoch and (block := next(remaining, None)) is not None:
@@ -110,17 +110,21 @@ class BlockReplayer:
             self.follow(block, hashes(self.first_missing(number), number))
 
     def check_place(self, shard_count: int) -> None:
-        """Raise Outdated if the shard has been split since it was copied: blocks don't say which half this is."""
+        """Raise Outdated unless the copy has `shard_count` shards. Replaying blocks can't take a copy through a
+        split.
+        """
         if read_place(self._store).shard_count != shard_count:
             raise Outdated("the shard was split meanwhile")
 
     def reach(self, epoch: Epoch, root_hashes: Sequence[Hash32]) -> None:
-        """Note the root blocks up to `epoch`, which have no block of this shard. `root_hashes` are the last ones."""
+        """Advance to root block `epoch`, over root blocks without a block of this shard. `root_hashes` end at
+        `epoch`.
+        """
         self._write(root_batch(self._store, epoch, root_hashes))
         self._root = RootPlace(epoch, root_hashes[-1])
 
     def settle(self) -> None:
-        """Make everything so far durable."""
+        """Sync all earlier writes to the disk."""
         self._write(incarnation_batch(self._blocks.incarnation()), sync=True)
 
     def _write(self, batch: WriteBatch, *, sync: bool = False) -> None:

@@ -1,7 +1,9 @@
 """Consistent cut: brings copies of shards, made at different moments, to the end of one root block.
 
+It also marks a database as being at a root block, after its state has come from somewhere else.
+
 A copy only goes forward, by executing the blocks that it lacks. Going back would need its history, which is pruned,
-and which lacks the storage that a sweep deletes.
+and which lacks the storage that garbage collection deletes after a split.
 """
 
 from __future__ import annotations
@@ -39,7 +41,7 @@ def advance(
 
 
 def detach(store: Store, chain: RootStore, epoch: Epoch) -> None:
-    """Make a copy that has its blocks up to root block `epoch` forget the replica that it was taken from.
+    """Remove from a copy at root block `epoch` all rows that were specific to the replica that it was taken from.
 
     That replica may have sealed a later block, and its place in a leader's stream means nothing elsewhere. The hashes
     that contracts see are taken from `chain`. Raises Corrupt.
@@ -47,9 +49,6 @@ def detach(store: Store, chain: RootStore, epoch: Epoch) -> None:
     batch: WriteBatch = dict.fromkeys((rows.SEALED, rows.FOLLOWED, rows.INCARNATION))
     batch |= {key: None for key, _ in store.scan(rows.ROOT, prefix_stop(rows.ROOT))}
     adopt_state(store, chain, epoch, batch, sync=False)
-
-
-# Marks a shard's database as being at a root block, after its state has come from somewhere else.
 
 
 def adopt_state(
@@ -63,7 +62,9 @@ def adopt_state(
 
 
 def origin_batch(chain: RootStore, shard_id: ShardId, epoch: Epoch) -> WriteBatch:
-    """The marks for a state that came without blocks: the shard's last header up to `epoch`, and its birth."""
+    """Return the `marks` for a state that came without blocks: the shard's last header up to `epoch`, and its first
+    epoch.
+    """
     last = chain.require(epoch).summaries[shard_id].shard_header()
     born = chain.birth_of(shard_id)
     return header_batch(last) | {BORN: encode_epoch(born) if born else None}

@@ -20,7 +20,7 @@ class SnapshotClient:
         self._transfer: Final = transfer
 
     def take(self, piece: Rows) -> WriteBatch:
-        """The rows to write. Raises InvalidInput."""
+        """Return the rows in `piece`, and advance `request` to the next piece. Raises InvalidInput."""
         batch: WriteBatch = dict(unpack_rows(piece.packed))
         self.row_count += len(batch)
         self.size_bytes += len(piece.packed)

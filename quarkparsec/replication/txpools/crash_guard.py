@@ -4,7 +4,7 @@ A process that dies can't name the cause. So after two crashes in a row, it writ
 run: those are its *suspects*. A call that was a suspect at three of the last five crashes is banned. An innocent call
 is usually mined in between, and a slave that leads no shard has no suspects.
 
-Every slave learns of a ban (`machine`). Pools enforce it at their entrance, so it doesn't matter who brings the
+Every slave learns of a ban (`replicator`). Pools enforce it at their entrance, so it doesn't matter who brings the
 transaction back: a journal, a replica, a gateway or a client.
 """
 
@@ -29,11 +29,12 @@ STRIKES_MAX: Final = 3
 """A call that was a suspect at so many crashes is banned."""
 
 CRASHES_MAX: Final = UNWATCHED_CRASHES + STRIKES_MAX
-"""The crashes that one call can cause in one slave, and the number of crashes that are remembered."""
+"""The most crashes that one call can cause in one slave, which is also the number of crashes that are remembered."""
 
 STEADY_MS: Final = 600_000
-"""A process that has run for this long ends a row of crashes. Before a call returns to a slave, it may kill each of
-the other replicas."""
+"""After this uptime, a process resets its count of crashes. Before a call returns to a slave, it may crash each of
+the other replicas.
+"""
 
 POOLED_SUSPECT_MS: Final = 60_000
 """A call that has been in a pool for this long without a crash is no suspect any more."""
@@ -50,7 +51,7 @@ VISITING_SUSPECT_MS: Final = 10_000
 BAN_MS: Final = RESUBMISSION_MS
 """How long a ban lasts: until gateways have stopped offering the transaction."""
 
-BAN_QUIET_MS: Final = 30_000
+BAN_FORWARD_MIN_MS: Final = 30_000
 """A ban isn't passed on during its last moments, or it could reach a pool that has accepted the transaction anew."""
 
 BANNED: Final = (
@@ -60,7 +61,7 @@ BANNED: Final = (
 
 
 class CrashRecord(Struct, frozen=True):
-    """What a process leaves for the next one, in case it dies now."""
+    """The crash guard's state on the disk, which the next process reads if this one dies."""
 
     crashes: tuple[tuple[Hash32, ...], ...] = ()
     """The suspects at each of the latest crashes in a row."""
@@ -70,7 +71,7 @@ class CrashRecord(Struct, frozen=True):
 
 class _Suspect(NamedTuple):
     version: int
-    """The first version of the record that names the call."""
+    """The first version of the record that lists the call."""
     since_ms: int
     until_ms: int
     """When the suspicion ends if no pool has the call."""
@@ -88,16 +89,18 @@ class CrashGuard:
 
     def __init__(self) -> None:
         self.version = 1
+        """Counts the changes of the record. Invariant: `recorded <= version`."""
         self.recorded = 0
-        """The latest version that the driver has written, or has given up waiting for."""
+        """The latest version that the driver has written, or has timed out writing. Its suspects may run."""
         self._crashes: tuple[tuple[Hash32, ...], ...] = ()
+        """The suspects at each of the latest consecutive crashes, the oldest first."""
         self._steady_at_ms: int | None = None
-        """When the row of crashes ends; None if it has ended."""
+        """When the count of crashes will be reset; None if it has been."""
         self._suspects: dict[Hash32, _Suspect] = {}
         self._banned_until_ms: dict[Hash32, int] = {}
 
     def load(self, now_ms: int, clock_ahead_ms: int, record: CrashRecord) -> int:
-        """Begin with the last process's record. Returns how many calls its crash has got banned."""
+        """Initialize from the previous process's `record`. Returns the number of calls that are newly banned."""
         wall_ms = now_ms + clock_ahead_ms
         self.ban(now_ms, ((banned, until_ms - wall_ms) for banned, until_ms in record.bans))
         strikes = Counter(chain(*record.crashes))
@@ -119,7 +122,7 @@ class CrashGuard:
         )
 
     def tick(self, now_ms: int, is_pooled: Callable[[Hash32], bool]) -> None:
-        """End the suspicions and the bans whose time is over."""
+        """Expire suspects, bans and the count of crashes. `is_pooled` says whether a transaction is in a txpool."""
         if self._steady_at_ms is not None and now_ms >= self._steady_at_ms:
             self.forget_crashes()
         suspects = {
@@ -137,13 +140,14 @@ class CrashGuard:
 
     @property
     def is_watching(self) -> bool:
-        """Whether calls must be on record before they run."""
+        """Whether the process has crashed so often that calls must be written to the record before they run."""
         return len(self._crashes) >= UNWATCHED_CRASHES
 
     def suspect(
         self, now_ms: int, calls: Iterable[Hash32], lasts_ms: int = ARRIVING_SUSPECT_MS
     ) -> int:
-        """Note calls that are about to run. Returns the version that must be `recorded` before they do."""
+        """Mark `calls` as suspects before they run. Returns the version that `recorded` must reach before they
+        may."""
         needed, new = 0, _Suspect(self.version + 1, now_ms, now_ms)
         for call in calls if self.is_watching else ():
             if not self.is_banned(call):
@@ -156,7 +160,7 @@ class CrashGuard:
         return needed
 
     def forget_crashes(self) -> None:
-        """End the row of crashes, so that no call is blamed for the end of this process either."""
+        """Reset the count of crashes, so that no call is blamed if this process ends, either."""
         if self._steady_at_ms is not None:
             self._crashes, self._suspects, self._steady_at_ms = (), {}, None
             self.version += 1
@@ -169,11 +173,14 @@ class CrashGuard:
         return list(self._banned_until_ms)
 
     def is_banned(self, transaction_hash: Hash32) -> bool:
-        """Whether pools must refuse a transaction."""
+        """Return whether txpools must refuse the transaction."""
         return transaction_hash in self._banned_until_ms
 
     def ban(self, now_ms: int, bans: Iterable[Ban]) -> list[Hash32]:
-        """Adopt bans, and return the new ones. A known ban keeps its end, so slaves can't keep it alive in turns."""
+        """Add `bans`, and return the newly banned hashes.
+
+        A known ban keeps its expiry, so that slaves can't prolong it by passing it back and forth.
+        """
         new = {
             banned: now_ms + min(left_ms, BAN_MS)
             for banned, left_ms in bans
@@ -183,7 +190,7 @@ class CrashGuard:
         self.version += bool(new)
         return list(new)
 
-    def bans_to_tell(self, now_ms: int, hashes: Iterable[Hash32]) -> tuple[Ban, ...]:
-        """Return the bans of these transactions as another slave gets them."""
+    def bans_to_send(self, now_ms: int, hashes: Iterable[Hash32]) -> tuple[Ban, ...]:
+        """Return the bans among `hashes` with their remaining times, except those that are about to expire."""
         bans = ((banned, self._banned_until_ms.get(banned, now_ms) - now_ms) for banned in hashes)
-        return tuple((banned, left_ms) for banned, left_ms in bans if left_ms > BAN_QUIET_MS)
+        return tuple((banned, left_ms) for banned, left_ms in bans if left_ms > BAN_FORWARD_MIN_MS)

@@ -2,9 +2,9 @@
 
     A slave keeps a transaction until the present leader of its shard tells it to forget it.
 
-A leader collects what the other slaves have before it shows its pool, copies its pool to the replicas, and says
-"forget" once a transaction has left the pool, or is safe without that slave. A crash, a stop, a failover, a move and
-a split only change who leads. docs/specification/txpools.md has the argument.
+A leader collects the other slaves' copies before it serves its txpool, and replicates that txpool to the replicas. It
+lets a slave forget a transaction once that has left the txpool, or is safe without that slave. A crash, a stop, a
+failover, a move and a split only change who leads. docs/specification/txpools.md has the argument.
 
 The driver calls a method for each event, and then sends `requests`.
 """
@@ -22,8 +22,8 @@ from msgspec.structs import replace
 from quarkparsec.errors import Elsewhere, Unavailable
 from quarkparsec.replication.txpools import session as sessions
 from quarkparsec.replication.txpools.crash_guard import BANNED, CrashGuard
-from quarkparsec.replication.txpools.holdings import Holdings, LedShard, readmit
 from quarkparsec.replication.txpools.session import SyncSession, by_own_clock, take_bans
+from quarkparsec.replication.txpools.store import LedShard, TxpoolStore, readmit
 from quarkparsec.root.survival import majority
 from quarkparsec.root.topology import ShardGroup, SlavePlace, Topology
 from quarkparsec.shard.txpool.stranded import copy_of
@@ -31,63 +31,69 @@ from quarkparsec.types import Hash32, Recipient, ShardId
 from quarkparsec.wire.replication import Ban, Listed, OpenSync, Synced, SyncPools, TransactionCopy
 
 CONNECTING_MS: Final = 2_000
-"""For so long after its start, a slave doesn't take another one for lost because there is no connection yet."""
+"""For so long after its start, a slave waits for the other slaves to connect before it serves a replicated txpool."""
 
 FILL_STEPS_MAX: Final = 500
-"""Transactions that are decoded or admitted without a pause: about 25 ms. Full pools at once would silence a new
-leader for seconds, so that it would be replaced, and the next one, too."""
+"""The transactions that are decoded or admitted without yielding: about 25 ms. Refilling full txpools at once would
+block a new leader for seconds, so that it would be replaced, and its successor, too.
+"""
 
 
 class SyncRequest(NamedTuple):
-    """An order to ask a slave, and to call `answered`."""
+    """Effect: send `message` to `slave`, and pass the response to `answered`."""
 
     slave: str
     message: OpenSync | SyncPools
     saves_first: bool = False
-    """Whether the journal must be up to date before, because the slave will forget transactions that still wait."""
+    """Whether the journal must be saved first, because the slave will forget transactions that are still pending."""
 
 
 class PoolVersion(NamedTuple):
-    """All that a shard's pool has admitted until some moment."""
+    """A point in the replicator's history. It stands for all that the shard's txpool had admitted until then."""
 
     shard_id: ShardId
     shard_count: int
     version: int
 
 
-class _Served(NamedTuple):
+class _ServedSession(NamedTuple):
     """A slave's end of its session with a leader."""
 
     number: int
+    """The session's number, which each request of the leader must carry."""
     unlisted: list[Listed]
-    untold_bans: list[Hash32]
+    """The transactions of the leader's shards that haven't been listed to it yet."""
+    unsent_bans: list[Hash32]
 
     @property
     def has_news(self) -> bool:
-        return bool(self.unlisted or self.untold_bans)
+        return bool(self.unlisted or self.unsent_bans)
 
 
 class _Filling(NamedTuple):
-    """A pool that is getting its copies."""
+    """A txpool that is being refilled from the copies, with the remaining steps."""
 
     shard: LedShard
     steps: Iterator[None]
 
 
 class WaitingMachine:
-    """The waiting transactions of one slave, as the leader of some shards, and for the leaders of the others."""
+    """The state machine that replicates one slave's txpools, and keeps copies for the leaders of other shards."""
 
     def __init__(
         self, name: str, led: Mapping[ShardId, LedShard], now_ms: int, incarnation: int
     ) -> None:
-        """`led`: the open shards. Sessions are numbered from `incarnation` on, beyond those of earlier processes."""
+        """`led`: the open shards that this slave leads.
+
+        Sessions are numbered from `incarnation` + 1, which must exceed all session numbers of earlier processes.
+        """
         self._name: Final = name
         self._led: Final = led
         self._started_ms: Final = now_ms
         self._last_session = incarnation
-        self.holdings: Final = Holdings(led)
+        self.store: Final = TxpoolStore(led)
         self.topology = Topology(0, (), ())
-        """The latest one, from the master or from a leader."""
+        """The latest topology, from the master or from a leader."""
         self._groups: dict[ShardId, ShardGroup] = {}
         """The groups of the shards that this slave leads."""
         self._places: dict[str, SlavePlace] = {}
@@ -95,52 +101,64 @@ class WaitingMachine:
         self._due: list[str] = []
         """The slaves with which a session may be opened now. After a failure, that waits for the next tick."""
         self._sessions: Final[dict[str, SyncSession]] = {}
-        self._served: Final[dict[str, _Served]] = {}
+        """This slave's sessions as a leader, by the other slave."""
+        self._served: Final[dict[str, _ServedSession]] = {}
+        """The sessions that other leaders have with this slave, by leader."""
         self._version = 0
-        """Rises whenever this slave gets transactions of its own shards."""
-        self._shown: dict[ShardId, LedShard] = {}
+        """A logical clock, which rises whenever transactions are queued for replication. Sessions confirm its values.
+        """
+        self._complete: dict[ShardId, LedShard] = {}
+        """The shards whose txpools have been refilled, and may be used. An entry counts only for that very
+        `LedShard`.
+        """
         self._filling: Final[dict[ShardId, _Filling]] = {}
         self._saved: set[Hash32] = set()
-        """Transactions from the journal whose shard has had no other leader since."""
+        """The transactions from the journal whose shards have had no other leader since it was loaded."""
         self.guard: Final = CrashGuard()
 
     # --- what requests wait for
 
     def is_complete(self, shard_id: ShardId) -> bool:
-        """Whether an open shard's pool has all that earlier pools have accepted. Only then may it be used."""
-        return shard_id in self._shown and self._shown[shard_id] is self._led.get(shard_id)
+        """Return whether an open shard's txpool has all that earlier leaders have accepted. Only then may it be
+        used."""
+        return shard_id in self._complete and self._complete[shard_id] is self._led.get(shard_id)
 
     def is_safe(self, admitted: PoolVersion) -> bool:
-        """Whether transactions outlive this host. Raises Elsewhere if this slave can't see to that any more."""
+        """Return whether the transactions up to `admitted` have their second copy, or need none.
+
+        Raises Elsewhere if this slave no longer leads the shard, or one of its halves after a split.
+        """
         shard_id, shard_count, version = admitted
         count = self.topology.shard_count
-        halves = [ShardId(each) for each in range(shard_id % count, count, shard_count)]
-        if not all(each in self._groups for each in halves):
+        halves = [ShardId(half) for half in range(shard_id % count, count, shard_count)]
+        if not all(half in self._groups for half in halves):
             raise Elsewhere(f"another slave leads shard {shard_id}")
-        return all(self._is_copied(each, version) for each in halves)
+        return all(self._is_copied(half, version) for half in halves)
 
     @property
     def is_settled(self) -> bool:
-        """Whether no connected slave has anything that had left this one's pools at the last `clear`."""
+        """Whether all connected slaves have confirmed forgetting what had left the txpools at the last `clear`."""
         return all(
-            (each := self._sessions.get(slave)) and each.is_swept and not each.surplus
+            (session := self._sessions.get(slave))
+            and session.is_reconciled
+            and not session.surplus
             for slave in (self._reachable if self._groups else ())
         ) and not any(
-            isinstance(each.asked, SyncPools) and each.asked.forget
-            for each in self._sessions.values()
+            isinstance(session.in_flight, SyncPools) and session.in_flight.forget
+            for session in self._sessions.values()
         )
 
     @property
     def is_filling(self) -> bool:
-        """Whether `go_on_filling` should be called, after whatever else is due."""
+        """Whether a txpool is being refilled. The driver then calls `continue_filling` after any other work."""
         return bool(self._filling)
 
     # --- events of this slave
 
     def load(self, saved: Collection[TransactionCopy]) -> None:
-        """Begin with what the journal has."""
-        self.holdings.keep(saved)
-        self._saved = {each.hash for each in saved}
+        """Initialize the copies with the transactions from the journal."""
+        self.store.keep(saved)
+        self._saved = {copy.hash for copy in saved}
 
     def follow(self, topology: Topology) -> None:
         """Adopt a topology if it is newer. A leader whose shards or groups have changed loses its sessions."""
@@ -148,30 +166,36 @@ class WaitingMachine:
         if topology.version <= before.version:
             return
         self.topology, self._groups = topology, _groups_of(topology, self._name)
-        self._places = {each.name: each for each in topology.slaves}
-        self.holdings.divide(topology.shard_count)
+        self._places = {slave.name: slave for slave in topology.slaves}
+        self.store.reshard(topology.shard_count)
         for leader in list(self._served):
             if not _leads_the_same(leader, before, topology):
                 del self._served[leader]
         if not _leads_the_same(self._name, before, topology):
             self._sessions.clear()
             self._filling.clear()
-        self._shown = {each: old for each, old in self._shown.items() if self._leads(each, old)}
-        for shard_id, some in self.holdings.copies.items():
+        self._complete = {
+            shard_id: old for shard_id, old in self._complete.items() if self._leads(shard_id, old)
+        }
+        for shard_id, copies_of_shard in self.store.copies.items():
             if self._saved and shard_id not in self._groups:
-                self._saved -= some.keys()
+                self._saved -= copies_of_shard.keys()
 
     def tick(self, now_ms: int, reachable: Collection[str]) -> None:
-        """Call this a few times a second, after `follow`, and when a shard has opened or joined."""
+        """Update the `reachable` slaves, schedule a reconciliation of each session, and refill the txpools that are
+        ready.
+
+        Call this a few times a second, after `follow`, and when a shard has opened or joined.
+        """
         self._reachable, self._due = reachable, list(reachable) if self._groups else []
         for slave, session in list(self._sessions.items()):
-            session.is_swept = False
+            session.is_reconciled = False
             if slave not in reachable:
                 del self._sessions[slave]
         self._fill_pools(now_ms)
 
     def go_on_filling(self, now_ms: int) -> None:
-        """Give the pools some more of their copies."""
+        """Run up to `FILL_STEPS_MAX` steps of the refills that are in progress."""
         left = FILL_STEPS_MAX
         for shard_id, (shard, steps) in list(self._filling.items()):
             if self._led.get(shard_id) is shard and self._may_fill(now_ms, shard_id, shard):
@@ -181,133 +205,158 @@ class WaitingMachine:
             self._filling.pop(shard_id, None)
 
     def admitted(self, shard_id: ShardId, hashes: Iterable[Hash32]) -> PoolVersion:
-        """A pool has admitted these transactions. Its verdicts may be given out once the result `is_safe`."""
+        """Queue newly admitted transactions for replication. Clients may be answered once the result `is_safe`."""
         shard = self._led[shard_id]
         if len(self._groups[shard_id].replicas) > 1:
-            self._spread(map(copy_of, filter(None, map(shard.pool.find, hashes))))
+            self._replicate(map(copy_of, filter(None, map(shard.pool.find, hashes))))
         return PoolVersion(shard_id, shard.shard_count, self._version)
 
     def keep(self, copies: Iterable[TransactionCopy]) -> None:
-        """Take transactions whose pool has ended, or has given them up in a split."""
-        holdings = self.holdings
-        new = [
-            each for each in copies if each.hash not in holdings.copies[holdings.shard_of(each)]
-        ]
-        holdings.keep(new)
-        self._spread(new)
-        for each in new:
-            shard_id = holdings.shard_of(each)
+        """Keep `copies` of transactions whose txpool was closed, or has lost them to the other half in a split."""
+        store = self.store
+        new = [copy for copy in copies if copy.hash not in store.copies[store.shard_of(copy)]]
+        store.keep(new)
+        self._replicate(new)
+        for copy in new:
+            shard_id = store.shard_of(copy)
             if (served := self._served.get(self.topology.holder(shard_id))) is not None:
-                served.unlisted.append((shard_id, each.hash, each.arrived_ms))
+                served.unlisted.append((shard_id, copy.hash, copy.arrived_ms))
 
     def ban(self, now_ms: int, bans: Iterable[Ban]) -> None:
-        """Drop transactions from the pools, and tell the other slaves. Copies end when their pool refuses them."""
+        """Drop banned transactions from the txpools, and queue the `bans` for the other slaves.
+
+        A copy stays until the txpool of its shard has refused it.
+        """
         if not (new := self.guard.ban(now_ms, bans)):
             return
         for session in self._sessions.values():
-            session.untold_bans.extend(new)
+            session.unsent_bans.extend(new)
         for served in self._served.values():
-            served.untold_bans.extend(new)
+            served.unsent_bans.extend(new)
         for shard in self._led.values():
             for item in [item for item in shard.pool if self.guard.is_banned(item.hash)]:
                 shard.pool.drop(item.hash)
                 shard.pool.refusals.note(item, BANNED)
 
     def clear(self, sender: Recipient | None) -> int:
-        """Drop what waits in this slave's shards, of one sender or of all. Returns their number."""
+        """Drop the transactions of `sender`, or all if None, from the shards that this slave leads. Returns their
+        number.
+        """
         self._filling.clear()
         count = 0
         for shard_id in self._groups:
-            some, shard = self.holdings.copies[shard_id], self._led.get(shard_id)
-            for each in [each for each in some.values() if sender in (None, each.sender)]:
-                del some[each.hash]
-                count += shard is None or shard.pool.find(each.hash) is None
+            copies, shard = self.store.copies[shard_id], self._led.get(shard_id)
+            for copy in [copy for copy in copies.values() if sender in (None, copy.sender)]:
+                del copies[copy.hash]
+                count += shard is None or shard.pool.find(copy.hash) is None
         for session in self._sessions.values():
-            session.is_swept = False
+            session.is_reconciled = False
         return count + sum(shard.pool.clear(sender) for shard in self._led.values())
 
     # --- as a leader
 
     def requests(self, now_ms: int, *, can_save: bool = True) -> list[SyncRequest]:
-        """Return what to ask other slaves now. Unless the journal `can_save`, they keep all that still waits."""
+        """Return the requests to send now. Unless the journal `can_save`, no slave is told to forget pending
+        transactions.
+        """
         requests = [
             self._open(now_ms, slave) for slave in self._due if slave not in self._sessions
         ]
         self._due = []
         quickest = {
-            min(self._confirming(each), key=lambda it: it.delay_ms(now_ms), default=None)
-            for each in {group.replicas for group in self._groups.values()}
+            min(
+                self._confirming(replicas),
+                key=lambda session: session.delay_ms(now_ms),
+                default=None,
+            )
+            for replicas in {group.replicas for group in self._groups.values()}
         }
         for slave, session in self._sessions.items():
             surplus = session.surplus if can_save else ()
-            safe = [each for each in surplus if self._is_copied(each, session.heard_at)]
+            safe = [
+                shard_id
+                for shard_id in surplus
+                if self._is_copied(shard_id, session.collected_version)
+            ]
             message = session.request(now_ms, self._version, safe, is_awaited=session in quickest)
             if message is not None:
                 requests.append(SyncRequest(slave, message, saves_first=bool(safe)))
         return requests
 
     def answered(self, now_ms: int, request: SyncRequest, answer: Synced | None) -> None:
-        """A request has ended; with None if it has failed."""
+        """Handle the `answer` to `request`. None means that the request has failed, which ends the session."""
         session = self._sessions.get(request.slave)
-        if session is None or session.asked is not request.message:
+        if session is None or session.in_flight is not request.message:
             return
         if answer is None:
             del self._sessions[request.slave]
             return
         is_news = not session.is_collected or session.wanted != [] or answer.listed != []
         self.ban(now_ms, answer.bans)
-        session.hear(now_ms, answer)
+        session.handle_response(now_ms, answer)
         if is_news:
-            self.holdings.keep(copies := by_own_clock(answer.wanted, now_ms - answer.now_ms))
-            self._spread(copies)
-            session.heard_at = self._version
+            self.store.keep(copies := by_own_clock(answer.wanted, now_ms - answer.now_ms))
+            self._replicate(copies)
+            session.collected_version = self._version
             self._fill_pools(now_ms)
 
     def sync_wanted(self, slave: str) -> None:
-        """A slave has more to list, or has lost its session."""
+        """Schedule a request to `slave`, which has more transactions to list, or has lost its session."""
         if (session := self._sessions.get(slave)) is not None:
-            session.must_ask = True
+            session.must_poll = True
 
     def _open(self, now_ms: int, slave: str) -> SyncRequest:
-        replicated = [each for each, group in self._groups.items() if slave in group.replicas]
+        replicated = [
+            shard_id for shard_id, group in self._groups.items() if slave in group.replicas
+        ]
         opening = OpenSync(self.topology.encode())
-        self._sessions[slave] = SyncSession(now_ms, self.holdings, self.guard, replicated, opening)
+        self._sessions[slave] = SyncSession(now_ms, self.store, self.guard, replicated, opening)
         return SyncRequest(slave, opening)
 
-    def _spread(self, copies: Iterable[TransactionCopy]) -> None:
+    def _replicate(self, copies: Iterable[TransactionCopy]) -> None:
+        """Advance the version, and queue `copies` for the sessions with the replicas of their shards."""
         self._version += 1
         by_shard = defaultdict[ShardId, dict[Hash32, TransactionCopy]](dict)
-        for each in copies:
-            by_shard[self.holdings.shard_of(each)][each.hash] = each
-        for shard_id, some in by_shard.items():
+        for copy in copies:
+            by_shard[self.store.shard_of(copy)][copy.hash] = copy
+        for shard_id, copies_of_shard in by_shard.items():
             for session in self._sessions.values():
-                session.add(shard_id, some)
+                session.add(shard_id, copies_of_shard)
 
     def _is_copied(self, shard_id: ShardId, version: int) -> bool:
+        """Return whether a replica in another failure domain has confirmed `version`, or the shard has no other
+        replica.
+        """
         replicas = self._groups[shard_id].replicas
         return len(replicas) == 1 or any(
-            each.confirmed >= version for each in self._confirming(replicas)
+            session.match_version >= version for session in self._confirming(replicas)
         )
 
     def _confirming(self, replicas: Sequence[str]) -> list[SyncSession]:
         """Return the sessions with those of `replicas` whose confirmation counts."""
-        return [self._sessions[each] for each in self._apart(replicas) if each in self._sessions]
+        return [
+            self._sessions[name]
+            for name in self._in_other_failure_domain(replicas)
+            if name in self._sessions
+        ]
 
-    def _apart(self, replicas: Sequence[str]) -> list[str]:
-        """The replicas in other zones, if the shard survives this one. Otherwise those on other hosts.
+    def _in_other_failure_domain(self, replicas: Sequence[str]) -> list[str]:
+        """Return those of `replicas` whose copy counts as the second one.
 
-        Those on this host count while they commit blocks alone.
+        These are the replicas in other zones, if they are a majority, and otherwise those on other hosts. Replicas on
+        this host count only if they are a majority by themselves, and no replica elsewhere is reachable.
         """
         own, needed = self._places[self._name], majority(len(replicas))
-        far = [each for each in replicas if self._places[each].host != own.host]
-        outside = [each for each in far if not own.zone or self._places[each].zone != own.zone]
+        far = [name for name in replicas if self._places[name].host != own.host]
+        outside = [name for name in far if not own.zone or self._places[name].zone != own.zone]
         if len(outside) >= needed:
             return outside
-        if len(replicas) - len(far) < needed or any(each in self._reachable for each in far):
+        if len(replicas) - len(far) < needed or any(name in self._reachable for name in far):
             return far
-        return [each for each in replicas if each != self._name]
+        return [name for name in replicas if name != self._name]
 
     def _leads(self, shard_id: ShardId, shard: LedShard) -> bool:
+        """Return whether this slave leads `shard_id`, in the term in which `shard` was opened."""
         return shard_id in self._groups and self._groups[shard_id].term == shard.term
 
     def _fill_pools(self, now_ms: int) -> None:
@@ -318,104 +367,123 @@ class WaitingMachine:
         self.go_on_filling(now_ms)
 
     def _may_fill(self, now_ms: int, shard_id: ShardId, shard: LedShard) -> bool:
-        """A pool gets its copies, but not a part of them: later nonces alone might be too many to queue."""
+        """Return whether the txpool of `shard` may be refilled now.
+
+        That waits until all copies have been fetched, because later nonces without the earlier ones might overflow
+        the queue.
+        """
         if not self.is_complete(shard_id):
-            return self._may_show(now_ms, shard_id, shard)
+            return self._has_collected(now_ms, shard_id, shard)
         return (
-            bool(self.holdings.copies[shard_id])
-            and not any(each.wanted for each in self._sessions.values())
+            bool(self.store.copies[shard_id])
+            and not any(session.wanted for session in self._sessions.values())
             and shard.shard_count == self.topology.shard_count
         )
 
     def _fill(self, now_ms: int, shard_id: ShardId, shard: LedShard) -> Iterator[None]:
-        """The steps that give a pool its copies, and those that come meanwhile. The last one shows it."""
-        copies, offered = self.holdings.copies[shard_id], set[Hash32]()
+        """Admit the shard's copies, including those that arrive meanwhile, in small steps. Then mark its txpool
+        complete.
+        """
+        copies, offered = self.store.copies[shard_id], set[Hash32]()
         has_joined = shard.has_joined
         with contextlib.suppress(Unavailable):  # the shard has stopped, or the guard isn't ready
             while new := copies.keys() - offered:
                 offered |= new
                 yield from readmit(now_ms, shard, self._renewed(shard_id, shard), self.guard)
-            self._shown[shard_id] = shard
-            if has_joined:  # until then, it may refuse what its last block has paid for
+            self._complete[shard_id] = shard
+            if has_joined:  # before that, a refusal may be due to a stale balance
                 self._saved -= copies.keys()
                 copies.clear()
 
-    def _may_show(self, now_ms: int, shard_id: ShardId, shard: LedShard) -> bool:
-        heard = {self._name, *(name for name, each in self._sessions.items() if each.is_collected)}
+    def _has_collected(self, now_ms: int, shard_id: ShardId, shard: LedShard) -> bool:
+        """Return whether enough slaves' copies have been collected for the txpool of `shard` to be used."""
+        collected = {
+            self._name,
+            *(name for name, session in self._sessions.items() if session.is_collected),
+        }
         if not (
             self._leads(shard_id, shard)
             and shard.shard_count == self.topology.shard_count
-            and heard.issuperset(self._reachable)
+            and collected.issuperset(self._reachable)
         ):
             return False
         replicas = self._groups[shard_id].replicas
         return len(replicas) == 1 or (
             shard.has_joined
-            and len(heard.intersection(replicas)) >= majority(len(replicas))
-            and (heard.issuperset(self._places) or now_ms - self._started_ms >= CONNECTING_MS)
+            and len(collected.intersection(replicas)) >= majority(len(replicas))
+            and (collected.issuperset(self._places) or now_ms - self._started_ms >= CONNECTING_MS)
         )
 
     def _renewed(self, shard_id: ShardId, shard: LedShard) -> list[TransactionCopy]:
-        """A shard's copies. If it has stood still, saved ones get a new lifetime, as in geth.
+        """Return the shard's copies. Those from the journal get a new lifetime if the shard was down, as in geth.
 
-        With replicas, that needs a lifetime that has ended while none of them ran.
+        If other replicas are connected, only transactions are renewed that had expired before any of them started.
         """
-        copies = self.holdings.copies[shard_id]
-        saved = [each for each in copies.values() if each.hash in self._saved]
+        copies = self.store.copies[shard_id]
+        saved = [copy for copy in copies.values() if copy.hash in self._saved]
         for session in filter(None, map(self._sessions.get, self._groups[shard_id].replicas)):
             until_ms = (
                 min(session.started_ms, self._started_ms) - shard.pool.limits.pool_lifetime_ms
             )
-            saved = [each for each in saved if each.arrived_ms < until_ms]
-        renewed = {each.hash: replace(each, arrived_ms=self._started_ms) for each in saved}
-        self._spread(renewed.values())
+            saved = [copy for copy in saved if copy.arrived_ms < until_ms]
+        renewed = {copy.hash: replace(copy, arrived_ms=self._started_ms) for copy in saved}
+        self._replicate(renewed.values())
         return list((copies | renewed).values())
 
     # --- for other leaders
 
     def serve(self, now_ms: int, leader: str, request: OpenSync | SyncPools) -> Synced:
-        """Answer a leader. Raises Elsewhere if it isn't the present one, or if its session is over."""
-        holdings, wanted = self.holdings, list[TransactionCopy]()
+        """Answer the `request` of `leader`. Raises Elsewhere if that is a former leader, or if its session has
+        ended."""
+        store, wanted = self.store, list[TransactionCopy]()
         if isinstance(request, OpenSync):
             self._begin_serving(leader, Topology.decode(request.topology))
         elif leader not in self._served or self._served[leader].number != request.session:
             raise Elsewhere(f"{self._name} has no such session with {leader}")
         else:
             self.ban(now_ms, request.bans)
-            holdings.keep(by_own_clock(request.keep, now_ms - request.now_ms))
+            store.keep(by_own_clock(request.keep, now_ms - request.now_ms))
             for shard_id, transaction_hash in request.forget:
-                holdings.copies[shard_id].pop(transaction_hash, None)
-            wanted += filter(None, (holdings.find(*each) for each in request.wanted))
-        number, unlisted, untold_bans = served = self._served[leader]
+                store.copies[shard_id].pop(transaction_hash, None)
+            wanted += filter(None, (store.find(*placed) for placed in request.wanted))
+        number, unlisted, unsent_bans = served = self._served[leader]
         listed = unlisted[: sessions.HASHES_MAX]
         del unlisted[: len(listed)]
-        # What a leader is told of, it doesn't send.
-        listed = [each for each in listed if holdings.find(*each[:2]) is not None]
-        bans = take_bans(now_ms, self.guard, untold_bans)
+        # A leader doesn't send what is listed to it, so list only what is still here.
+        listed = [
+            (shard_id, listed_hash, arrived_ms)
+            for shard_id, listed_hash, arrived_ms in listed
+            if store.find(shard_id, listed_hash) is not None
+        ]
+        bans = take_bans(now_ms, self.guard, unsent_bans)
         return Synced(number, now_ms, self._started_ms, listed, served.has_news, wanted, bans)
 
     def leaders_to_remind(self) -> list[str]:
-        """The leaders that should be sent `SyncWanted` at a tick."""
-        others = (each for each in dict.fromkeys(self.topology.holders) if each != self._name)
-        return [each for each in others if each not in self._served or self._served[each].has_news]
+        """Return the leaders to send `SyncWanted` to: those without a session here, and those with unlisted news."""
+        others = (name for name in dict.fromkeys(self.topology.holders) if name != self._name)
+        return [name for name in others if name not in self._served or self._served[name].has_news]
 
     def _begin_serving(self, leader: str, topology: Topology) -> None:
+        """Open a session for `leader`. Adopting its `topology` fences earlier leaders. Raises Elsewhere if it is
+        stale.
+        """
         self.follow(topology)
         if not _leads_the_same(leader, topology, self.topology):
             raise Elsewhere(f"{self._name} knows a later topology than {leader}")
         self._last_session += 1
         unlisted = [
-            (shard_id, each.hash, each.arrived_ms)
+            (shard_id, copy.hash, copy.arrived_ms)
             for shard_id in topology.shards_of(leader)
-            for each in self.holdings.of(shard_id).values()
+            for copy in self.store.of(shard_id).values()
         ]
-        self._served[leader] = _Served(self._last_session, unlisted, self.guard.banned)
+        self._served[leader] = _ServedSession(self._last_session, unlisted, self.guard.banned)
 
 
 def _groups_of(topology: Topology, leader: str) -> dict[ShardId, ShardGroup]:
-    return {each: topology.groups[each] for each in topology.shards_of(leader)}
+    return {shard_id: topology.groups[shard_id] for shard_id in topology.shards_of(leader)}
 
 
-def _leads_the_same(leader: str, one: Topology, other: Topology) -> bool:
-    is_split = one.shard_count != other.shard_count
-    return not is_split and _groups_of(one, leader) == _groups_of(other, leader)
+def _leads_the_same(leader: str, first: Topology, second: Topology) -> bool:
+    """Return whether both topologies have the same shard count, and give `leader` the same shards and groups."""
+    is_split = first.shard_count != second.shard_count
+    return not is_split and _groups_of(first, leader) == _groups_of(second, leader)

@@ -7,7 +7,7 @@ import asyncio
 import pytest
 
 from cluster.master import filter_keeper
-from cluster.master.filter_keeper import FilterKeeper
+from cluster.master.filter_keeper import ContractFilterCache
 from quarkparsec.chain.genesis import parse_genesis
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.primitives.store import MemoryStore
@@ -28,7 +28,7 @@ def test_a_filter_grows_with_the_directory_and_misses_no_block_meanwhile(
     monkeypatch.setattr(filter_keeper, "SLICE_CONTRACTS", 20)
     store, contracts = MemoryStore(), list[Recipient]()
     directory = Directory(store, parse_genesis(text()))
-    keeper = FilterKeeper(directory)
+    keeper = ContractFilterCache(directory)
 
     def create(count: int) -> None:
         new = [Recipient(keccak(b"%d" % (len(contracts) + each))[:20]) for each in range(count)]

@@ -15,8 +15,8 @@ from cluster.master import loss_watch, standby
 from cluster.master.consensus import etcd_health
 from cluster.master.consensus.etcd_client import Access
 from cluster.master.health import HealthMonitor
-from cluster.master.loss_watch import TRANSFER_REST_MS, LossWatch
-from cluster.master.standby import CLOSE_BEATS, SlaveProbe
+from cluster.master.loss_watch import TRANSFER_PAUSE_MS, PacketLossMonitor
+from cluster.master.standby import HEARTBEATS_PER_SAMPLE, SlaveProbe
 from quarkparsec.errors import Unavailable
 from quarkparsec.root.failover.packet_loss import LOSS_WINDOW_MS, LOSSY_LOOKS, Packets
 from quarkparsec.root.topology import SlavePlace, first_topology
@@ -79,7 +79,7 @@ async def some_rounds(world):
 
 @asynccontextmanager
 async def watching():
-    watch = LossWatch()
+    watch = PacketLossMonitor()
     watch.topology = TOPOLOGY
     task = asyncio.create_task(watch.run(ACCESS, "a"))
     try:
@@ -113,7 +113,7 @@ def test_etcds_leader_is_not_passed_around_if_all_hosts_lose_packets(world):
             world.leader = "a"
             await some_rounds(world)
             assert world.leader == "a"
-            world.now_ms += TRANSFER_REST_MS
+            world.now_ms += TRANSFER_PAUSE_MS
             lose_packets(watch, world, "bc")
             await until(lambda: world.leader != "a")
 
@@ -128,7 +128,7 @@ def test_a_new_leading_master_acts_on_recent_losses_of_a_slave_that_has_not_conn
         masters, etcd = [MasterConfig("master", "a", 1)], EtcdConfig(ACCESS.endpoints)
         config, watch = (
             replace(make_identity(tmp_path).config, masters=masters, etcd=etcd),
-            LossWatch(),
+            PacketLossMonitor(),
         )
         lose_packets(watch, world, "b")
         world.leader, world.now_ms = "b", age_ms
@@ -162,11 +162,11 @@ def test_a_standby_counts_losses_while_it_waits_and_sends_more_beside_etcds_lead
     monkeypatch.setattr(standby.RootStore, "topology", lambda _: TOPOLOGY)
 
     async def scene():
-        watch = LossWatch()
+        watch = PacketLossMonitor()
         watch.has_etcd_leader = has_etcd_leader
         with closing(SlaveProbe(credentials(MASTER), None, watch)) as probe:
             assert not probe.has_own_loss()
             await until(watch.has_own_loss)
-        assert looks[0] == (CLOSE_BEATS if has_etcd_leader else 0)
+        assert looks[0] == (HEARTBEATS_PER_SAMPLE if has_etcd_leader else 0)
 
     run_steadily(scene())

@@ -106,7 +106,7 @@ def test_an_order_waits_for_a_shard_that_is_held_for_a_leader_transfer(
             await until(lambda: all(shard.joined for shard in machine.shards))
             master.driver.run(lambda: machine.hold(now_ms(), 1))
             await until(lambda: machine.shards[1].is_held)
-            obeying = asyncio.create_task(master._obey(order))
+            obeying = asyncio.create_task(master._handle_order(order))
             await asyncio.wait([obeying], timeout=0.2)
             assert not obeying.done()
             master.driver.run(lambda: machine.release(now_ms(), 1))
@@ -127,13 +127,13 @@ def test_only_an_order_that_can_succeed_cancels_the_autopilots_copy(tmp_path, mo
     async def scene():
         async with running(make_identity(tmp_path, min_epoch_ms=20)) as cluster:
             master, mover = cluster.master, cluster.master.moves.movers
-            await master._obey(SetAutopilot(is_on=True))
+            await master._handle_order(SetAutopilot(is_on=True))
             await until(lambda: mover.under_way)
             for order in (MoveShard(9, "slave-1"), RemoveSlave("nobody"), Reshard(6)):
                 with pytest.raises(Rejected):
-                    await master._obey(order)
+                    await master._handle_order(order)
                 assert mover.under_way == "shard 2 is moving to slave-1"
-            await master._obey(MoveShard(1, "slave-0"))
+            await master._handle_order(MoveShard(1, "slave-0"))
             assert mover.statuses[0].reason == "an operator's request goes first"
             assert mover.under_way == "shard 1 is moving to slave-0"
 
@@ -209,7 +209,7 @@ def test_a_slave_that_was_not_added_waits_and_holds_nothing(tmp_path: Path) -> N
         identity = make_identity(tmp_path)
         theirs, _ = with_newcomer(identity)
         async with running(identity) as cluster, newcomer(theirs) as process:
-            await until(lambda: NEW in cluster.master._waiting_slaves)
+            await until(lambda: NEW in cluster.master._unknown_slaves)
             with pytest.raises(
                 Rejected, match="there is no slave slave-2; add it with admin_addSlave"
             ):
@@ -252,7 +252,7 @@ def test_a_move_goes_on_after_its_shards_leader_was_deposed(tmp_path, monkeypatc
         theirs, joins = with_newcomer(identity)
         async with running(identity) as cluster, newcomer(theirs):
             master, moves, held_back = cluster.master, cluster.master.moves, []
-            await until(lambda: NEW in master._waiting_slaves)
+            await until(lambda: NEW in master._unknown_slaves)
             await moves.handle(joins)
             await until(lambda: NEW in moves.movers.fleet.connected)
             moves.begin(Move(2, "slave-1", is_more=True))
@@ -263,7 +263,7 @@ def test_a_move_goes_on_after_its_shards_leader_was_deposed(tmp_path, monkeypatc
                 await until(lambda: CopyCaughtUp in held_back)
             monkeypatch.setattr(master._eligibility, "able", lambda _: {"slave-1"})
             monkeypatch.setattr(moves, "fill_up", lambda _: False)
-            master._failover._look_around()  # it had stopped, for lack of replicas
+            master._failover._tick()  # it had stopped, for lack of replicas
             await until(lambda: cluster.holders[2] != "slave-0")
             await until(lambda: not moves.movers.under_way)
             assert [each.stage for each in moves.movers.statuses] == [MoveStage.DONE] * 2

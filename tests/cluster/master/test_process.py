@@ -128,7 +128,7 @@ def test_few_unknown_slaves_may_wait_and_only_one_per_name(tmp_path: Path) -> No
                 await stack.enter_async_context(connected(identity, f"unknown-{number}"))
                 for number in range(STRANGE_SLAVES_MAX)
             ]
-            await until(lambda: len(cluster.master._waiting_slaves) == STRANGE_SLAVES_MAX)
+            await until(lambda: len(cluster.master._unknown_slaves) == STRANGE_SLAVES_MAX)
             async with connected(identity, UNKNOWN_SLAVE) as too_many, asyncio.timeout(PATIENCE_S):
                 await too_many.lost.wait()
             again = await stack.enter_async_context(connected(identity, "unknown-3"))

@@ -20,7 +20,7 @@ from cluster.master.consensus.etcd_client import Etcd, delete, load_access
 from cluster.master.consensus.etcd_log import Deposed, EtcdLog
 from cluster.master.consensus.log_tools import leave_log, refill_log
 from cluster.master.health import HealthMonitor
-from cluster.master.loss_watch import LossWatch
+from cluster.master.loss_watch import PacketLossMonitor
 from cluster.master.process import run_master
 from cluster.master.standby import Standby
 from quarkparsec.errors import Corrupt, Rejected
@@ -240,10 +240,10 @@ def test_one_master_goes_on_alone_and_others_can_join_it_again(
 def test_a_master_whose_host_loses_packets_lets_others_take_over_first(
     identity: Identity, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    watch = LossWatch()
+    watch = PacketLossMonitor()
     monkeypatch.setattr(watch, "has_own_loss", lambda: True)
     monkeypatch.setattr(watch, "run", lambda *_: asyncio.Event().wait())
-    monkeypatch.setattr("cluster.master.process.LossWatch", lambda: watch)
+    monkeypatch.setattr("cluster.master.process.PacketLossMonitor", lambda: watch)
     monkeypatch.setattr("cluster.master.standby.GIVE_WAY_MS", 10**9)
 
     async def scene() -> None:

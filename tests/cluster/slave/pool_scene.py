@@ -139,7 +139,7 @@ async def with_replica(scene):
 
 
 def copies(scene):
-    return {each.raw for each in scene.slaves["slave-1"].registry.pools.machine.holdings}
+    return {each.raw for each in scene.slaves["slave-1"].registry.pools.machine.store}
 
 
 async def start_as_leader(scene):

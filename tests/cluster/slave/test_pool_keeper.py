@@ -160,8 +160,8 @@ async def test_a_former_leader_keeps_the_pool_until_the_new_one_has_saved_it(sce
     with pytest.MonkeyPatch.context() as full_disk:
         full_disk.setattr(journal, "save", AsyncMock(return_value=False))
         former = (await scene.start()).registry.pools
-        await until(lambda: journal.save.await_count > 2 or not any(former.machine.holdings))
-        assert len(list(former.machine.holdings)) == 2
+        await until(lambda: journal.save.await_count > 2 or not any(former.machine.store))
+        assert len(list(former.machine.store)) == 2
         assert LATER in scene.journal.read_bytes()
     await until(lambda: not scene.journal.exists())
     assert LATER in (scene.identity.folder / "slave-1" / JOURNAL_FILE).read_bytes()
@@ -190,7 +190,7 @@ async def test_a_slave_may_be_removed_only_once_its_transactions_are_collected(s
     scene.follow(scene.moved())
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(pool_keeper, "CATCH_UP_TIMEOUT_MS", 20)
-        with pytest.raises(Rejected, match="slave-0 has waiting transactions"):
+        with pytest.raises(Rejected, match="slave-0 has pending transactions"):
             await scene.slaves["slave-0"].handle(GATEWAY, AwaitCollected())
     await scene.start("slave-1")
     await scene.slaves["slave-0"].handle(GATEWAY, AwaitCollected())

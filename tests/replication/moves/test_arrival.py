@@ -13,13 +13,13 @@ from quarkparsec.replication.moves.arrival import (
     Copy,
     Discard,
     Empty,
-    Given,
     HasCome,
     HasFailed,
     IsWhole,
     MasterDown,
     MasterUp,
-    Say,
+    SendReport,
+    ShardsAssigned,
     Whole,
 )
 from quarkparsec.types import Hash32, ShardId
@@ -49,12 +49,12 @@ def arrival(steps: int) -> Arrival:
 
 def test_a_copy_becomes_the_shard_when_the_topology_says_so() -> None:
     made = Arrival()
-    effects = [made.step(event) for event in (*WAY, Given(frozenset({SHARD})))]
+    effects = [made.step(event) for event in (*WAY, ShardsAssigned(frozenset({SHARD})))]
     assert effects == [
         [Copy(SHARD, ID, "slave-0")],
-        [Say(CopyCaughtUp(SHARD, ID))],
+        [SendReport(CopyCaughtUp(SHARD, ID))],
         [Complete(SHARD, ID, LAST)],
-        [Say(Arrived(SHARD, ID))],
+        [SendReport(Arrived(SHARD, ID))],
         [Adopt(SHARD, ID)],
     ]
     assert made.state == Empty()
@@ -71,11 +71,13 @@ def test_an_incomplete_copy_is_discarded_when_its_move_ends(steps: int, end: Any
 
 @pytest.mark.parametrize("steps", [1, 2, 3])
 def test_a_failed_copy_is_discarded_and_reported(steps: int) -> None:
-    failed = [Say(MoveFailed(SHARD, ID, "no room")), Discard(SHARD, ID)]
+    failed = [SendReport(MoveFailed(SHARD, ID, "no room")), Discard(SHARD, ID)]
     assert arrival(steps).step(HasFailed(ID, "no room")) == failed
 
 
-@pytest.mark.parametrize(("steps", "repeated"), [(1, []), (2, [Say(CopyCaughtUp(SHARD, ID))])])
+@pytest.mark.parametrize(
+    ("steps", "repeated"), [(1, []), (2, [SendReport(CopyCaughtUp(SHARD, ID))])]
+)
 def test_a_copy_outlasts_its_master_until_the_cutover(steps, repeated):
     made = arrival(steps)
     assert made.step(MasterDown()) == []
@@ -87,22 +89,22 @@ def test_a_complete_copy_survives_a_lost_connection_and_is_reported_again() -> N
     made = arrival(4)
     assert made.step(MasterDown()) == []
     assert made.step(HasFailed(ID, "late")) == []
-    assert made.step(Given(frozenset({ShardId(1)}))) == []
-    assert made.step(MasterUp()) == [Say(Arrived(SHARD, ID))]
+    assert made.step(ShardsAssigned(frozenset({ShardId(1)}))) == []
+    assert made.step(MasterUp()) == [SendReport(Arrived(SHARD, ID))]
     assert made.step(EndMove(SHARD, ID)) == [Discard(SHARD, ID)]
 
 
 def test_a_complete_copy_survives_a_restart() -> None:
     made = Arrival(Whole(SHARD, ID))
-    assert made.step(MasterUp()) == [Say(Arrived(SHARD, ID))]
-    assert made.step(Given(frozenset({SHARD}))) == [Adopt(SHARD, ID)]
+    assert made.step(MasterUp()) == [SendReport(Arrived(SHARD, ID))]
+    assert made.step(ShardsAssigned(frozenset({SHARD}))) == [Adopt(SHARD, ID)]
 
 
 def test_events_of_another_move_are_ignored() -> None:
     made = arrival(1)
     for event in (EndMove(SHARD, OTHER), HasCome(OTHER), IsWhole(OTHER), HasFailed(OTHER, "")):
         assert made.step(event) == []
-    assert made.step(HasCome(ID)) == [Say(CopyCaughtUp(SHARD, ID))]
+    assert made.step(HasCome(ID)) == [SendReport(CopyCaughtUp(SHARD, ID))]
 
 
 @pytest.mark.parametrize("steps", [1, 2, 3, 4])
@@ -111,6 +113,6 @@ def test_a_new_move_replaces_a_forgotten_one(steps: int) -> None:
     assert effects == [Discard(SHARD, ID), Copy(ShardId(1), OTHER, "slave-2")]
 
 
-@pytest.mark.parametrize("event", [MasterUp(), MasterDown(), Given(frozenset({SHARD}))])
+@pytest.mark.parametrize("event", [MasterUp(), MasterDown(), ShardsAssigned(frozenset({SHARD}))])
 def test_without_a_move_nothing_happens(event: Any) -> None:
     assert Arrival().step(event) == []

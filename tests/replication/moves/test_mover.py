@@ -30,9 +30,9 @@ from quarkparsec.replication.moves.states import (
     ReleaseShard,
     Reported,
     Resting,
+    SendOrder,
     SlaveDown,
     SlaveUp,
-    Tell,
     WritingTopology,
 )
 from quarkparsec.root.shard_tracker import REJOIN_MS
@@ -96,14 +96,14 @@ class Scene:
 
 
 def told(effects: list[Any]) -> list[tuple[str, type]]:
-    return [(each.name, type(each.order)) for each in effects if isinstance(each, Tell)]
+    return [(each.name, type(each.order)) for each in effects if isinstance(each, SendOrder)]
 
 
 def test_a_move_ends_when_the_topology_is_written() -> None:
     scene = Scene()
-    assert Tell(C, FetchShard(SHARD, ID, A)) in scene.begin()
+    assert SendOrder(C, FetchShard(SHARD, ID, A)) in scene.begin()
     assert HoldShard(SHARD) in scene.hear(C, CopyCaughtUp(SHARD, ID))
-    assert scene.mover.step(0, Held(SHARD, LAST)) == [Tell(C, CompleteCopy(SHARD, ID, LAST))]
+    assert scene.mover.step(0, Held(SHARD, LAST)) == [SendOrder(C, CompleteCopy(SHARD, ID, LAST))]
     assert scene.hear(C, Arrived(SHARD, ID)) == [Rearrange(TO_C)]
     assert scene.mover.under_way == "shard 2 is moving to slave-2"
     assert scene.write(TOPOLOGY.moved(TO_C)) == []
@@ -250,7 +250,10 @@ def test_a_cutover_has_a_time_limit() -> None:
     assert scene.mover.step(1_000, Tick()) == [WakeAt(1_000 + MOVE_CUTOVER_MS)]
     effects = scene.mover.step(1_000 + MOVE_CUTOVER_MS, Tick())
     assert ReleaseShard(SHARD) in effects
-    assert scene.mover.statuses[-1].reason == "the shard didn't leave the epochs in time"
+    assert (
+        scene.mover.statuses[-1].reason
+        == "timed out waiting for the shard to pause for the cutover"
+    )
 
 
 @pytest.mark.parametrize("state", [AwaitingCopy, AwaitingArrival])
@@ -272,8 +275,8 @@ def test_a_refusal_by_the_root_machine_ends_a_move() -> None:
 def test_a_report_of_an_old_move_is_answered_by_its_end() -> None:
     scene = Scene()
     old = MoveId(6, 3)
-    assert scene.hear(C, Arrived(SHARD, old)) == [Tell(C, EndMove(SHARD, old))]
-    assert scene.hear(A, PoolClosed(SHARD, old)) == [Tell(A, EndMove(SHARD, old))]
+    assert scene.hear(C, Arrived(SHARD, old)) == [SendOrder(C, EndMove(SHARD, old))]
+    assert scene.hear(A, PoolClosed(SHARD, old)) == [SendOrder(A, EndMove(SHARD, old))]
     assert scene.hear(C, MoveFailed(SHARD, old, "")) == []
 
 
@@ -351,7 +354,7 @@ def test_a_move_that_never_gets_its_hold_fails_and_releases_nobody_elses() -> No
     scene = Scene()
     scene.bring_to(AwaitingHold)
     effects = scene.mover.step(MOVE_DEFERRAL_MS, RejectedByRoot("shard 2 is being moved"))
-    assert effects == [Tell(name, EndMove(SHARD, ID)) for name in (A, C)]
+    assert effects == [SendOrder(name, EndMove(SHARD, ID)) for name in (A, C)]
     assert scene.mover.statuses[-1].reason == "shard 2 is being moved"
 
 
@@ -363,7 +366,7 @@ def test_a_move_begins_again_with_a_new_leader_and_replaces_the_same_replica(sta
     assert told(effects) == [(A, EndMove), (C, EndMove)]
     assert (ReleaseShard(SHARD) in effects) is (state is not AwaitingCopy)
     assert scene.hear(C, MoveFailed(SHARD, ID, "slave-0 doesn't lead")) == []
-    assert Tell(C, FetchShard(SHARD, second, B)) in scene.mover.step(MOVE_RETRY_MS, Tick())
+    assert SendOrder(C, FetchShard(SHARD, second, B)) in scene.mover.step(MOVE_RETRY_MS, Tick())
     scene.hear(C, CopyCaughtUp(SHARD, second))
     scene.mover.step(0, Held(SHARD, LAST))
     (write,) = scene.hear(C, Arrived(SHARD, second))

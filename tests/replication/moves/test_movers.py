@@ -6,7 +6,13 @@ from quarkparsec.errors import Rejected
 from quarkparsec.primitives.effects import Tick, WakeAt
 from quarkparsec.replication.moves.mover import MOVE_RETRY_MS, MOVE_SILENCE_MS
 from quarkparsec.replication.moves.movers import Movers
-from quarkparsec.replication.moves.states import HoldShard, RejectedByRoot, Reported, SlaveUp, Tell
+from quarkparsec.replication.moves.states import (
+    HoldShard,
+    RejectedByRoot,
+    Reported,
+    SendOrder,
+    SlaveUp,
+)
 from quarkparsec.root.topology import Move
 from quarkparsec.wire.moves import Arrived, CopyCaughtUp, EndMove, MoveStage, PoolClosed
 from tests.replication.moves.topologies import on_hosts, placed
@@ -87,5 +93,7 @@ def test_a_cutover_that_the_last_master_has_begun_ends_at_once(sender, kind):
     movers = Movers(2, TOPOLOGY)
     movers.resume(0, with_two().copies)
     move_id = connected(movers).moves[0].id
-    assert Tell("a0", EndMove(0, move_id)) in movers.step(0, Reported(sender, kind(0, move_id)))
+    assert SendOrder("a0", EndMove(0, move_id)) in movers.step(
+        0, Reported(sender, kind(0, move_id))
+    )
     assert [*movers.moves] == [1]

@@ -21,7 +21,7 @@ def test_a_host_is_replaced_after_five_minutes_even_if_the_master_changes_meanwh
     world = settled(FOUR, 4)
     world.down.add("b")
     assert not world.run(200)
-    assert world.view.waiting == "b0 is away, and counts as lost in 110 s"
+    assert world.view.waiting == "b0 is disconnected, and will be replaced in 110 s"
     world.change_master()
     assert not world.run(100)
     assert [step.reason for step in world.run(60)] == ["b0 stays away"] * 3
@@ -110,7 +110,7 @@ def test_a_lasting_backlog_doubles_the_shards_until_each_slave_leads_one():
         (4, {"load": Load(True, hot_pool=True)}, "run one after another"),
         (4, {"load": Load(True, one_sender=True)}, "senders that would stay in one shard"),
         (0, {}, "needs --max-shards 2"),
-        (4, {"sizes": [60_000 * MB]}, "a disk lacks the room for it"),
+        (4, {"sizes": [60_000 * MB]}, "a disk lacks the free space for it"),
         (4, {"idle_cores": 0}, "has had half a core for a minute"),
     ],
 )
@@ -152,7 +152,7 @@ def test_a_connected_slave_with_a_bad_disk_is_replaced_and_gets_nothing():
     world = settled(FOUR, 4)
     world.bad_disks.add("b0")
     assert not world.run(200)
-    assert world.view.waiting == "b0 has a faulty disk, and counts as lost in 110 s"
+    assert world.view.waiting == "b0 has a faulty disk, and will be replaced in 110 s"
     assert [step.reason for step in world.run(160)] == ["the disk of b0 refuses writes"] * 3
     world.down.add("c")
     world.run(900)

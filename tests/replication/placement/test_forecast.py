@@ -33,7 +33,7 @@ def cluster(*slave_counts, zones="", lost="", free_gb=None, masters=3):
         launchers=dict.fromkeys(hosts, True),
         zones=dict(zip(hosts, zones, strict=False)),
     )
-    survey = Survey(
+    snapshot = Survey(
         first_topology(slaves, 4, 3),
         sizes_bytes=dict.fromkeys(range(4), GB),
         free_bytes={host: int(free * GB) for host, free in (free_gb or {}).items()},
@@ -41,18 +41,18 @@ def cluster(*slave_counts, zones="", lost="", free_gb=None, masters=3):
     )
     named = {**control.masters, **control.members}
     return Cluster(
-        survey, control, {name for name, host in named.items() if host and host in lost}
+        snapshot, control, {name for name, host in named.items() if host and host in lost}
     )
 
 
 def without_member(host, whole):
     membership = {**whole.control.membership, host: Member(has_vote=True, works=False)}
     idle = {name for name, place in whole.control.members.items() if place == host}
-    return Cluster(whole.survey, replace(whole.control, membership=membership), idle)
+    return Cluster(whole.snapshot, replace(whole.control, membership=membership), idle)
 
 
 def retire(before, host="c"):
-    names = tuple(slave.name for slave in before.survey.topology.slaves if slave.host == host)
+    names = tuple(slave.name for slave in before.snapshot.topology.slaves if slave.host == host)
     return of_retirement(before, 3, host, names)
 
 
@@ -70,7 +70,7 @@ def retire(before, host="c"):
 def test_a_retirement_names_its_successor_and_its_price(before, successor, concessions, lowers):
     forecast = retire(before)
     assert forecast.moved == {"master-2": successor, "etcd-2": successor}
-    assert forecast.before.control.wishes.concessions == concessions
+    assert forecast.before.control.desired.concessions == concessions
     assert forecast.lowers_survival == lowers
     assert not forecast.filled_disks
 
@@ -94,16 +94,16 @@ def test_the_second_of_two_retirements_counts_the_first():
     first = retire(cluster(2, 2, 2, 2), "c")
     second = retire(first.before, "b")
     assert (first.lowers_survival, second.lowers_survival) == (False, True)
-    assert second.before.control.wishes.leaving.keys() == {"b", "c"}
+    assert second.before.control.desired.leaving.keys() == {"b", "c"}
 
 
 def test_a_disk_that_would_fill_up_is_named_and_one_that_would_overflow_refuses():
     before = cluster(1, 1, 1, 1, free_gb={"d": 1.5})
     forecast = retire(before)
     assert [*forecast.filled_disks] == ["d"]
-    assert forecast.before.control.wishes.concessions == Concessions(disks=True)
+    assert forecast.before.control.desired.concessions == Concessions(disks=True)
     with pytest.raises(Rejected, match="no other host has room"):
-        retire(before._replace(survey=replace(before.survey, free_bytes={"d": GB // 2})))
+        retire(before._replace(snapshot=replace(before.snapshot, free_bytes={"d": GB // 2})))
 
 
 def test_five_replicas_survive_two_losses_and_need_five_running_hosts_with_room():
@@ -135,7 +135,7 @@ def test_without_a_concession_the_planner_waits_instead_of_surviving_less():
     world.switch_off("d")
     world.run(600)
     assert world.etcd.voters == ["a", "b", "c"]
-    assert "c" in world.roster.wishes.leaving
+    assert "c" in world.roster.desired.leaving
     assert "add one" in world.view.waiting
 
 
@@ -146,4 +146,4 @@ def test_a_move_that_parts_the_zones_meanwhile_does_not_block_a_retirement():
         world.run(world.tick_s)
     assert not world.retire("a").lowers_survival
     world.run(300)
-    assert not world.roster.wishes.leaving
+    assert not world.roster.desired.leaving

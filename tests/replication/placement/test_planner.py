@@ -198,7 +198,7 @@ def test_every_plan_ends_and_no_step_lets_a_loss_take_more_of_a_shard(chance):
     names, shards = [each.name for each in slaves], range(chance.choice([1, 4, 16]))
     replicas = chance.choice([each for each in (1, 3, 5) if each <= len(names)])
     away = set(chance.sample(names, chance.randint(0, 2)))
-    survey = Survey(
+    snapshot = Survey(
         placed(slaves, *(chance.sample(names, replicas) for _ in shards)),
         [chance.choice([0, 1, 2, 20]) for _ in shards],
         {each: chance.choice([0, GB, 5 * GB]) for each in shards},
@@ -213,10 +213,10 @@ def test_every_plan_ends_and_no_step_lets_a_loss_take_more_of_a_shard(chance):
             for lost in range(3):
                 yield len(places) - sum(count for _, count in Counter(places).most_common(lost))
 
-    for step in islice(plan(survey), 3 * replicas * len(shards) + 1):
-        before, survey = survey, survey.after(step.move)
-        groups = (each.topology.groups[step.move.shard_id] for each in (before, survey))
+    for step in islice(plan(snapshot), 3 * replicas * len(shards) + 1):
+        before, snapshot = snapshot, snapshot.after(step.move)
+        groups = (each.topology.groups[step.move.shard_id] for each in (before, snapshot))
         assert all(old <= new for old, new in zip(*map(left_after_losses, groups), strict=True))
         assert step.move.slave not in away
-        assert min(survey.free_bytes.values()) > 0
-    assert next_step(survey) is None
+        assert min(snapshot.free_bytes.values()) > 0
+    assert next_step(snapshot) is None

@@ -3,8 +3,8 @@
 import pytest
 
 from quarkparsec.replication.txpools.crash_guard import (
+    BAN_FORWARD_MIN_MS,
     BAN_MS,
-    BAN_QUIET_MS,
     CRASHES_MAX,
     POOLED_SUSPECT_MS,
     STEADY_MS,
@@ -60,8 +60,8 @@ def test_calls_wait_for_a_record_only_during_a_row_of_crashes():
 def test_neither_a_restart_nor_an_echo_prolongs_a_ban(stopped_ms, left_ms):
     guard = started(after("p" * CRASHES_MAX).record(0), stopped_ms)
     assert guard.ban(5_000, [("p", BAN_MS)]) == []
-    assert guard.bans_to_tell(0, "pq") == (("p", left_ms),)
-    assert guard.bans_to_tell(left_ms - BAN_QUIET_MS, "p") == ()
+    assert guard.bans_to_send(0, "pq") == (("p", left_ms),)
+    assert guard.bans_to_send(left_ms - BAN_FORWARD_MIN_MS, "p") == ()
     guard.tick(left_ms - 1, bool)
     assert guard.is_banned("p")
     guard.tick(left_ms, bool)

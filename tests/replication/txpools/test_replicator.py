@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from quarkparsec.operator_limits import DEFAULT_LIMITS
-from quarkparsec.replication.txpools import holdings
+from quarkparsec.replication.txpools import store
 from quarkparsec.replication.txpools.crash_guard import CrashGuard
 from quarkparsec.replication.txpools.replicator import WaitingMachine
 from quarkparsec.root.topology import ShardGroup, SlavePlace, Topology
@@ -87,12 +87,12 @@ def test_the_second_copy_is_in_another_zone_if_the_shard_survives_the_loss_of_th
 
 def test_no_pause_of_a_readmission_leaves_a_replaced_transaction_in_the_pool(monkeypatch):
     old, new = signed(SENDER, 0, 2), signed(SENDER, 0, 4)
-    monkeypatch.setattr(holdings, "stranded_of", lambda copy, _: copy)
+    monkeypatch.setattr(store, "stranded_of", lambda copy, _: copy)
     for order in ((old, new), (new, old)):
         shard = Group().shard
         copies = [Stranded(Candidate(each, KEY), 0, ()) for each in order]
         seen = [
             [each.hash for each in shard.pool]
-            for _ in holdings.readmit(0, shard, copies, CrashGuard())
+            for _ in store.readmit(0, shard, copies, CrashGuard())
         ]
         assert seen == [[], [], [new.hash]]

@@ -308,7 +308,7 @@ def test_a_client_asks_its_own_host_first_and_passes_on_who_has_failed() -> None
     far, near = Endpoint("127.0.0.2", 1), Endpoint("127.0.0.1", free_port())
     client = Etcd(Access((far, near), None, None).beginning_with(near.host))
     assert client.access.endpoints == (near, far)
-    client._turn_to_next(TimeoutError())
+    client._switch_endpoint(TimeoutError())
     assert client.access.endpoints == (far, near)
 
 
