@@ -8,7 +8,7 @@ root_reads             answers queries about the root chain
 contract_filter_cache  the Bloom filter of the directory, for gateways
 rule_orders            upgrades, and changes of the rules
 timekeeping            reads the clocks
-health                 the status of all processes; loss_monitor watches packet loss, and upkeep adds this master's report
+health                 the status of all processes; loss_monitor watches packet loss, and upkeep adds its own report
 addresses              slaves whose address or zone has changed
 shard_failover         promotes replicas
 moves, splits          move and split shards

@@ -506,9 +506,7 @@ class Master:
             return
         self._meter.disconnects[name] += 1
         led = list(self._topology.shards_of(name))
-        effect = (
-            f", so shards {led} are unavailable until it reconnects or fails over" if led else ""
-        )
+        effect = f", so shards {led} wait for it or for a failover" if led else ""
         log.warning(
             "%s disconnected%s; unless it reconnects, read its log and restart it", name, effect
         )

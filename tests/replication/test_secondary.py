@@ -98,11 +98,11 @@ def test_a_write_of_any_size_is_synced_if_the_leader_syncs_it(parts, sync) -> No
     store = MemoryStore({PLACE_KEY: Place(SHARD, 1).encode()})
     secondary, position = attached(store), read_applied_position(store)
     stream = WriteStream(SHARD, STREAM, position)
-    stream.hear(0, "bob", StreamReport(SHARD, Reached(STREAM, 0), position))
-    assert [type(each.message) for each in stream.take()] == [Attached]
+    stream.handle_report(0, "bob", StreamReport(SHARD, Reached(STREAM, 0), position))
+    assert [type(each.message) for each in stream.take_messages()] == [Attached]
     value = bytes((parts - 1) * WRITE_PART_BYTES + 1)
     stream.write(0, {b"key": value}, sync=sync)
-    *earlier, (write,) = [secondary.step(0, each.message) for each in stream.take()]
+    *earlier, (write,) = [secondary.step(0, each.message) for each in stream.take_messages()]
     assert earlier == [[]] * (parts - 1)
     assert write.sync == sync
     assert write.batch[b"key"] == value

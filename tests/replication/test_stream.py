@@ -29,8 +29,8 @@ LEADER = AppliedPosition(Epoch(4), ROOT, 2)
 def answer(leader: AppliedPosition, secondary: AppliedPosition) -> type | None:
     """The first message that a new secondary gets."""
     stream = WriteStream(SHARD, STREAM, leader)
-    stream.hear(0, "ann", StreamReport(SHARD, Reached(None, 0), secondary))
-    found: list[ToReplica] = stream.take()
+    stream.handle_report(0, "ann", StreamReport(SHARD, Reached(None, 0), secondary))
+    found: list[ToReplica] = stream.take_messages()
     return type(found[0].message) if found else None
 
 
@@ -56,14 +56,14 @@ def test_a_leader_waits_until_it_has_what_a_secondary_has() -> None:
 
 def test_a_secondary_gets_a_write_again_that_a_power_cut_has_cost_it() -> None:
     stream = WriteStream(SHARD, STREAM, LEADER)
-    stream.hear(0, "ann", StreamReport(SHARD, Reached(None, 0), LEADER))
+    stream.handle_report(0, "ann", StreamReport(SHARD, Reached(None, 0), LEADER))
     stream.write(0, {b"row": b"value"}, sync=False)
-    stream.hear(1, "ann", StreamReport(SHARD, Reached(STREAM, 1), LEADER))
-    stream.take()
-    stream.hear(2, "ann", StreamReport(SHARD, Reached(STREAM, 0), LEADER))
-    assert [each.message.number for each in stream.take() if isinstance(each.message, Write)] == [
-        0
-    ]
+    stream.handle_report(1, "ann", StreamReport(SHARD, Reached(STREAM, 1), LEADER))
+    stream.take_messages()
+    stream.handle_report(2, "ann", StreamReport(SHARD, Reached(STREAM, 0), LEADER))
+    assert [
+        each.message.number for each in stream.take_messages() if isinstance(each.message, Write)
+    ] == [0]
 
 
 def test_a_secondary_at_block_0_attaches_to_a_leader_that_has_lost_that_block() -> None:
@@ -77,8 +77,11 @@ def test_a_secondary_at_the_leaders_position_attaches_although_writes_are_gone(
     stream = WriteStream(SHARD, STREAM, LEADER)
     for _ in range(3):
         stream.write(0, {b"row": b"value"}, sync=True)
-    stream.hear(0, "ann", StreamReport(SHARD, Reached(None, 0), LEADER))
-    assert [(type(it), it.number) for _, it in stream.take()] == [(Attached, 2), (Write, 2)]
+    stream.handle_report(0, "ann", StreamReport(SHARD, Reached(None, 0), LEADER))
+    assert [(type(it), it.number) for _, it in stream.take_messages()] == [
+        (Attached, 2),
+        (Write, 2),
+    ]
     assert (stream.attached(0), stream.attached(REPLICA_SILENCE_MS + 1)) == (("ann",), ())
 
 
@@ -86,5 +89,5 @@ def test_a_leader_keeps_its_writes_for_a_limited_time() -> None:
     stream = WriteStream(SHARD, STREAM, LEADER)
     for now_ms in (0, 1, KEPT_WRITES_MS + 1):
         stream.write(now_ms, {b"row": b"value"}, sync=True)
-    stream.hear(now_ms, "ann", StreamReport(SHARD, Reached(None, 0), LEADER))
-    assert [it.number for _, it in stream.take() if isinstance(it, Write)] == [1, 2]
+    stream.handle_report(now_ms, "ann", StreamReport(SHARD, Reached(None, 0), LEADER))
+    assert [it.number for _, it in stream.take_messages() if isinstance(it, Write)] == [1, 2]

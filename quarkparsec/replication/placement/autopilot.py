@@ -498,7 +498,7 @@ class Autopilot:
         if not (count < slaves and self._backlog.is_lasting):
             return ""
         if not self._backlog.has_idle_slave:
-            return "there is a backlog, but a split needs a slave that leads no shard and has had half a core free for 60 s"
+            return "there is a backlog, but no slave without a shard has had half a core free for 60 s"
         minute = self._minute.whole(now_ms)
         if reason := self._backlog.why_undivided(minute, count, calls_leave=situation.calls_leave):
             self._split_from_ms = now_ms + WINDOW_MS

@@ -81,8 +81,8 @@ def test_an_address_is_only_replaced_if_it_no_longer_works(
         servers = [await listen(HOST, port, slave, Port()) for port in ports]
         addresses = SlaveAddresses(machine, driver, identity.credentials(Role.GATEWAY, "master-0"))
         before = asyncio.all_tasks()
-        addresses.hear("slave-0", host, new)
-        addresses.hear("slave-0", host, new)
+        addresses.handle_report("slave-0", host, new)
+        addresses.handle_report("slave-0", host, new)
         await asyncio.wait_for(asyncio.gather(*asyncio.all_tasks() - before), PATIENCE_S)
         await settled()
         for server in servers:

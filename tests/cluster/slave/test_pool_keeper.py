@@ -105,7 +105,7 @@ async def test_a_damaged_journal_is_warned_of_and_replaced(scene):
     scene.journal.write_bytes(torn)
     (draft := scene.journal.with_name(f"{JOURNAL_FILE}.77.new")).touch()
     await scene.start()
-    assert "is damaged or incomplete, and 1 waiting" in scene.log.text
+    assert "is damaged or incomplete, and only 1 transactions" in scene.log.text
     assert (scene.pool(), draft.exists()) == ({FIRST}, False)
     scene.log.clear()
     scene.stop()

@@ -24,7 +24,7 @@ def test_a_host_is_replaced_after_five_minutes_even_if_the_master_changes_meanwh
     assert world.view.waiting == "b0 is disconnected, and will be replaced in 110 s"
     world.change_master()
     assert not world.run(100)
-    assert [step.reason for step in world.run(60)] == ["b0 stays away"] * 3
+    assert [step.reason for step in world.run(60)] == ["b0 has been down for too long"] * 3
     assert not world.topology.held_by("b0")
 
 
@@ -111,7 +111,7 @@ def test_a_lasting_backlog_doubles_the_shards_until_each_slave_leads_one():
         (4, {"load": Load(True, one_sender=True)}, "senders that would stay in one shard"),
         (0, {}, "needs --max-shards 2"),
         (4, {"sizes": [60_000 * MB]}, "a disk lacks the free space for it"),
-        (4, {"idle_cores": 0}, "has had half a core for a minute"),
+        (4, {"idle_cores": 0}, "has had half a core free for 60 s"),
     ],
 )
 def test_a_split_that_would_not_help_or_is_not_allowed_is_left_undone(max_shards, change, waiting):
