@@ -143,10 +143,8 @@ class Master:
         left_ms: Callable[[], int] = lambda: _FOREVER_MS,
         health: HealthMonitor | None = None,
     ) -> None:
-        """`credentials` are those of the master's port. `store` must have a root chain.
-
-        `left_ms` returns how long this master's lease lasts. A single master passes neither that nor `health`.
-        """
+        """`credentials` are those of the master's port. `store` must have a root chain. `left_ms` returns how long
+        this master's lease lasts. A single master passes neither that nor `health`."""
         name, config = credentials.me.name, identity.config
         self._folder: Final = identity.folder / name
         self._genesis: Final = identity.genesis
@@ -166,7 +164,6 @@ class Master:
         self._clearings: Final = Clearings()
         self._gateways: Final[set[Connection]] = set()
         self._next_tick: asyncio.TimerHandle | None = None
-        """The next check of the wall clock and the disk."""
         self._trouble = ""
         """Why no new work is accepted; "" if it is."""
         self._thread: Final = ThreadPoolExecutor(1, "root")
@@ -176,9 +173,7 @@ class Master:
         driver = self._driver_of(machine)
         self.machine: Final = machine
         self.driver: Final = driver
-        client_credentials = identity.credentials(
-            Role.GATEWAY, name
-        )  # it asks slaves, and gives no orders
+        as_client = identity.credentials(Role.GATEWAY, name)  # these only query slaves
         self._rule_orders: Final = RuleOrders(identity, credentials, machine, driver)
         self._signing: Final = Signing(identity, machine, driver, store, self._rule_orders)
         self._time: Final = Timekeeping(machine, driver, self._publish_trouble)
@@ -186,7 +181,7 @@ class Master:
             identity, machine, driver, store, self._signing, self._notify_gateways
         )
         self.moves: Final = MasterMoves(
-            machine, driver, client_credentials, self._send_to_slave, self._lacking_room
+            machine, driver, as_client, self._send_to_slave, self._lacking_room
         )
         self._splits: Final = MasterSplits(machine, driver, self.moves, self._slaves)
         self._autopilot: Final = MasterAutopilot(
@@ -194,7 +189,7 @@ class Master:
         )
         before = self._health.latest
         self.backup: Final = BackupSupervisor(identity, name, machine, self._chain, before)
-        self._addresses: Final = SlaveAddresses(machine, driver, client_credentials)
+        self._addresses: Final = SlaveAddresses(machine, driver, as_client)
         self._eligibility: Final = Eligibility(REPORT_MS)
         self._failover: Final = ShardFailover(
             machine, driver, self.moves, self._slaves, self._eligibility, self._health
