@@ -1,1 +1,5 @@
-"""What all commands share: their exit statuses and errors, common options, and progress bars."""
+"""What all commands share.
+
+`command` has the base classes, with help and exit statuses, and `options` the common options and value types.
+`private_keys` and `keystore` read keys. `progress` and `tables` format output.
+"""

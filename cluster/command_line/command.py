@@ -1,4 +1,4 @@
-"""Command lines that explain themselves and end alike.
+"""Base classes for click commands, with uniform help, error messages and exit statuses.
 
 A command's help begins with examples, and shows its usual options before the others.
 
@@ -32,19 +32,19 @@ USUAL: Final = "Options"
 
 
 class NotTried(click.ClickException):
-    """The command could not do its work, for a reason outside it."""
+    """An error with exit status 2: the command could not be attempted, such as without a cluster or a disk."""
 
     exit_code = NOT_TRIED
 
 
 class WrongRelease(click.ClickException):
-    """The data needs another release."""
+    """An error with its own exit status: the data needs another release."""
 
     exit_code = INCOMPATIBLE
 
 
 class Option(click.Option):
-    """An option that the help shows under a `heading`, unless it is a usual one, and with how long it `lasts`."""
+    """An option with a `heading` for the help, and a note on how long its value `lasts`, such as "remembered"."""
 
     def __init__(
         self, names: Sequence[str], heading: str = "", lasts: str = "", **options: Any
@@ -59,13 +59,16 @@ class Option(click.Option):
 
 
 class Switch(Option):
-    """An option that means true if it stands alone, as in Go. Only a truth value after it belongs to it."""
+    """A boolean option with an optional value, as in Go. Alone it means true; it consumes only a truth value."""
 
     def __init__(self, names: Sequence[str], **options: Any) -> None:
         super().__init__(names, is_flag=False, flag_value="true", **options)
 
     def with_values(self, words: list[str]) -> list[str]:
-        """A command line in which this option can't take an argument of the command for its value."""
+        """Return the command line `words` with `=true` added to this option wherever no truth value follows it.
+
+        Otherwise the option would consume an argument of the command.
+        """
         truths = ("true", "false", "t", "f", "yes", "no", "y", "n", "on", "off", "1", "0")
         return [
             f"{word}=true" if word in self.opts and after.lower() not in truths else word
@@ -74,23 +77,31 @@ class Switch(Option):
 
 
 class Command(click.Command):
-    """A command whose expected errors are told in one line."""
+    """A command with examples and sections in its help, which prints expected errors as one line."""
 
     def __init__(
         self, name: str | None, examples: Sequence[str] = (), usual: str = "", **options: Any
     ) -> None:
-        """`examples`: what follows `quarkparsec`. `usual`: the flags that most users need; by default all."""
+        """Create a command.
+
+        Each of `examples` is what follows `quarkparsec`. `usual` lists the flags that the help shows first, separated
+        by spaces; by default all.
+        """
         super().__init__(name, context_settings=CONTEXT_SETTINGS, **options)
-        self.examples: Final = [f"quarkparsec {each}" for each in examples]
+        self.examples: Final = [f"quarkparsec {example}" for example in examples]
         self._usual: Final = usual.split()
 
     def sections(self) -> dict[str, list[click.Option]]:
-        """The options by their headings, the usual ones first."""
+        """Group the visible options by their headings, the usual options first."""
         shown = {
-            it.opts[0]: it for it in self.params if isinstance(it, click.Option) and not it.hidden
+            option.opts[0]: option
+            for option in self.params
+            if isinstance(option, click.Option) and not option.hidden
         }
         sections = {USUAL: [shown.pop(flag) for flag in self._usual or list(shown)]}
-        for option in sorted(shown.values(), key=lambda it: not getattr(it, "heading", "")):
+        for option in sorted(
+            shown.values(), key=lambda option: not getattr(option, "heading", "")
+        ):
             sections.setdefault(getattr(option, "heading", "") or "More options", []).append(
                 option
             )
@@ -107,7 +118,7 @@ class Command(click.Command):
             listed = [*options, self.get_help_option(ctx) if heading == USUAL else None]
             with formatter.section(heading):
                 formatter.write_dl(
-                    [row for it in listed if it and (row := it.get_help_record(ctx))]
+                    [row for option in listed if option and (row := option.get_help_record(ctx))]
                 )
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
@@ -131,7 +142,7 @@ class Command(click.Command):
     def invoke(self, ctx: click.Context) -> Any:
         try:
             return super().invoke(ctx)
-        except BrokenPipeError:  # `| head`; click ends quietly
+        except BrokenPipeError:  # from `| head`; click exits quietly
             raise
         except Incompatible as error:
             raise WrongRelease(str(error)) from error
@@ -146,7 +157,7 @@ class Command(click.Command):
 
 
 class Group(Command, click.Group):
-    """A command with subcommands, which end in the same way."""
+    """A command with subcommands, which suggests similar names for a mistyped one."""
 
     def resolve_command(
         self, ctx: click.Context, args: list[str]
@@ -164,7 +175,7 @@ class Group(Command, click.Group):
         super().format_options(ctx, formatter)
 
 
-def confirm(question: str = "Go on?", *, yes: bool) -> None:
-    """In a terminal, end the command unless its user agrees. `yes`: the flag --yes was given."""
+def confirm(question: str = "Continue?", *, yes: bool) -> None:
+    """Ask `question`, and abort the command unless the user agrees. Doesn't ask with `yes`, or without a terminal."""
     if sys.stdin.isatty() and not yes and not click.confirm(question):
         raise click.ClickException("nothing was changed")

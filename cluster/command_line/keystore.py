@@ -17,13 +17,13 @@ from quarkparsec.crypto.signatures import is_private_key
 from quarkparsec.errors import MALFORMED, InvalidInput
 
 SCRYPT_WORK_MAX: Final = 2**23
-"""The highest n × r × p: four times geth's. It takes up to 1 GiB of memory, and some seconds."""
+"""The highest scrypt cost n × r × p: four times geth's. It takes up to 1 GiB of memory, and some seconds."""
 
 PBKDF2_ROUNDS_MAX: Final = 10_000_000
-"""Ten times what eth-keyfile writes. It takes some seconds."""
+"""The most PBKDF2 rounds: ten times what eth-keyfile writes. They take some seconds."""
 
 _SECTION: Final = re.compile(rb'"crypto"(?=\s*:)', re.IGNORECASE)
-"""ethers and early versions of geth write this name with a capital."""
+"""Matches the key "crypto" in any case, because ethers and early versions of geth write "Crypto"."""
 
 _Hex = Annotated[str, msgspec.Meta(pattern=r"^(0x)?([0-9a-fA-F]{2})+\Z")]
 _Hex16 = Annotated[str, msgspec.Meta(pattern=r"^(0x)?([0-9a-fA-F]{2}){1,16}\Z")]
@@ -77,12 +77,15 @@ class _Keystore(msgspec.Struct):
 
 
 def is_keystore(text: bytes) -> bool:
-    """Whether a text is meant to be a keystore, and no other JSON, even if it is damaged."""
+    """Return whether `text` looks like a keystore, even a damaged one, and not like other JSON."""
     return bool(_SECTION.search(text))
 
 
 def decrypt(text: bytes, name: str, passwords: Iterable[bytes]) -> bytes:
-    """The private key in a keystore that one of the passwords opens. Raises InvalidInput, which calls it `name`."""
+    """Decrypt the keystore `text` with the first of `passwords` that fits, and return its private key.
+
+    Raises InvalidInput, whose message calls the keystore `name`.
+    """
     try:
         store = read_typed_json(_SECTION.sub(b'"crypto"', text), _Keystore)
     except (InvalidInput, *MALFORMED) as error:
@@ -102,6 +105,6 @@ def decrypt(text: bytes, name: str, passwords: Iterable[bytes]) -> bytes:
         # The MAC doesn't cover the IV, so a damaged one gives another key.
         address = (store.address or "").lower().removeprefix("0x")
         if not is_private_key(key) or address not in ("", recipient_of(key).hex()):
-            raise InvalidInput(f"{name} is a damaged keystore: it lacks the key of its address")
+            raise InvalidInput(f"{name} is a damaged keystore: its key doesn't match its address")
         return key
     raise InvalidInput(f"wrong password for {name}, or the keystore is damaged")

@@ -1,4 +1,4 @@
-"""Options that several commands share."""
+"""Options and value types that several commands share."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from quarkparsec.types import Hash32, Recipient
 
 
 class UserPath(click.Path):
-    """A path as people write it: `~` is the home folder, even in `--data-dir=~/data`, where the shell keeps it."""
+    """A path in which `~` is expanded, even in `--data-dir=~/data`, where the shell doesn't expand it."""
 
     def __init__(self) -> None:
         super().__init__(path_type=Path)
@@ -67,7 +67,7 @@ data_dir_option: Final = click.option(
 
 
 def check_shards_max(shards: int) -> None:
-    """Raise InvalidInput if a new chain may not have so many shards."""
+    """Raise InvalidInput if `shards` is more than a new chain may have."""
     if shards > SHARDS_MAX:
         raise InvalidInput(f"{shards} shards are more than the maximum of {SHARDS_MAX}")
 
@@ -93,7 +93,7 @@ class Url(ValueType[str]):
 
 
 class Names(ValueType[tuple[str, ...]]):
-    """Names with commas between them."""
+    """A comma-separated list of names."""
 
     name = "names"
 
@@ -104,7 +104,7 @@ class Names(ValueType[tuple[str, ...]]):
 
 
 class Account(ValueType[Recipient]):
-    """An ordinary address. With capital letters, its checksum must be right."""
+    """An Ethereum address. If it has capital letters, its EIP-55 checksum must be correct."""
 
     name = "address"
 
@@ -132,22 +132,22 @@ class BlockHash(ValueType[Hash32]):
 
 
 def zone_name(text: str) -> str:
-    """The type of an option that names a zone. Raises ValueError."""
+    """Return `text` if it is a valid zone name; for use as an option's type. Raises ValueError."""
     if not re.fullmatch(r"[\w./-]{1,63}", text):
         raise ValueError(
-            f"{text!r} is no zone's name: that has up to 63 letters, digits, and . / - _"
+            f"{text!r} is not a valid zone name; use up to 63 letters, digits, and . / - _"
         )
     return text
 
 
 def anchor_option(effect: str) -> Callable[[Callable[..., None]], Callable[..., None]]:
-    """The option `--anchor`. `effect` ends its help."""
-    words = f"The hash of a recent block that you trust. {effect}"
-    return click.option("--anchor", "--trusted-block", "anchor", type=BlockHash(), help=words)
+    """Return the decorator for the option `--anchor`. `effect` is the last sentence of its help."""
+    help_text = f"The hash of a recent block that you trust. {effect}"
+    return click.option("--anchor", "--trusted-block", "anchor", type=BlockHash(), help=help_text)
 
 
 def together(*options: Callable[..., Any]) -> Callable[[Callable[..., Any]], Callable[..., Any]]:
-    """A decorator that adds several options to a command, in this order."""
+    """Return a decorator that adds all `options` to a command, in this order."""
 
     def add(command: Callable[..., Any]) -> Callable[..., Any]:
         for option in reversed(options):

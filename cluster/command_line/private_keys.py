@@ -1,4 +1,4 @@
-"""The one reader of the private keys that users give to commands: 64 hexadecimal digits, or a keystore."""
+"""Reads the private keys that users give to commands: 64 hexadecimal digits, or an encrypted keystore."""
 
 from __future__ import annotations
 
@@ -21,13 +21,13 @@ from quarkparsec.crypto.signatures import is_private_key
 from quarkparsec.errors import InvalidInput
 
 NORMALIZED_BYTES_MAX: Final = 4_096
-"""Nobody types a longer password, and normalizing a run of accents takes quadratic time."""
+"""The longest password that is normalized. Nobody types more, and a run of accents takes quadratic time."""
 
 _DIGITS: Final = re.compile(r"\s*(?:0x)?([0-9a-f]{64})\s*", re.IGNORECASE)
 
 
 class Password(NamedTuple):
-    """The contents of `--password-file`. Without them, the user is asked for each keystore."""
+    """The contents of `--password-file`. If `text` is None, the user is prompted for each keystore."""
 
     text: bytes | None = None
 
@@ -35,12 +35,17 @@ class Password(NamedTuple):
         return "Password(…)"
 
     def spellings(self, keystore: str) -> Iterator[bytes]:
-        """What the password of a keystore may be, the likeliest first. Raises InvalidInput."""
-        text = _ask(keystore) if self.text is None else self.text
+        """Yield the encodings of the password to try on the file `keystore`, the likeliest first.
+
+        Raises InvalidInput.
+        """
+        text = _prompt_for_password(keystore) if self.text is None else self.text
         # geth takes a file's first line, and cast all of it without the white space at its end.
         found = [text.partition(b"\n")[0], text.rstrip()]
         # Systems spell accents in two ways, and ethers normalizes a password to NFKC.
-        for typed in [_decoded(given) for given in found if len(given) <= NORMALIZED_BYTES_MAX]:
+        for typed in [
+            _decode_password(given) for given in found if len(given) <= NORMALIZED_BYTES_MAX
+        ]:
             found += [
                 unicodedata.normalize(form, typed).encode() for form in ("NFC", "NFD", "NFKC")
             ]
@@ -53,20 +58,23 @@ password_option: Final = click.option(
     "--password-file",
     "password",
     type=UserPath(),
-    callback=lambda _, __, path: PROMPT if path is None else _password_in(path),
+    callback=lambda _, __, path: PROMPT if path is None else _read_password_file(path),
     help="File with the password of an encrypted keystore.",
     show_default="a prompt",
 )
 
 
 def plain_key(text: str) -> bytes | None:
-    """The private key that is written in hexadecimal; None if the text is anything else."""
+    """Return the private key that `text` has in hexadecimal, or None if it is anything else."""
     found = _DIGITS.fullmatch(text)
     return key if found and is_private_key(key := bytes.fromhex(found[1])) else None
 
 
 def parse_key(text: bytes, name: str, password: Password) -> bytes:
-    """The private key in the file, option or variable `name`. Raises InvalidInput, which never shows the text."""
+    """Return the private key in `text`, which comes from the file, option or variable `name`.
+
+    Raises InvalidInput, whose message never contains `text`.
+    """
     if text.lstrip().startswith(b"{"):
         return decrypt(text, name, password.spellings(name))
     if (key := plain_key(text.decode(errors="replace"))) is None:
@@ -75,12 +83,12 @@ def parse_key(text: bytes, name: str, password: Password) -> bytes:
 
 
 def read_key(path: Path, password: Password) -> bytes:
-    """The private key in a file. Raises InvalidInput."""
+    """Read the private key or keystore in the file `path`. Raises InvalidInput."""
     return parse_key(read_secret(path), str(path), password)
 
 
 def read_secret(path: Path) -> bytes:
-    """A key file or a password file as `plain_text`. Warns if others can read it. Raises InvalidInput."""
+    """Read the key file or password file `path` as `plain_text`. Warns if others can read it. Raises InvalidInput."""
     try:
         text = bounded.read_file(path, bounded.SECRET)
     except OSError as error:
@@ -90,23 +98,25 @@ def read_secret(path: Path) -> bytes:
     return plain_text(text)
 
 
-def exposure_of(path: Path) -> str:
-    """A warning if others than its owner can use a file; else ""."""
+def exposure_of(path: Path) -> str | None:
+    """Return a warning if users other than its owner can access the file `path`; otherwise None."""
     try:
         is_exposed = path.is_file() and not is_private(path)
     except OSError:  # it has just been deleted
-        return ""
-    return f"{path} is readable by others; run `chmod 600 {shlex.quote(str(path))}`" * is_exposed
+        return None
+    if not is_exposed:
+        return None
+    return f"{path} is readable by others; run `chmod 600 {shlex.quote(str(path))}`"
 
 
-def _password_in(path: Path) -> Password:
+def _read_password_file(path: Path) -> Password:
     try:
         return Password(read_secret(path))
     except InvalidInput as error:
         raise click.BadParameter(str(error)) from None
 
 
-def _ask(keystore: str) -> bytes:
+def _prompt_for_password(keystore: str) -> bytes:
     if not (sys.stdin and sys.stdin.isatty()):
         raise InvalidInput(
             f"{keystore} is encrypted, and there is no terminal to ask for its password; use --password-file"
@@ -117,7 +127,8 @@ def _ask(keystore: str) -> bytes:
     return typed.encode(errors="surrogateescape")
 
 
-def _decoded(text: bytes) -> str:
+def _decode_password(text: bytes) -> str:
+    """Decode `text` as UTF-8, or else as Windows-1252."""
     try:
         return text.decode()
     except UnicodeError:  # Windows calls this encoding ANSI

@@ -1,7 +1,7 @@
 """Progress bars for long work: in a command itself, or in the processes that a launcher has started.
 
-Such a process writes a line to standard output for each report, and its launcher shows the bar. What contracts print
-takes the same way.
+Such a process writes a line to standard output for each report, and its launcher shows the bar. The console output
+of contracts reaches the launcher in the same way.
 """
 
 from __future__ import annotations
@@ -21,32 +21,32 @@ if TYPE_CHECKING:  # rich loads slowly, and masters, slaves and gateways draw no
     from rich.console import Console
 
 PROGRESS_REPORT_MS: Final = 100
-"""How often long work reports how far it is: as often as a bar is drawn."""
+"""The interval between progress reports, which is that at which a bar is redrawn."""
 
 REPORT_VARIABLE: Final = "QUARKPARSEC_REPORT_PROGRESS"
-"""Set for a process whose launcher reads its reports."""
+"""The environment variable that a launcher sets for a process whose progress reports it reads."""
 
 _LINE: Final = re.compile("\x1e([0-9]+) ([0-9]+) (.+)\n")
 """A line that reports progress. It begins with ASCII's record separator, unlike the reason for an exit."""
 
 PRINTED: Final = "\x1f"
-"""ASCII's unit separator begins a line that a contract has printed."""
+"""The prefix of a line that a contract has printed: ASCII's unit separator."""
 
 
 class StageProgress(NamedTuple):
-    """How far a stage has come."""
+    """The progress of one stage of long work: `done` of `total` steps."""
 
     stage: str
     done: int
     total: int
 
     def line(self) -> str:
-        """The report as a process sends it to its launcher."""
+        """Encode this report as the line that a process writes to its launcher."""
         return f"\x1e{self.done} {self.total} {self.stage}\n"
 
 
 def parse_progress(line: str) -> StageProgress | None:
-    """The report in a line of a process, if it is one."""
+    """Decode the progress report in a process's output `line`; None if the line is something else."""
     found = _LINE.fullmatch(line)
     return StageProgress(found[3], int(found[1]), int(found[2])) if found else None
 
@@ -99,21 +99,19 @@ def progress_bars() -> Iterator[Track]:
     from rich.console import Console
 
     with closing(Bars(Console(stderr=True))) as bars:
-        yield _reporting(bars.show)
+        yield _throttled_track(bars.show)
 
 
 def progress_to_launcher() -> Track:
-    """Report the stages of this process to its launcher, if it has one."""
-    return _reporting(_send) if os.environ.pop(REPORT_VARIABLE, None) else untracked
+    """Return a `Track` that reports progress to this process's launcher, or does nothing if there is none."""
+    if not os.environ.pop(REPORT_VARIABLE, None):
+        return untracked
+    return _throttled_track(lambda progress: _write(progress.line()))
 
 
 def print_at_launcher(text: str) -> None:
-    """Show what a contract has printed. Without a launcher, it goes to standard output all the same."""
+    """Send `text`, which a contract has printed, to the launcher. Without one, it still goes to standard output."""
     _write("".join(f"{PRINTED}{line}\n" for line in text.split("\n")))
-
-
-def _send(progress: StageProgress) -> None:
-    _write(progress.line())
 
 
 def _write(lines: str) -> None:
@@ -121,7 +119,9 @@ def _write(lines: str) -> None:
         os.write(sys.stdout.fileno(), lines.encode())
 
 
-def _reporting(report: Callable[[StageProgress], None]) -> Track:
+def _throttled_track(report: Callable[[StageProgress], None]) -> Track:
+    """Return a `Track` that calls `report` at most every `PROGRESS_REPORT_MS`, and at the end of each stage."""
+
     def track(stage: str, steps: Collection[Step], /) -> Iterator[Step]:
         total, due_s = len(steps), 0.0
         for done, step in enumerate(steps):

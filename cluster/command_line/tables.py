@@ -14,7 +14,7 @@ _GAP: Final = 2
 
 
 class LabelledRows:
-    """Values beside their labels. A value with a word that is too long for that goes below its label."""
+    """A table of labels and values. A value with a word that doesn't fit beside its label goes below the label."""
 
     def __init__(self, label_style: str = "") -> None:
         self._label_style: Final = label_style
@@ -44,7 +44,10 @@ def _text(text: str | Text) -> Text:
 
 
 def number_lines(rows: Sequence[tuple[str, str]], width: int = 80) -> Iterator[str]:
-    """Align the numbers in `rows` to the right. One that doesn't fit beside its label in `width` goes below it."""
+    """Yield a line for each label and number in `rows`, with the numbers aligned to the right.
+
+    A number that doesn't fit beside its label within `width` gets its own line.
+    """
     widest = max(len(label) for label, _ in rows) + _GAP + max(len(number) for _, number in rows)
     width = min(width, widest)
     for label, number in rows:

@@ -1,4 +1,4 @@
-"""The lists of who may send and who may deploy, for `new-genesis` and `change-rules`."""
+"""Parses, edits and describes the allow-lists and the deny-list, for `new-genesis` and `change-rules`."""
 
 from __future__ import annotations
 
@@ -25,7 +25,10 @@ NOBODY: Final = "nobody"
 
 
 class Accounts(ValueType[list[str]]):
-    """Addresses with commas between them, or `@file` for those in a file. A word, usually `everybody`, gives none."""
+    """A comma-separated list of addresses, or `@file` to read them from a file.
+
+    The keyword `for_none`, usually `everybody`, stands for the empty list.
+    """
 
     name = "addresses"
 
@@ -38,8 +41,14 @@ class Accounts(ValueType[list[str]]):
         if value == self._for_none:
             return []
         try:
-            text = _read(Path(value[1:]).expanduser()) if value.startswith("@") else value
-            found = [data(read_checked_address(each)) for each in re.findall(r"[^\s,;]+", text)]
+            text = (
+                _read_address_file(Path(value[1:]).expanduser())
+                if value.startswith("@")
+                else value
+            )
+            found = [
+                data(read_checked_address(address)) for address in re.findall(r"[^\s,;]+", text)
+            ]
         except InvalidInput as error:
             self.fail(str(error), param, ctx)
         if not found:
@@ -47,10 +56,13 @@ class Accounts(ValueType[list[str]]):
         return found
 
 
-def edited_denials(
+def edit_deny_list(
     listed: Iterable[str], denied: Sequence[list[str]], lifted: Sequence[list[str]] = ()
 ) -> list[str]:
-    """The deny-list after these options. Raises InvalidInput."""
+    """Return the deny-list `listed` with `denied` added and `lifted` removed.
+
+    Each item of those is the value of one option, where an empty list stands for `everybody`. Raises InvalidInput.
+    """
     added, removed = set[str]().union(*denied), set[str]().union(*lifted)
     if [] in denied:
         raise InvalidInput(
@@ -63,10 +75,13 @@ def edited_denials(
     return sorted(added if [] in lifted else {*listed, *added} - removed)
 
 
-def edited(
+def edit_allow_list(
     listed: Iterable[str], allowed: Sequence[list[str]], revoked: Sequence[list[str]] = ()
 ) -> list[str]:
-    """An allow-list after these options. Raises InvalidInput."""
+    """Return the allow-list `listed` with `allowed` added and `revoked` removed.
+
+    Each item of those is the value of one option, where an empty list stands for `everybody`. Raises InvalidInput.
+    """
     added, removed = set[str]().union(*allowed), set[str]().union(*revoked)
     if [] in revoked or ([] in allowed and (added or removed)):
         raise InvalidInput(f"`{EVERYBODY}` can only be allowed, and only alone")
@@ -85,13 +100,16 @@ def edited(
     return sorted(after)
 
 
-def how_many(listed: Collection[object], if_empty: str = EVERYBODY) -> str:
-    """Whom a list allows or denies."""
+def describe_accounts(listed: Collection[object], if_empty: str = EVERYBODY) -> str:
+    """Describe the size of `listed`, as in "3 accounts", or return `if_empty`."""
     return {0: if_empty, 1: "1 account"}.get(len(listed), f"{len(listed):,} accounts")
 
 
 def deployer_notes(senders: Collection[str], deployers: Collection[str]) -> list[str]:
-    """A note if some deployers may not send. That is right for a factory, so it isn't refused."""
+    """Return a note if some `deployers` aren't allowed `senders`.
+
+    That is correct for a factory, so it is no error.
+    """
     unable = sorted({*deployers} - {*senders}) if senders else []
     if not unable:
         return []
@@ -102,29 +120,36 @@ def deployer_notes(senders: Collection[str], deployers: Collection[str]) -> list
     ]
 
 
-def later_edits(plan: ChangedRules, upcoming: Sequence[Mapping[str, Any]]) -> list[str]:
-    """A note for each scheduled list that a change edits, too. `plan` is the answer to its dry run."""
+def scheduled_list_notes(plan: ChangedRules, upcoming: Sequence[Mapping[str, Any]]) -> list[str]:
+    """Return a note for each list in the `upcoming` changes that a new change also edits.
+
+    `plan` is the answer to the new change's dry run.
+    """
 
     def accounts(listed: Iterable[str]) -> frozenset[Recipient]:
-        return frozenset(Recipient(bytes.fromhex(each[2:])) for each in listed)
+        return frozenset(Recipient(bytes.fromhex(address[2:])) for address in listed)
 
     block, notes = Epoch(plan.at_block), []
     for field, name in zip(("senders", "deployers", "deniedSenders"), LISTS, strict=True):
         old, new = (accounts(rules.get(field, ())) for rules in (plan.before, plan.after))
         lists = {
-            Epoch(int(it["atBlock"], 16)): accounts(it[field]) for it in upcoming if field in it
+            Epoch(int(change["atBlock"], 16)): accounts(change[field])
+            for change in upcoming
+            if field in change
         }
-        later = {at: listed for at, listed in lists.items() if at > block}
-        for at, edited_list in carried(name, old, later, block, new).items():
-            for verb, some in (
-                ("gain", edited_list - later[at]),
-                ("lose", later[at] - edited_list),
+        later = {
+            later_block: listed for later_block, listed in lists.items() if later_block > block
+        }
+        for later_block, edited_list in carried(name, old, later, block, new).items():
+            for verb, difference in (
+                ("gain", edited_list - later[later_block]),
+                ("lose", later[later_block] - edited_list),
             ):
-                if some:
-                    more = f" and {len(some) - 1:,} more" if len(some) > 1 else ""
+                if difference:
+                    more = f" and {len(difference) - 1:,} more" if len(difference) > 1 else ""
                     notes.append(
-                        f"Note: the {name.replace('_', ' ')} that are scheduled for block {at:,} "
-                        f"{verb} 0x{with_checksum(min(some).hex())}{more}"
+                        f"Note: the {name.replace('_', ' ')} that are scheduled for block {later_block:,} "
+                        f"{verb} 0x{with_checksum(min(difference).hex())}{more}"
                     )
     return notes
 
@@ -132,16 +157,19 @@ def later_edits(plan: ChangedRules, upcoming: Sequence[Mapping[str, Any]]) -> li
 def withdrawals(
     change: Mapping[str, Any], at_block: int, upcoming: Sequence[Mapping[str, Any]]
 ) -> Iterator[str]:
-    """A note for each scheduled change that one for this block withdraws."""
+    """Yield a note for each of the `upcoming` changes that `change`, at `at_block`, cancels."""
     fields = {"members": "members", "threshold": "threshold", "role_admins": "roleAdmins"}
-    gone = withdrawn_by([name for name, field in fields.items() if change.get(field) is not None])
-    for each in upcoming:
-        names = [name.replace("_", " ") for name in gone if fields[name] in each]
-        if names and (block := int(each["atBlock"], 16)) > at_block:
+    withdrawn = withdrawn_by(
+        [name for name, field in fields.items() if change.get(field) is not None]
+    )
+    for scheduled in upcoming:
+        names = [name.replace("_", " ") for name in withdrawn if fields[name] in scheduled]
+        if names and (block := int(scheduled["atBlock"], 16)) > at_block:
             yield f"Note: this withdraws the {' and '.join(names)} that were scheduled for block {block:,}"
 
 
-def _read(path: Path) -> str:
+def _read_address_file(path: Path) -> str:
+    """Return the text of the address file `path` without its `#` comments. Raises InvalidInput."""
     try:
         lines = (
             as_utf8(bounded.read_file(path, bounded.ADDRESS_LIST))

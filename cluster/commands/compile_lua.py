@@ -46,16 +46,17 @@ def main(file: Path | None, example: str | None, list_examples: bool) -> None:
 
 
 def _compile(file: Path) -> None:
+    """Check the contract in `file`, and print its ABI and bytecode as JSON. Raises Rejected if it has an error."""
     source = plain_text(bounded.read_file(file, bounded.LUA_SOURCE))
     try:
         interface = check(source)
-    except InvalidInput as mistake:
-        raise Rejected(f"{file}: {mistake}") from mistake
+    except InvalidInput as error:
+        raise Rejected(f"{file}: {error}") from error
     click.echo(orjson.dumps({"abi": list(_abi(interface)), "bytecode": data(deployable(source))}))
 
 
 def _abi(interface: Interface) -> Iterator[dict[str, Any]]:
-    """The interface as Solidity's compiler writes it."""
+    """Yield the entries of the JSON ABI for `interface`, as solc writes them."""
     for signature in (
         *interface.special.values(),
         *interface.functions.values(),
@@ -66,6 +67,7 @@ def _abi(interface: Interface) -> Iterator[dict[str, Any]]:
 
 
 def _entry(signature: Signature) -> dict[str, Any]:
+    """Build the ABI entry for `signature`."""
     kind, count = signature.kind, len(signature.inputs)
     entry: dict[str, Any] = {"type": kind}
     if kind in ("function", "event", "error"):

@@ -1,4 +1,4 @@
-"""`quarkparsec completion`: scripts for shells, and the hidden command that they ask at each Tab.
+"""`quarkparsec completion`: shell completion scripts, and the hidden command that they call at each Tab.
 
 click finds the candidates. Its own scripts won't do: those for zsh and fish only call a program on the PATH, which
 scripts/quarkparsec isn't, and none completes `--option=value`.
@@ -125,6 +125,8 @@ def candidates(context: click.Context, line: str) -> None:
     """Print what the last word of LINE may become: each word with a tab and its meaning, and `:paths` for files."""
     *words, last = split_arg_string(line + _CURSOR)
     completer = ShellComplete(context.find_root().command, {}, "quarkparsec", "")
-    for each in completer.get_completions(words[1:], last.removesuffix(_CURSOR)):
-        meaning = (each.help or "").partition(". ")[0].removesuffix(".")
-        click.echo(f"{each.value}\t{meaning}".rstrip() if each.type == "plain" else ":paths")
+    for candidate in completer.get_completions(words[1:], last.removesuffix(_CURSOR)):
+        meaning = (candidate.help or "").partition(". ")[0].removesuffix(".")
+        click.echo(
+            f"{candidate.value}\t{meaning}".rstrip() if candidate.type == "plain" else ":paths"
+        )

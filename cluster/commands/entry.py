@@ -50,12 +50,13 @@ SUBCOMMANDS: Final = {
     "log": "cluster.__main__:log",
     "completion": "cluster.commands.completion:main",
 }
+"""The module and function of each command."""
 
 TASKS: Final = {
     "Run a chain": {
         "run": "Run a cluster on this machine",
         "new-genesis": "Create a genesis file for a chain of your own",
-        "status": "Show how a cluster is doing, and what to do about it",
+        "status": "Show a cluster's health, and how to fix problems",
         "settings": "Show the settings in force, and where each comes from",
     },
     "Develop and test": {
@@ -66,8 +67,8 @@ TASKS: Final = {
     "Use more hosts and shards": {
         "new-cluster": "Write the files for a cluster on several hosts",
         "run-host": "Run this host's part of a cluster, or join one",
-        "retire-host": "Take a host out of the cluster for good",
-        "change-replicas": "Take running hosts from three replicas to five",
+        "retire-host": "Remove a host from the cluster permanently",
+        "change-replicas": "Grow a running cluster from three replicas to five",
         "run-slave": "Add a slave to a running cluster",
         "autopilot": "Let the cluster heal and balance itself, or pause that",
         "reshard": "Double the number of shards",
@@ -102,14 +103,16 @@ TASKS: Final = {
         "completion": "Print a script for completion in bash, zsh or fish",
     },
 }
-"""The commands by what a person wants to do. Their summaries stand here, so that `--help` imports none of them."""
+"""The summary of each command, grouped by task. They are kept here, so that `--help` imports no command."""
 
-SUMMARIES: Final = {name: text for each in TASKS.values() for name, text in each.items()}
+SUMMARIES: Final = {name: text for commands in TASKS.values() for name, text in commands.items()}
 
 _HIDDEN: Final = {"__complete": "cluster.commands.completion:candidates"}
 
 
 class _Subcommands(Group):
+    """The top-level group, which imports a command only when it is used, and defaults to `run`."""
+
     def list_commands(self, ctx: click.Context) -> list[str]:
         return list(SUMMARIES)
 
@@ -128,7 +131,7 @@ class _Subcommands(Group):
             run = resolve_name(SUBCOMMANDS["run"])
             found = click.Command.shell_complete(self, ctx, incomplete)
             found += run.shell_complete(ctx, incomplete)
-            return list({each.value: each for each in found}.values())
+            return list({item.value: item for item in found}.values())
         names = [name for name in SUMMARIES if name.startswith(incomplete)]
         return [CompletionItem(name, help=SUMMARIES[name]) for name in names]
 

@@ -43,7 +43,7 @@ UNFINISHED_PREFIX: Final = "unfinished-export-"
     "file_format",
     type=click.Choice(["quarkparsec", "geth"], case_sensitive=False),
     default="quarkparsec",
-    help="geth's is also read by Besu, and by anvil --init.",
+    help="Format of the file. geth's is also read by Besu, and by anvil --init.",
 )
 @click.option("--output", type=UserPath(), required=True, help="File to create.")
 def main(data_dir: Path, block: int | None, file_format: str, output: Path) -> None:
@@ -80,7 +80,7 @@ def main(data_dir: Path, block: int | None, file_format: str, output: Path) -> N
 
 
 def export_text(fields: dict[str, Any], accounts: Iterable[tuple[str, object]]) -> Iterator[bytes]:
-    """The text of the export, with one line for each account, so that the file is never in memory."""
+    """Yield the genesis file with `fields` and `accounts`, one account at a time, to save memory."""
     yield encode_file(fields).rstrip().removesuffix(b"}").rstrip() + b',\n  "alloc": {'
     for number, (name, account) in enumerate(accounts):
         yield b'%b\n    "%b": %b' % (b"," if number else b"", name.encode(), orjson.dumps(account))

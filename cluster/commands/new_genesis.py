@@ -23,9 +23,9 @@ from cluster.commands.allow_lists import (
     EVERYBODY,
     Accounts,
     deployer_notes,
-    edited,
-    edited_denials,
-    how_many,
+    describe_accounts,
+    edit_allow_list,
+    edit_deny_list,
 )
 from cluster.commands.members.options import (
     LabelledAddress,
@@ -35,10 +35,10 @@ from cluster.commands.members.options import (
 )
 from cluster.commands.rule_options import (
     block_option,
+    format_fee_rule,
     key_option,
     permission_option,
     rule_options,
-    shown_fee_rule,
 )
 from cluster.configuration.genesis_file import (
     check_timestamp,
@@ -87,31 +87,36 @@ _PLACEHOLDERS: Final = (0, 0xFEE00)
 
 _ETHER: Final = re.compile(r"\d{1,60}(?:\.\d{1,18})?", re.ASCII)
 
-Gift = tuple[Recipient, int]
+Allocation = tuple[Recipient, int]
+"""An account, and the wei that it gets at genesis."""
 
 _CONTRACTS: Final = {"sender": SENDER_LIST, "deployer": DEPLOYER_LIST, "minter": MINTER}
+"""The address of each of subnet-evm's role contracts: the two allow-lists and the minter."""
 
 
-# The options of `new-genesis` that give a chain subnet-evm's allow-lists and its minter.
-
-
-def admin_option(role: str, effect: str) -> Callable[[Callable[..., None]], Callable[..., None]]:
-    """The option `--sender-admin`, `--deployer-admin` or `--minter-admin`."""
+def _admin_option(role: str, effect: str) -> Callable[[Callable[..., None]], Callable[..., None]]:
+    """Return the decorator for `--sender-admin`, `--deployer-admin` or `--minter-admin`. `effect` starts its help."""
     return permission_option(
         f"--{role}-admin",
         type=Accounts(for_none=None),
         multiple=True,
-        help=f"{effect} accounts give and take those roles, by transactions. Can be repeated.",
+        help=f"{effect} accounts grant and revoke those roles, by transactions. Can be repeated.",
     )
 
 
-def add_role_contracts(
+def _add_role_contracts(
     fields: dict[str, Any], options: Mapping[str, Any], faucet: Recipient | None
 ) -> None:
-    """Put the contracts that have admins into the fields of a file. The other admins and the faucet may send. Raises
-    InvalidInput."""
+    """Add each of subnet-evm's role contracts that has admins in `options` to the genesis `fields`.
+
+    The other contracts' admins and the `faucet` get the role to send. Raises InvalidInput.
+    """
     admins = {
-        role: [read_address(each) for some in options[f"{role}_admin"] for each in some]
+        role: [
+            read_address(address)
+            for addresses in options[f"{role}_admin"]
+            for address in addresses
+        ]
         for role in _CONTRACTS
     }
     for role, contract in _CONTRACTS.items():
@@ -129,24 +134,24 @@ def add_role_contracts(
             fields[f"{role}_roles"] = True
 
 
-def with_sender_role(genesis: Genesis) -> set[Recipient]:
-    """The accounts with a role in the first list of senders."""
+def _accounts_with_sender_role(genesis: Genesis) -> set[Recipient]:
+    """Return the accounts that have a role in the senders' allow-list contract at genesis."""
     entries = genesis.alloc.entries
     return set(roles_in(entries[SENDER_LIST].storage if SENDER_LIST in entries else {}))
 
 
-def circulating(genesis: Genesis) -> int:
-    """The first supply without the minter's reserve."""
+def _circulating_supply(genesis: Genesis) -> int:
+    """Return the supply at genesis without the minter's reserve, in wei."""
     minter = genesis.alloc.entries.get(MINTER)
     return genesis.supply - (minter.balance if minter and minter.code else 0)
 
 
-class _Gift(ValueType[Gift]):
+class _AllocationType(ValueType[Allocation]):
     name = "RECIPIENT=ETHER"
 
     def convert(
         self, value: Any, param: click.Parameter | None, ctx: click.Context | None
-    ) -> Gift:
+    ) -> Allocation:
         recipient, _, ether = value.partition("=")
         if not _ETHER.fullmatch(ether):
             self.fail(
@@ -178,7 +183,10 @@ class _Gift(ValueType[Gift]):
     show_default=f"{SHARDS}, or pyquarkchain's",
 )
 @click.option(
-    "--fund", type=_Gift(), multiple=True, help="Give an account some ether. Can be repeated."
+    "--fund",
+    type=_AllocationType(),
+    multiple=True,
+    help="Give an account some ether. Can be repeated.",
 )
 @click.option(
     "--faucet",
@@ -194,9 +202,9 @@ class _Gift(ValueType[Gift]):
     children_at_home="the base file's, or else yes, unless that has same_key or a common key",
     live_spreading="the base file's, or else yes, unless that has same_key",
 )
-@admin_option("sender", "Only accounts with a role may send transactions. These")
-@admin_option("deployer", "Only accounts with a role may create contracts. These")
-@admin_option("minter", "Accounts with a role can issue ether from a reserve. These")
+@_admin_option("sender", "Only accounts with a role may send transactions. These")
+@_admin_option("deployer", "Only accounts with a role may create contracts. These")
+@_admin_option("minter", "Accounts with a role can issue ether from a reserve. These")
 @key_option(
     "--producer",
     type=Account(),
@@ -248,38 +256,38 @@ def main(base: Path, output: Path, shards: int | None, faucet: bool, **options: 
             )
     fields, producer_key = _base_fields(base, shards, options), secrets.token_bytes(32)
     _set_keys(fields, options, recipient_of(producer_key))
-    gifts: list[Gift] = [*options["fund"]]
+    allocations: list[Allocation] = [*options["fund"]]
     if faucet:
-        gifts.insert(0, (recipient_of(key), FAUCET_ETHER * WEI_PER_ETHER))
-    _fund(fields["alloc"], gifts)
+        allocations.insert(0, (recipient_of(key), FAUCET_ETHER * WEI_PER_ETHER))
+    _fund(fields["alloc"], allocations)
     _set_rules(fields, options)
-    add_role_contracts(fields, options, recipient_of(key) if faucet else None)
+    _add_role_contracts(fields, options, recipient_of(key) if faucet else None)
     if faucet and fields.get("senders"):
-        fields["senders"] = edited(fields["senders"], [[data(recipient_of(key))]])
-    of_coinbase = _choose_coinbase(fields, options["coinbase"], gifts, has_faucet=faucet)
+        fields["senders"] = edit_allow_list(fields["senders"], [[data(recipient_of(key))]])
+    coinbase_remark = _choose_coinbase(fields, options["coinbase"], allocations, has_faucet=faucet)
     text = encode_file(fields)
     genesis = parse_genesis(text)
     check_timestamp(genesis, "choose another with --timestamp")
     _check_senders_have_ether(genesis)
     _write(output, text, key if faucet else None, None if options["producer"] else producer_key)
-    _describe(output, genesis, of_coinbase, key_file if faucet else None)
+    _print_summary(output, genesis, coinbase_remark, key_file if faucet else None)
     for warning in start_warnings(genesis):
         click.echo(warning, err=True)
-    if genesis.base_fee and not circulating(genesis):
+    if genesis.base_fee and not _circulating_supply(genesis):
         click.echo(
             "Warning: the chain has no ether, so nobody can pay for gas. Add accounts to `alloc` before it "
-            "begins, or make another file with --fund, --faucet or --free-gas",
+            "starts, or make another file with --fund, --faucet or --free-gas",
             err=True,
         )
     if options["producer"] is None:
         click.echo(
             f"{key_beside(output)} is the producer's key. "
-            "Keep it secret, and beside the file until the chain has begun"
+            "Keep it secret, and beside the file until the chain has started"
         )
 
 
 def _set_keys(fields: dict[str, Any], options: dict[str, Any], new_producer: Recipient) -> None:
-    """Name the producer, and the owner or the members. Those of the base file belong to another chain."""
+    """Set the producer, and the owner or the members, in `fields`. Those of the base file belong to another chain."""
     for name in ("owner", "members", "threshold"):
         fields.pop(name, None)
     fields["producer"] = data(options["producer"] or new_producer)
@@ -293,7 +301,7 @@ def _set_keys(fields: dict[str, Any], options: dict[str, Any], new_producer: Rec
 def _write(
     output: Path, text: bytes, faucet_key: bytes | None, producer_key: bytes | None
 ) -> None:
-    """Write the file and the keys beside it, or none of them. Raises OSError."""
+    """Write the genesis `text` to `output`, and the given keys beside it; all files or none. Raises OSError."""
     with Rollback() as rollback:
         write_file(output, text, replace=False)
         rollback.created(output)
@@ -306,17 +314,21 @@ def _write(
 
 
 def _base_fields(base: Path, shards: int | None, options: dict[str, Any]) -> dict[str, Any]:
-    """The fields that the new file begins with. Raises InvalidInput."""
+    """Load the file `base`, and return the fields that the new genesis file starts from. Raises InvalidInput."""
     if is_included(base) and options["chain_id"] is None:
         raise click.UsageError("Missing option '--chain-id'.")
     wanted_ms = options["min_epoch_ms"]
-    pace_ms = POLLED_EPOCH_MS if wanted_ms is None else wanted_ms
-    template = _with_pace(usual_template(), pace_ms)
+    interval_ms = POLLED_EPOCH_MS if wanted_ms is None else wanted_ms
+    template = _with_block_interval(usual_template(), interval_ms)
     text, report, is_foreign = import_file(base, shards, template, is_base=True)
     for line in report:
         click.echo(line)
     count = len(parse_genesis(text).alloc.entries)
-    fields = _with_pace(plain_fields(text), pace_ms) if is_included(base) else plain_fields(text)
+    fields = (
+        _with_block_interval(plain_fields(text), interval_ms)
+        if is_included(base)
+        else plain_fields(text)
+    )
     if not is_foreign and shards is None:
         fields["shard_count"] = SHARDS
     keeps = options["keep_accounts"]
@@ -331,20 +343,22 @@ def _base_fields(base: Path, shards: int | None, options: dict[str, Any]) -> dic
     return fields
 
 
-def _with_pace(fields: dict[str, Any], min_epoch_ms: int) -> dict[str, Any]:
-    """The fields of an included file at another pace. Slower blocks get more gas, so that the rate stays."""
+def _with_block_interval(fields: dict[str, Any], min_epoch_ms: int) -> dict[str, Any]:
+    """Return `fields` with the block interval `min_epoch_ms`. Slower blocks get more gas, to keep the throughput."""
     gas_limit = max(read_number(fields["gas_limit"]), GAS_PER_MS * min_epoch_ms)
     gas_limit = min(gas_limit, gas_limit_max(fields["fork"]))
     return fields | {"min_epoch_ms": min_epoch_ms, "gas_limit": hex(gas_limit)}
 
 
-def _fund(alloc: dict[str, Any], gifts: list[Gift]) -> None:
-    """Add to the balances. Raises InvalidInput."""
+def _fund(alloc: dict[str, Any], allocations: list[Allocation]) -> None:
+    """Add `allocations` to the balances in `alloc`. Raises InvalidInput if an account is named twice."""
     names = {read_long_address(name): name for name in alloc if name != COMMENT}
     funded = set()
-    for recipient, wei in gifts:
+    for recipient, wei in allocations:
         if recipient in funded:
-            raise InvalidInput(f"--fund names {_shown(recipient)} twice; give it the sum once")
+            raise InvalidInput(
+                f"--fund names {_checksummed(recipient)} twice; give it the sum once"
+            )
         funded.add(recipient)
         name = names.get(Address(recipient, home_key(recipient)), data(recipient))
         account = alloc[name] = alloc.get(name) or {}
@@ -352,6 +366,7 @@ def _fund(alloc: dict[str, Any], gifts: list[Gift]) -> None:
 
 
 def _set_rules(fields: dict[str, Any], options: dict[str, Any]) -> None:
+    """Copy the rules that were given in `options` into `fields`."""
     for name in (
         "chain_id",
         "code_size_limit",
@@ -363,22 +378,26 @@ def _set_rules(fields: dict[str, Any], options: dict[str, Any]) -> None:
         if options[name] is not None:
             fields[name] = options[name]
     if (gas_limit := options["gas_limit"]) is not None:
-        for_one = min(gas_limit, read_number(fields["transaction_gas_limit"]))
-        fields |= {"gas_limit": hex(gas_limit), "transaction_gas_limit": hex(for_one)}
+        transaction_limit = min(gas_limit, read_number(fields["transaction_gas_limit"]))
+        fields |= {"gas_limit": hex(gas_limit), "transaction_gas_limit": hex(transaction_limit)}
     if options["transaction_gas_limit"] is not None:
         fields["transaction_gas_limit"] = hex(options["transaction_gas_limit"])
     _set_fees(fields, options)
     _set_placement(fields, options)
     if denied := options["deny_sender"]:
-        listed = [data(read_address(each)) for each in fields.get("denied_senders") or ()]
-        fields["denied_senders"] = edited_denials(listed, denied)
+        listed = [data(read_address(address)) for address in fields.get("denied_senders") or ()]
+        fields["denied_senders"] = edit_deny_list(listed, denied)
     for role in ("sender", "deployer"):
         if allowed := options[f"allow_{role}"]:
-            fields[f"{role}s"] = edited(fields.get(f"{role}s") or (), allowed)
+            fields[f"{role}s"] = edit_allow_list(fields.get(f"{role}s") or (), allowed)
 
 
 def _set_placement(fields: dict[str, Any], options: dict[str, Any]) -> None:
-    """A base file that restricts calls or wants one key for all has chosen to keep contracts together."""
+    """Set `children_at_home` and `live_spreading` in `fields`, from `options` or by default.
+
+    They default to true, unless the base file keeps contracts together: by restricting calls, or, for
+    `children_at_home`, by giving all contracts one key.
+    """
     is_any_key = fields["contract_calls"] == "any_key"
     for rule, is_usual, obstacle in (
         (
@@ -399,12 +418,13 @@ def _set_placement(fields: dict[str, Any], options: dict[str, Any]) -> None:
 
 
 def _set_fees(fields: dict[str, Any], options: dict[str, Any]) -> None:
+    """Set the base fee and its rules in `fields`. Raises click.UsageError if the `options` conflict."""
     fields.setdefault("base_fee_doubling_s", USUAL_DOUBLING_S)
     if options["base_fee_doubling"] is not None:
         fields["base_fee_doubling_s"] = options["base_fee_doubling"]
     for name in ("min_base_fee", "fixed_base_fee"):
         if options[name] and options["free_gas"]:
-            raise click.UsageError(f"--free-gas leaves no room for --{name.replace('_', '-')}")
+            raise click.UsageError(f"--free-gas can't be combined with --{name.replace('_', '-')}")
         if options[name]:
             fields[name] = hex(options[name])
         elif options[name] == 0 or options["free_gas"]:
@@ -417,11 +437,16 @@ def _set_fees(fields: dict[str, Any], options: dict[str, Any]) -> None:
 
 
 def _choose_coinbase(
-    fields: dict[str, Any], wanted: Recipient | None, gifts: list[Gift], *, has_faucet: bool
+    fields: dict[str, Any],
+    wanted: Recipient | None,
+    allocations: list[Allocation],
+    *,
+    has_faucet: bool,
 ) -> str:
-    """Tips that go to a placeholder are lost. So without a real coinbase, an account with ether gets them.
+    """Set the coinbase in `fields` to `wanted`, or else replace a placeholder with a real account.
 
-    Returns a remark for an account that the user hasn't named.
+    Tips that go to a placeholder are lost. Returns the end of a sentence that explains an automatic choice; it is
+    empty if none was made.
     """
     if wanted is not None:
         fields["coinbase"] = data(wanted)
@@ -435,9 +460,9 @@ def _choose_coinbase(
         )
         found = (read_long_address(name).recipient for name in users)
         senders = map(read_checked_address, map(str.lower, fields.get("senders") or ()))
-        first_gift = "the faucet" if has_faucet else "the first account that was funded"
+        first_funded = "the faucet" if has_faucet else "the first account that was funded"
         for first, text in (
-            (gifts[0][0] if gifts else None, first_gift),
+            (allocations[0][0] if allocations else None, first_funded),
             (next(found, None), "the first account with ether that the base file lists"),
             (next(senders, None), "one of the allowed senders"),
         ):
@@ -456,43 +481,53 @@ def _check_senders_have_ether(genesis: Genesis) -> None:
     if senders or permissions.sender_roles:
         senders |= permissions.role_admins
     if permissions.sender_roles:
-        senders |= with_sender_role(genesis)
-    if senders and not any(each in entries and entries[each].balance for each in senders):
+        senders |= _accounts_with_sender_role(genesis)
+    if senders and not any(sender in entries and entries[sender].balance for sender in senders):
         raise InvalidInput(
             "no allowed sender would have ether for gas; --fund one of them, or add --free-gas"
         )
 
 
-def _describe(output: Path, genesis: Genesis, of_coinbase: str, key_file: Path | None) -> None:
-    ether, (_, senders, deployers) = circulating(genesis) / WEI_PER_ETHER, genesis.permissions
+def _print_summary(
+    output: Path, genesis: Genesis, coinbase_remark: str, key_file: Path | None
+) -> None:
+    """Print a summary of the new `genesis`. `coinbase_remark` explains how the coinbase was chosen."""
+    ether, (_, senders, deployers) = (
+        _circulating_supply(genesis) / WEI_PER_ETHER,
+        genesis.permissions,
+    )
     click.echo(
         f"{output}: chain {genesis.chain_id}, {genesis.shard_count} shards, {ether:,} ether, "
         f"hash {genesis.hash.hex()}"
     )
     is_lost = int.from_bytes(genesis.coinbase, "big") in _PLACEHOLDERS
     click.echo(
-        f"Tips go to {_shown(genesis.coinbase)}{', whose key nobody has' if is_lost else of_coinbase}"
+        f"Tips go to {_checksummed(genesis.coinbase)}{', whose key nobody has' if is_lost else coinbase_remark}"
     )
-    for line in (*_who_may(genesis), *_members(genesis)):
+    for line in (*_permission_lines(genesis), *_member_lines(genesis)):
         click.echo(line)
     if denied := genesis.permissions.denied_senders:
-        click.echo(f"Who is denied: {how_many(denied)}")
-    for line in (*_choices(genesis), *small_machine_notes(genesis.shard_count, usable_cores())):
+        click.echo(f"Who is denied: {describe_accounts(denied)}")
+    for line in (
+        *_setting_lines(genesis),
+        *small_machine_notes(genesis.shard_count, usable_cores()),
+    ):
         click.echo(line)
     for note in deployer_notes([*map(data, senders)], [*map(data, deployers)]):
         click.echo(note)
     if key_file is not None:
         click.echo(
-            f"{key_file} is the faucet's key. Keep it secret, and beside the file until the chain has begun"
+            f"{key_file} is the faucet's key. Keep it secret, and beside the file until the chain has started"
         )
 
 
-def _who_may(genesis: Genesis) -> Iterator[str]:
+def _permission_lines(genesis: Genesis) -> Iterator[str]:
+    """Yield lines on who may send, deploy and mint, if any of that differs from an open chain."""
     permissions = genesis.permissions
     senders, deployers = (
-        " and ".join([*[how_many(listed)] * bool(listed), "accounts with a role"])
+        " and ".join([*[describe_accounts(listed)] * bool(listed), "accounts with a role"])
         if has_roles
-        else how_many(listed)
+        else describe_accounts(listed)
         for listed, has_roles in (
             (permissions.senders, permissions.sender_roles),
             (permissions.deployers, permissions.deployer_roles),
@@ -504,62 +539,65 @@ def _who_may(genesis: Genesis) -> Iterator[str]:
         yield f"Accounts with a role can issue more ether, with mintNativeCoin at {data(MINTER)}"
 
 
-def _members(genesis: Genesis) -> Iterator[str]:
+def _member_lines(genesis: Genesis) -> Iterator[str]:
+    """Yield lines on the members, their fault tolerance and their approvers."""
     if count := len(genesis.members):
         threshold = genesis.threshold
         yield (
-            f"Members: {', '.join(each.label for each in genesis.members)}. {threshold} of {count} must sign, "
-            f"so {count - threshold} may be lost, and {2 * threshold - count - 1} may lie"
+            f"Members: {', '.join(member.label for member in genesis.members)}. {threshold} of {count} must sign, "
+            f"so {count - threshold} may fail, and {2 * threshold - count - 1} may be dishonest"
         )
     for member in genesis.members:
         if member.approver:
-            yield f"{member.label} approves with the key of {_shown(member.approver)}"
+            yield f"{member.label} approves with the key of {_checksummed(member.approver)}"
 
 
-def _choices(genesis: Genesis) -> list[str]:
-    """What the base file has chosen that users of the chain will notice, with the fields that say it."""
+def _setting_lines(genesis: Genesis) -> list[str]:
+    """Describe the settings of `genesis` that the chain's users will notice, with the names of their fields."""
     idle = f"every {_duration(genesis.heartbeat_ms)}" if genesis.heartbeat_ms else "none"
     order = "random" if genesis.shuffle == "seeded" else "by tip, then by arrival"
     kept = "every block" if genesis.archive else f"the last {_duration(genesis.history_ms)}"
     return [
-        f"Base fee: {_base_fee(genesis)}",
-        f"Pace: a block at most every {_duration(genesis.min_epoch_ms)} (min_epoch_ms), "
+        f"Base fee: {_describe_base_fee(genesis)}",
+        f"Block interval: a block at most every {_duration(genesis.min_epoch_ms)} (min_epoch_ms), "
         f"{genesis.confirmations} empty ones after a transaction (confirmations), and then {idle} (heartbeat_ms)",
-        *_costs_of_pace(genesis),
+        *_block_interval_lines(genesis),
         f"Order within a block: {order} (shuffle)",
         f"History: all blocks, and the state of {kept} (archive, history_ms)",
     ]
 
 
-def _costs_of_pace(genesis: Genesis) -> list[str]:
-    """What clients pay for the pace: a slow one delays receipts, and a quick one hides events from some."""
-    pace_ms = genesis.min_epoch_ms
-    if pace_ms < POLLED_EPOCH_MS:
+def _block_interval_lines(genesis: Genesis) -> list[str]:
+    """Describe the trade-off of the block interval: a long one delays receipts, a short one makes ethers 5 miss
+    events.
+    """
+    interval_ms = genesis.min_epoch_ms
+    if interval_ms < POLLED_EPOCH_MS:
         cost = (
             "  With more than two blocks a second, ethers 5 misses events without an error, unless it polls more "
             f"often; --min-epoch-ms {POLLED_EPOCH_MS} prevents that, but receipts take longer"
         )
     else:
         cost = (
-            f"  A transaction waits up to {_duration(pace_ms)} for its block. With a lower --min-epoch-ms, receipts "
-            f"come sooner, but below {POLLED_EPOCH_MS}, ethers 5 misses events"
+            f"  A transaction waits up to {_duration(interval_ms)} for its block. With a lower --min-epoch-ms, "
+            f"receipts come sooner, but below {POLLED_EPOCH_MS}, ethers 5 misses events"
         )
-    payments = genesis.gas_limit // TRANSACTION_GAS * 1_000 // max(1, pace_ms)
-    rate = f", enough for {payments:,} payments a second" if pace_ms else ""
+    payments = genesis.gas_limit // TRANSACTION_GAS * 1_000 // max(1, interval_ms)
+    rate = f", enough for {payments:,} payments a second" if interval_ms else ""
     lines = [cost, f"Gas: {genesis.gas_limit:,} in each shard's block (gas_limit){rate}"]
-    if pace_ms < POLLED_EPOCH_MS and 0 < genesis.heartbeat_ms < POLLED_EPOCH_MS:
+    if interval_ms < POLLED_EPOCH_MS and 0 < genesis.heartbeat_ms < POLLED_EPOCH_MS:
         lines.insert(1, "  With this heartbeat, it even misses them while the chain is idle")
     return lines
 
 
-def _base_fee(genesis: Genesis) -> str:
+def _describe_base_fee(genesis: Genesis) -> str:
     if not genesis.base_fee:
         return "none, gas is free"
     if genesis.fixed_base_fee:
-        return f"fixed at {shown_fee_rule('fixedBaseFee', genesis.fixed_base_fee)}"
+        return f"fixed at {format_fee_rule('fixedBaseFee', genesis.fixed_base_fee)}"
     least = lowest_base_fee(genesis.base_fee, genesis.rules)
-    pace = shown_fee_rule("baseFeeDoublingSeconds", genesis.rules.base_fee_doubling_s)
-    return f"at least {shown_fee_rule('minBaseFee', least)}; it {pace}"
+    pace = format_fee_rule("baseFeeDoublingSeconds", genesis.rules.base_fee_doubling_s)
+    return f"at least {format_fee_rule('minBaseFee', least)}; it {pace}"
 
 
 def _duration(ms: int) -> str:
@@ -569,5 +607,5 @@ def _duration(ms: int) -> str:
     return f"{ms:,} ms"
 
 
-def _shown(recipient: Recipient) -> str:
+def _checksummed(recipient: Recipient) -> str:
     return f"0x{with_checksum(recipient.hex())}"

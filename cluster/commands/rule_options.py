@@ -23,7 +23,7 @@ FEE_RULES: Final = {
     "minBaseFee": "min_base_fee",
     "fixedBaseFee": "fixed_base_fee",
 }
-"""The names of these rules in JSON-RPC, and those of their options."""
+"""The name of each fee rule's option, by the rule's name in JSON-RPC."""
 
 _WEI_PER_GWEI: Final = 10**9
 _PRICE: Final = re.compile(r"(\d{1,30}(?:\.\d{1,18})?) ?(gwei|wei)?", re.ASCII | re.IGNORECASE)
@@ -74,7 +74,10 @@ class Number(ValueType[int]):
 
 
 def rule_options(**defaults: str) -> Callable[[Callable[..., None]], Callable[..., None]]:
-    """Add the options that both commands have. `defaults`: what the help says of some of them, by their names."""
+    """Return a decorator that adds the options of both commands.
+
+    `defaults` has the defaults that the help shows, by the options' names.
+    """
     return together(
         block_option(
             "--gas-limit",
@@ -139,7 +142,7 @@ _fee_options: Final = together(
         "--base-fee-doubling",
         type=click.IntRange(0, 2**32),
         metavar="SECONDS",
-        help=f"Time in which a full cluster doubles the base fee; {USUAL_DOUBLING_S} is Ethereum's pace, and "
+        help=f"Time in which a full cluster doubles the base fee; {USUAL_DOUBLING_S} is Ethereum's rate, and "
         "that of a new chain. With 0, the fee moves with every block, and follows the fullest shard.",
     ),
     _fee_option(
@@ -165,8 +168,8 @@ def _allow_option(role: str, verb: str) -> Callable[..., Any]:
     )
 
 
-def shown_fee_rule(name: str, value: int) -> str:
-    """The value of one of FEE_RULES, in words."""
+def format_fee_rule(name: str, value: int) -> str:
+    """Describe the `value` of the fee rule `name`, one of `FEE_RULES`."""
     if name == "baseFeeDoublingSeconds":
         return f"doubles in {value:,} s of full load" if value else "moves with every block"
     return f"{Decimal(value) / _WEI_PER_GWEI:,f} gwei" if value else "none"

@@ -1,4 +1,4 @@
-"""The options by which a client's command names its node: a URL, or a data directory."""
+"""The options by which a client command selects its node: a URL, or a data directory."""
 
 from __future__ import annotations
 

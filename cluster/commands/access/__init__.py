@@ -1,1 +1,1 @@
-"""Commands that say who gets in: tokens for the users of JSON-RPC, and new secrets for the cluster."""
+"""Commands for access control: `new-token` and `withdraw-token` for JSON-RPC, and `replace-secrets`."""

@@ -1,4 +1,4 @@
-"""`quarkparsec new-token`: a token for a user of JSON-RPC."""
+"""`quarkparsec new-token`: issues a signed token for a user of JSON-RPC."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.users import EVERYTHING, check_permission, check_user_name
 
 LIFETIME_DAYS_MAX: Final = 36_500
-"""Longer is a mistake, and other programs couldn't show the date."""
+"""The longest lifetime of a token. More is surely a mistake, and other programs couldn't show the date."""
 
 _DAY_S: Final = 86_400
 
@@ -30,13 +30,13 @@ _DAY_S: Final = 86_400
     "--permissions",
     type=Names(),
     default=EVERYTHING,
-    help="The methods that it opens, such as eth:*,net:version.",
+    help="The methods that the token allows, such as eth:*,net:version.",
 )
 @click.option(
     "--expires-in",
     metavar="TIME",
     default="30d",
-    help="How long it is valid, such as 12h or 365d.",
+    help="How long the token is valid, such as 12h or 365d.",
 )
 @data_dir_option
 def main(user: str, permissions: tuple[str, ...], expires_in: str, data_dir: Path) -> None:
@@ -48,7 +48,7 @@ def main(user: str, permissions: tuple[str, ...], expires_in: str, data_dir: Pat
     check_user_name(user)
     for permission in permissions or ("",):
         check_permission(permission)
-    lasts_s = _seconds(expires_in)
+    lifetime_s = _parse_lifetime(expires_in)
     directory = DataDirectory(data_dir)
     directory.check_is_there()
     config = load_config(directory.config)
@@ -58,21 +58,22 @@ def main(user: str, permissions: tuple[str, ...], expires_in: str, data_dir: Pat
         if is_new := not key.exists():
             create_key(key)
             rollback.created(key)
-        token = make_token(directory.path, settings, user, permissions, lasts_s)
+        token = make_token(directory.path, settings, user, permissions, lifetime_s)
         if len(token) > TOKEN_CHARACTERS_MAX:
-            raise InvalidInput("so many permissions fit into no request; use those such as eth:*")
+            raise InvalidInput("too many permissions for one token; use wildcards such as eth:*")
     if is_new:
         click.echo(f"Created {key}. Every host of the cluster needs this same file.", err=True)
     if not config.authentication:
         click.echo(
-            "Warning: this cluster asks for no token until it is started with "
+            "Warning: this cluster doesn't require tokens until it is started with "
             "--rpc-http-authentication-enabled",
             err=True,
         )
     click.echo(token)
 
 
-def _seconds(duration: str) -> int:
+def _parse_lifetime(duration: str) -> int:
+    """Convert the `duration` of `--expires-in` to seconds. Raises InvalidInput."""
     days = re.fullmatch(r"([0-9]{1,9})d", duration)
     try:
         seconds = int(days[1]) * _DAY_S if days else int(parse_duration_ms(duration) // 1000)

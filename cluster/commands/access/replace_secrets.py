@@ -1,13 +1,14 @@
-"""`quarkparsec replace-secrets`: key rotation of `secret` and `jwt.hex`, while the chain goes on.
+"""`quarkparsec replace-secrets`: key rotation of `secret` and `jwt.hex`, while the chain keeps running.
 
 Each of the two files may hold several secrets. The first is used, and all are accepted. So neighbouring steps work
 together, and each host can take a step by itself:
 
     old  ──add──▶  old, new  ──promote──▶  new, old  ──remove──▶  new
 
-Before a step, the command shakes hands with the slaves as this host would afterwards. So a step that comes too early
-is refused, instead of cutting the host off. Repeating a step changes nothing. A host that was off takes its
-steps after the others have taken all, so `add` also goes ahead if the slaves work with the new secrets alone.
+Before a step, the command tries a handshake with each slave, using the secrets that this host would have afterwards.
+So a step that comes too early is refused, instead of cutting the host off. Repeating a step changes nothing. A host
+that was off takes its steps after the others have taken all, so `add` also goes ahead if the slaves work with the new
+secrets alone.
 """
 
 from __future__ import annotations
@@ -42,14 +43,14 @@ from quarkparsec.wire.session import SECRET_BYTES, Peer, Role
 _FILE: Final = re.compile(rb"\s*secret\s+([0-9a-f]{64})\s+jwt\.hex\s+([0-9a-f]{64})\s*")
 _STEP_BEFORE: Final = {"promote": "add", "remove": "promote"}
 _DONE: Final = {
-    "add": "This host accepts the new secrets, too. Once all hosts do, go on with promote.",
-    "promote": "This host uses the new secrets. Once all hosts do, go on with remove.",
+    "add": "This host accepts the new secrets, too. Once all hosts do, continue with promote.",
+    "promote": "This host uses the new secrets. Once all hosts do, continue with remove.",
     "remove": "This host accepts only the new secrets.",
 }
 
 
 class NewSecrets(NamedTuple):
-    """What takes the place of the two files."""
+    """The new secrets for the two files: `secret` for the bus, and `jwt.hex` for the admin port."""
 
     of_bus: bytes
     of_admin: bytes
@@ -84,35 +85,41 @@ def main(step: str | None, file: Path | None, data_dir: Path) -> None:
             f"the cluster also runs on {', '.join(others)}, so it needs the steps new, add, promote "
             "and remove; see --help"
         )
-    for each in _DONE:
-        take_step(identity, each, fresh)
+    for step_name in _DONE:
+        take_step(identity, step_name, fresh)
     click.echo(f"{config.secret} and {config.token} are replaced.")
 
 
 def take_step(identity: Identity, step: str, new: NewSecrets) -> None:
-    """Write both files of this host, or neither. Raises InvalidInput, Rejected, OSError."""
+    """Apply `step` with the `new` secrets to both files of this host, or to neither.
+
+    Raises InvalidInput, Rejected, OSError.
+    """
     bus_file = identity.folder / identity.config.secret
     admin_file = identity.folder / identity.config.token
     held = load_secrets(bus_file)
-    of_bus = _after(step, held, new.of_bus)
-    of_admin = _after(step, load_token_secrets(admin_file), new.of_admin)
+    of_bus = _secrets_after(step, held, new.of_bus)
+    of_admin = _secrets_after(step, load_token_secrets(admin_file), new.of_admin)
     asyncio.run(_check_slaves(identity, step, of_bus, new.of_bus))
     with Rollback() as rollback:
         rollback.watch(bus_file, admin_file, identity.folder / FORMER_SECRETS)
-        remember(identity.folder, (each for each in held if each not in of_bus))
-        write_file(admin_file, [f"{each.hex()}\n".encode() for each in of_admin], private=True)
+        remember(identity.folder, (secret for secret in held if secret not in of_bus))
+        write_file(admin_file, [f"{secret.hex()}\n".encode() for secret in of_admin], private=True)
         write_file(bus_file, of_bus, private=True)
 
 
-def _after(step: str, held: Sequence[bytes], new: bytes) -> Sequence[bytes]:
-    """The secrets of a file after a step. Raises Rejected if the step before it is missing."""
+def _secrets_after(step: str, held: Sequence[bytes], new: bytes) -> Sequence[bytes]:
+    """Return the secrets that a file with the secrets `held` has after `step`.
+
+    Raises Rejected if the previous step is missing, or the file is full.
+    """
     if step == "add":
         if new not in held and len(held) == SECRETS_MAX:
             raise Rejected(f"this host has {SECRETS_MAX} secrets; finish an earlier replacement")
         return held if new in held else [*held, new]
     if new not in (held if step == "promote" else held[:1]):
         raise Rejected(f"{_STEP_BEFORE[step]} comes first, with the same file and on every host")
-    return [new, *(each for each in held if each != new)] if step == "promote" else [new]
+    return [new, *(secret for secret in held if secret != new)] if step == "promote" else [new]
 
 
 async def _check_slaves(
@@ -121,55 +128,61 @@ async def _check_slaves(
     """Raise Rejected if a running slave wouldn't work with a host that has the `planned` secrets."""
     peer = Peer(Role.GATEWAY, "replace-secrets")
 
-    async def greet(slave: SlaveConfig, held: Sequence[bytes] = planned) -> str:
-        """What is wrong with a slave, or ""."""
-        me = Credentials(peer, lambda: held, identity.genesis.hash)
+    async def find_handshake_error(
+        slave: SlaveConfig, held: Sequence[bytes] = planned
+    ) -> str | None:
+        """Try a handshake with `slave`, using the secrets `held`. Returns why it was refused, or None."""
+        credentials = Credentials(peer, lambda: held, identity.genesis.hash)
         name = f"{slave.name} on {slave.host}"
         try:
-            connection = await connect(slave.host, slave.port, me, _Silent())
+            connection = await connect(slave.host, slave.port, credentials, _HandshakeOnly())
         except Unavailable:
             if not is_ours(slave.host):
                 click.echo(f"Warning: {name} doesn't answer; it needs every step, too", err=True)
-            return ""
+            return None
         except Rejected as refusal:
             if step == "add" and held[0] != new:
-                return await greet(slave, [new])
+                return await find_handshake_error(slave, [new])
             if step == "add":
                 return f"{name} doesn't work with this host: {refusal}"
             return f"{name} isn't ready: run {_STEP_BEFORE[step]} there first, with the same file"
         connection.close()
         await connection.lost.wait()
-        return ""
+        return None
 
-    if troubles := [*filter(None, await asyncio.gather(*map(greet, identity.config.slaves)))]:
-        raise Rejected(f"{troubles[0]}. Nothing was changed")
+    if errors := [
+        *filter(None, await asyncio.gather(*map(find_handshake_error, identity.config.slaves)))
+    ]:
+        raise Rejected(f"{errors[0]}. Nothing was changed")
 
 
-class _Silent:
+class _HandshakeOnly:
     """A `PeerHandler` for a connection that ends after its handshake."""
 
     async def opened(self, connection: Connection) -> None:
-        """The handshake was all."""
+        """Do nothing: only the handshake matters."""
 
     async def handle(self, connection: Connection, message: Message) -> Message:
         raise InvalidInput(f"a command answers no requests, but got {type(message).__name__}")
 
     def notice(self, connection: Connection, message: Message) -> None:
-        """No news matters here."""
+        """Ignore the notification."""
 
     def closed(self, connection: Connection) -> None:
-        """The command has closed it."""
+        """Do nothing: the command itself closes the connection."""
 
 
 def _write_new(file: Path, new: NewSecrets) -> None:
+    """Write the `new` secrets to `file`, which must not exist. Raises InvalidInput."""
     if file.exists():
         raise InvalidInput(f"{file} already exists; choose another name")
     text = f"secret {new.of_bus.hex()}\njwt.hex {new.of_admin.hex()}\n"
     write_file(file, text.encode(), private=True, replace=False)
-    click.echo(f"Written to {file}. Copy it to all hosts, keep it secret, and go on with add.")
+    click.echo(f"Written to {file}. Copy it to all hosts, keep it secret, and continue with add.")
 
 
 def _read_new(file: Path) -> NewSecrets:
+    """Read the secrets from a `file` that the step `new` has written. Raises InvalidInput."""
     try:
         found = _FILE.fullmatch(plain_text(bounded.read_file(file, bounded.SECRET)))
     except InvalidInput:  # random bytes, such as those of `secret`, may begin like UTF-16
@@ -178,4 +191,4 @@ def _read_new(file: Path) -> NewSecrets:
         raise InvalidInput(f"{file} is damaged, or wasn't written by replace-secrets new")
     if not is_private(file):
         raise InvalidInput(f"{file} is readable by others; run `chmod 600 {file}`")
-    return NewSecrets(*(bytes.fromhex(each.decode()) for each in found.groups()))
+    return NewSecrets(*(bytes.fromhex(digits.decode()) for digits in found.groups()))

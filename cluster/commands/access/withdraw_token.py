@@ -40,7 +40,7 @@ from quarkparsec.jsonrpc.users import (
     "--until",
     type=click.DateTime(),
     metavar="DATE",
-    help="With --user: also those that a wrong clock has dated up to this time in UTC, such as 2030-01-31T12:00:00.",
+    help="With --user: also tokens that a wrong clock has dated up to this UTC time, such as 2030-01-31T12:00:00.",
 )
 @click.option(
     "--bar/--unbar",
@@ -57,56 +57,61 @@ def main(
     Within a second, the gateways of this host refuse it, and close its WebSockets. Run this on every host.
     """
     if (token is None) == (user is None):
-        raise click.UsageError("name either a TOKEN or a --user")
+        raise click.UsageError("give either a TOKEN or --user")
     if user is None and (until or bars is not None):
         option = "--until" if until else "--bar" if bars else "--unbar"
-        raise click.UsageError(f"{option} belongs to --user")
+        raise click.UsageError(f"{option} requires --user")
     directory = DataDirectory(data_dir)
     directory.check_is_there()
     config = load_config(directory.config)
     settings = config.authentication or Authentication()
-    listed = directory.path / settings.withdrawn
-    was_barred = load_withdrawals(listed).bars(user or "")
+    list_path = directory.path / settings.withdrawn
+    was_barred = load_withdrawals(list_path).bars(user or "")
     # Another issuer's valid tokens may be dated a little ahead.
     ahead_s = ISSUED_AHEAD_S_MAX if user and settings.public_key else 0
     if user is not None:
         check_user_name(user)
         if bars is False and not was_barred:
             raise InvalidInput(f"{user} isn't barred on this host; nothing was withdrawn")
-        asked_s = int(until.replace(tzinfo=UTC).timestamp()) if until else 0
-        with _edited(listed) as lines:
-            _withdraw_user(lines, user, max(int(time.time()) + ahead_s, asked_s), bars=bars)
+        until_s = int(until.replace(tzinfo=UTC).timestamp()) if until else 0
+        with _editing_lines(list_path) as lines:
+            _withdraw_user(lines, user, max(int(time.time()) + ahead_s, until_s), bars=bars)
         is_barred = was_barred if bars is None else bars
-        done = (
+        subject = (
             f"All tokens that {user} has {'or gets before --unbar' if is_barred else 'so far'} are"
         )
     else:
-        text = _standard_input() if token == "-" else token  # noqa: S105 - no secret
+        text = _read_token_from_stdin() if token == "-" else token  # noqa: S105 - no secret
         try:
             issuers = load_issuers(directory.path, settings)
             grant = verify((text or "").strip(), issuers)
         except InvalidInput as error:
             raise InvalidInput(f"{error}; nothing was withdrawn") from error
-        with _edited(listed) as lines:
+        with _editing_lines(list_path) as lines:
             lines.append(token_withdrawal(grant.token_id).encode())
-        done = f"This token of {grant.user} is"
+        subject = f"This token of {grant.user} is"
     time.sleep(ahead_s)  # so that a token which is issued after this command counts as a later one
-    click.echo(f"{done} withdrawn.")
+    click.echo(f"{subject} withdrawn.")
     if bars is False:
         click.echo(f"{user} is no longer barred, and can be given new tokens.")
     if not config.authentication:
-        click.echo("Warning: this cluster asks for no token, so everybody may use it", err=True)
+        click.echo(
+            "Warning: this cluster doesn't require tokens, so everybody may use it", err=True
+        )
     if others := other_hosts(config):
-        click.echo(f"That holds only for this host. Run the same command on {', '.join(others)}.")
+        click.echo(f"This applies only to this host. Run the same command on {', '.join(others)}.")
 
 
-def _standard_input() -> str:
+def _read_token_from_stdin() -> str:
     given = bounded.read_stream(sys.stdin.buffer, "standard input", bounded.TOKEN)
     return plain_text(given).decode("latin-1")
 
 
 def _withdraw_user(lines: list[bytes], user: str, until_s: int, *, bars: bool | None) -> None:
-    """Add a user's withdrawal to the list. `bars` is None to leave a bar as it is."""
+    """Add a line to `lines` that withdraws the tokens of `user` issued up to `until_s`.
+
+    `bars` adds or removes the ban on later tokens; None leaves it as it is.
+    """
     bar = user_withdrawal(user, BARRED_UNTIL_S).encode()
     others = [line for line in lines if line.strip() != bar]
     is_barred = len(others) < len(lines) if bars is None else bars
@@ -116,8 +121,11 @@ def _withdraw_user(lines: list[bytes], user: str, until_s: int, *, bars: bool | 
 
 
 @contextmanager
-def _edited(path: Path) -> Iterator[list[bytes]]:
-    """Yield a file's lines, and write them back. Commands that run at the same time lose no line."""
+def _editing_lines(path: Path) -> Iterator[list[bytes]]:
+    """Yield the lines of `path` for editing, and write them back.
+
+    A lock keeps concurrent commands from losing lines.
+    """
     folder = os.open(path.parent, os.O_RDONLY)
     try:
         fcntl.flock(folder, fcntl.LOCK_EX)

@@ -1,1 +1,1 @@
-"""The audit as a command: copies of the databases, and a report for people and programs."""
+"""`quarkparsec audit`: `opening` copies the databases, and `command` runs the audit and prints its report."""

@@ -1,4 +1,4 @@
-"""The audit's command line, and its report for a terminal and for programs."""
+"""`quarkparsec audit`: runs the audit on copies of the databases, and prints its report as text or JSON."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ _EPOCHS = re.compile(r"([0-9]{1,18})(?:-([0-9]{1,18}))?")
 
 
 _ALWAYS_COUNTED: Final = ("root blocks", "shard blocks", "states", "blocks run again")
-"""Programs find these fields even if there was nothing of the kind to check."""
+"""The counters that the JSON report always has, even if they are 0."""
 
 
 @click.command(cls=Command, examples=["audit", "audit --all"])
@@ -69,16 +69,19 @@ def main(data_dir: Path, epochs: str | None, everything: bool, is_json: bool) ->
 
 
 def audit(databases: Databases, epochs: str | None, everything: bool, track: Track) -> Auditor:
-    """Verify the epochs asked for, and show the progress."""
+    """Verify `databases` at the `epochs` of `--epoch`, and return the auditor with its findings.
+
+    With `everything`, the blocks are also re-executed.
+    """
     auditor = Auditor(databases, track)
-    first, last = _range(epochs, everything, auditor.head())
+    first, last = _epoch_range(epochs, everything, auditor.head())
     start_engine()
     auditor.check(first, last, replay=everything)
     return auditor
 
 
-def _range(epochs: str | None, everything: bool, head: Epoch) -> tuple[Epoch, Epoch]:
-    """The first and the last epoch to verify. Raises BadParameter."""
+def _epoch_range(epochs: str | None, everything: bool, head: Epoch) -> tuple[Epoch, Epoch]:
+    """Return the first and the last epoch to verify, given `--epoch` and `--all`. Raises BadParameter."""
     if everything and epochs is None:
         return Epoch(0), head
     if epochs is None:
@@ -94,38 +97,41 @@ def _range(epochs: str | None, everything: bool, head: Epoch) -> tuple[Epoch, Ep
 
 
 def render(auditor: Auditor) -> RenderableType:
-    """What was verified, the supply, and the errors found."""
+    """Render the report of `auditor` for a terminal: what was verified, the supply, and the errors."""
     findings = auditor.findings
     parts: list[RenderableType] = [*map(Text, number_lines([*_summary(auditor)]))]
-    parts += [f"[yellow]{text}[/yellow]" for text in _unchecked(auditor)]
+    parts += [f"[yellow]{text}[/yellow]" for text in _unchecked_notes(auditor)]
     if not findings.count:
         return Group(*parts, "[green]no errors found[/green]")
-    parts += map(_described, findings.noted)
+    parts += map(_render_finding, findings.noted)
     if findings.count > len(findings.noted):
         parts.append(f"and {findings.count - len(findings.noted):,} more")
     return Group(*parts, f"[red]{findings.count:,} errors found[/red]")
 
 
 def as_json(auditor: Auditor) -> dict[str, Any]:
-    """Plain values. Amounts in wei are decimal strings, because they do not fit JSON numbers."""
+    """Return the report of `auditor` as JSON values.
+
+    Amounts in wei are decimal strings, as they don't fit JSON numbers.
+    """
     money = auditor.money
     return {
         "checked": dict.fromkeys(_ALWAYS_COUNTED, 0) | dict(auditor.checked),
-        "money": None if money is None else {**_wei(money), "epoch": money.epoch},
-        "unchecked": list(_unchecked(auditor)),
+        "money": None if money is None else {**_amounts_json(money), "epoch": money.epoch},
+        "unchecked": list(_unchecked_notes(auditor)),
         "count": auditor.findings.count,
         "findings": [_finding_json(finding) for finding in auditor.findings.noted],
     }
 
 
 def _finding_json(finding: Finding) -> dict[str, object]:
-    """A finding for programs, which know its reason as "words"."""
+    """Return `finding` as JSON, where its reason has the key "words"."""
     return {
         "words" if name == "reason" else name: value for name, value in finding._asdict().items()
     }
 
 
-def _wei(money: Money) -> dict[str, str]:
+def _amounts_json(money: Money) -> dict[str, str]:
     return {name: str(amount) for name, amount in money._asdict().items() if name != "epoch"}
 
 
@@ -144,8 +150,8 @@ def _summary(auditor: Auditor) -> Iterator[tuple[str, str]]:
     yield "genesis supply", f"{money.genesis_supply:,}"
 
 
-def _unchecked(auditor: Auditor) -> Iterator[str]:
-    """Replicas that weren't checked, or not up to the end, and blocks that can't be run again."""
+def _unchecked_notes(auditor: Auditor) -> Iterator[str]:
+    """Yield a note for each thing that the audit couldn't check: pruned blocks, and missing or lagging replicas."""
     if auditor.first_kept:
         yield f"the blocks before {auditor.first_kept:,} are pruned, so the audit began there"
     if not auditor.has_proved_landmarks:
@@ -167,8 +173,8 @@ def _unchecked(auditor: Auditor) -> Iterator[str]:
         yield f"{slave}'s replica of shard {shard_id} lags; it was checked up to epoch {epoch:,}"
 
 
-def _described(finding: Finding) -> RenderableType:
-    """Say where a `finding` is, and below that what is wrong. That needs the whole width for its hashes."""
+def _render_finding(finding: Finding) -> RenderableType:
+    """Render the location of `finding`, and below it the error, whose hashes need the whole width."""
     epoch, shard_id, check, text, slave = finding
     place = f"epoch {epoch:,}", "" if shard_id is None else f"shard {shard_id}", slave
     return Group(

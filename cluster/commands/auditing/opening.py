@@ -8,7 +8,7 @@ starts again from the root chain, which says where the shard is now.
 
 A replica may be missing: it is on another host, or being copied anew. One replica of each shard is enough.
 
-A development chain may go back meanwhile. So its copies are brought to the last block that they all have.
+A development chain may be reverted meanwhile. So its copies are brought to the last block that they all have.
 """
 
 from __future__ import annotations
@@ -56,13 +56,13 @@ def opened(data_dir: Path, track: Track = untracked) -> Iterator[Databases]:
     if not DataDirectory(data_dir).chains:
         raise InvalidInput(f"{data_dir} holds no chain yet")
     where = data_dir if os.access(data_dir, os.W_OK) else None
-    with TemporaryDirectory(prefix=FOLDER_PREFIX, dir=where) as folder, ExitStack() as open_ones:
-        copies = _copy_all(data_dir, Path(folder), open_ones)
+    with TemporaryDirectory(prefix=FOLDER_PREFIX, dir=where) as folder, ExitStack() as exit_stack:
+        copies = _copy_all(data_dir, Path(folder), exit_stack)
         if identity.genesis.development:
             _align(identity.genesis, copies)
 
         def empty_store(shard_id: ShardId) -> LevelDBStore:
-            return _open(Path(folder) / "replay" / shard_folder(shard_id), open_ones)
+            return _open(Path(folder) / "replay" / shard_folder(shard_id), exit_stack)
 
         yield Databases(
             identity.genesis,
@@ -75,27 +75,39 @@ def opened(data_dir: Path, track: Track = untracked) -> Iterator[Databases]:
 
 
 class _Copies(NamedTuple):
+    """The open copies of the root chain and of each shard's replicas, by slave."""
+
     master: LevelDBStore
     shards: dict[ShardId, dict[str, LevelDBStore]]
     missing: list[tuple[ShardId, str]]
     at_rest: bool
+    """Whether no process had any of the databases open while they were copied."""
 
 
 def _align(genesis: Genesis, copies: _Copies) -> None:
-    """Bring a development chain's copies to one block. Raises Unavailable at a split, which can't be undone."""
-    shards = {shard_id: next(iter(each.values())) for shard_id, each in copies.shards.items()}
+    """Revert a development chain's `copies` to their last common block.
+
+    Raises Unavailable during a split, which can't be undone.
+    """
+    shards = {
+        shard_id: next(iter(replicas.values())) for shard_id, replicas in copies.shards.items()
+    }
     head = RootStore(copies.master).head()
-    is_split = any(read_place(each).shard_count != head.shard_count for each in shards.values())
+    is_split = any(read_place(store).shard_count != head.shard_count for store in shards.values())
     if not copies.at_rest and (is_split or not is_swept(head)):
         raise Unavailable("the shards were being split while they were copied")
     align(genesis, copies.master, shards)
 
 
-def _copy_all(data_dir: Path, folder: Path, open_ones: ExitStack) -> _Copies:
+def _copy_all(data_dir: Path, folder: Path, exit_stack: ExitStack) -> _Copies:
+    """Copy all databases into `folder`.
+
+    Starts again, up to `COPY_TRIES_MAX` attempts, if one disappears meanwhile.
+    """
     for attempt in range(1, COPY_TRIES_MAX + 1):
-        copying = _Copying(data_dir, folder / str(attempt), open_ones)
+        copying = _CopyAttempt(data_dir, folder / str(attempt), exit_stack)
         try:
-            with copying.held:
+            with copying.locks:
                 return copying.run()
         except (InvalidInput, FileNotFoundError, shutil.Error):
             if attempt == COPY_TRIES_MAX:
@@ -103,20 +115,23 @@ def _copy_all(data_dir: Path, folder: Path, open_ones: ExitStack) -> _Copies:
     raise AssertionError("the last attempt returns or raises")
 
 
-class _Copying:
-    """One attempt to copy everything."""
+class _CopyAttempt:
+    """One attempt to copy all databases of a data directory."""
 
-    def __init__(self, data_dir: Path, folder: Path, open_ones: ExitStack) -> None:
-        self.held: Final = ExitStack()
+    def __init__(self, data_dir: Path, folder: Path, exit_stack: ExitStack) -> None:
+        self.locks: Final = ExitStack()
         """The locks of databases that no process has open."""
         self._data_dir: Final = data_dir
         self._folder: Final = folder
-        self._open_ones: Final = open_ones
-        self._held_still: Final[dict[Path, bool]] = {}
+        self._exit_stack: Final = exit_stack
+        self._is_locked: Final[dict[Path, bool]] = {}
+        """For each database so far, whether this attempt holds its lock."""
 
     def run(self) -> _Copies:
         """Copy all databases. Raises InvalidInput if one is missing."""
-        masters = [self._copy(Path(name), Path(name)) for name in self._masters()]
+        names = [Path(path.name) for path in DataDirectory(self._data_dir).chains]
+        masters = [self._copy(name, name) for name in names]
+        # Standby masters may be a few blocks behind.
         master = max(masters, key=lambda store: RootStore(store).head().number)
         chain = RootStore(master)
         topology = chain.topology()
@@ -134,14 +149,13 @@ class _Copying:
             for slave in topology.groups[shard_id].replicas
             if slave not in here
         ]
-        return _Copies(master, shards, missing, all(self._held_still.values()))
-
-    def _masters(self) -> list[str]:
-        """The folders of the root chain. Standby masters may be a few blocks behind."""
-        return [path.name for path in DataDirectory(self._data_dir).chains]
+        return _Copies(master, shards, missing, all(self._is_locked.values()))
 
     def _copy_replicas(self, topology: Topology, shard_id: ShardId) -> dict[str, LevelDBStore]:
-        """The replicas that are here, by slave, the leader's first. Raises InvalidInput if there is none."""
+        """Copy the local replicas of `shard_id`, and return them by slave, the leader's first.
+
+        Raises InvalidInput if there is none.
+        """
         group = topology.groups[shard_id]
         slaves = sorted(group.replicas, key=lambda slave: slave != group.leader)
         found = {slave: self._copy_replica(topology, shard_id, slave) for slave in slaves}
@@ -154,6 +168,9 @@ class _Copying:
     def _copy_replica(
         self, topology: Topology, shard_id: ShardId, slave: str
     ) -> LevelDBStore | None:
+        """Copy the replica of `shard_id` at `slave`, or its parent's database if that isn't divided yet; else return
+        None.
+        """
         paths = candidates(topology, shard_id, slave, self._data_dir)
         here = [path for path in paths if is_database(self._data_dir / path)]
         if not here:
@@ -164,21 +181,22 @@ class _Copying:
         return store if is_own or _is_undivided(store, topology) else None
 
     def _copy(self, path: Path, name: Path) -> LevelDBStore:
-        if path not in self._held_still:
-            self._held_still[path] = self.held.enter_context(still(self._data_dir / path))
+        """Copy the database at `path` in the data directory to `name` in this attempt's folder, and open the copy."""
+        if path not in self._is_locked:
+            self._is_locked[path] = self.locks.enter_context(still(self._data_dir / path))
         copy_to_inspect(
-            self._data_dir / path, self._folder / name, is_locked=self._held_still[path]
+            self._data_dir / path, self._folder / name, is_locked=self._is_locked[path]
         )
-        return _open(self._folder / name, self._open_ones)
+        return _open(self._folder / name, self._exit_stack)
 
 
 def _is_undivided(parent: LevelDBStore, topology: Topology) -> bool:
-    """Whether a shard's database still holds the half that was split off."""
+    """Return whether the database `parent` still holds the half that was split off."""
     try:
         return read_place(parent).shard_count < topology.shard_count
     except (Corrupt, InvalidInput):
         return False  # the audit of the parent itself reports the damage
 
 
-def _open(path: Path, open_ones: ExitStack) -> LevelDBStore:
-    return open_ones.enter_context(closing(LevelDBStore(path)))
+def _open(path: Path, exit_stack: ExitStack) -> LevelDBStore:
+    return exit_stack.enter_context(closing(LevelDBStore(path)))

@@ -30,14 +30,14 @@ from cluster.commands.backups.backup_file import (
 )
 from cluster.commands.backups.continuous.options import (
     PathOrBucket,
+    check_no_repository_options,
     is_repository,
     key_and_timeline_options,
-    refuse_for_a_file,
-    take_target,
+    pop_target,
 )
 from cluster.commands.backups.continuous.reading import RepositoryReader
 from cluster.commands.backups.fetching import Fetched, fetched
-from cluster.commands.backups.salvaging import salvaged, what_may_be_missing
+from cluster.commands.backups.salvaging import describe_possible_losses, salvaged
 from cluster.commands.backups.unpacking import describe, genesis_of, unpack
 from cluster.configuration.genesis_file import load_summary
 from cluster.disk.durable import rename, write_file
@@ -58,17 +58,17 @@ from quarkparsec.root.store import RootStore, portable_rows
 from quarkparsec.types import Hash32
 
 BACKUP_RETRY_MS: Final = 2_000
-"""The rest before a backup starts again: about as long as it takes to replace a leader."""
+"""The pause before a backup is retried: about as long as it takes to replace a leader."""
 
 RETRIES: Final = 10
-"""How often a backup starts again, unless its user says otherwise."""
+"""The default of `--retries`."""
 
 UNFINISHED_PREFIX: Final = "unfinished-backup-"
 SUFFIX: Final = ".qpbackup"
 
 
 class _Destination(PathOrBucket):
-    """A path that ends with a slash is meant to be a folder. A Path would forget that."""
+    """The target of a backup. A trailing slash, which a Path would drop, requires an existing folder."""
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
         path = super().convert(value, param, ctx)
@@ -86,27 +86,27 @@ class _Destination(PathOrBucket):
 @data_dir_option
 @click.option(
     "--verify",
-    "is_check",
+    "verify_only",
     is_flag=True,
     help="Make no backup, but verify the one at PATH, which may be a continuous one. This needs no cluster.",
 )
-@anchor_option("With --verify, the backup must have it.")
+@anchor_option("With --verify, the backup must contain that block.")
 @click.option(
     "--retries",
     type=click.IntRange(0),
     default=RETRIES,
-    help="How often to start again if a process is away, or shards split or move.",
+    help="How often to retry if a process is unreachable, or shards split or move.",
 )
 @click.option(
     "--salvage",
     is_flag=True,
-    help="A majority of the hosts is lost for good: save what this one has, and say what may be missing.",
+    help="After the permanent loss of most hosts: save what this host has, and report what may be missing.",
 )
 @key_and_timeline_options
 def main(
     path: Path | str,
     data_dir: Path,
-    is_check: bool,
+    verify_only: bool,
     anchor: Hash32 | None,
     salvage: bool,
     **options: Any,
@@ -117,22 +117,22 @@ def main(
     everything up to one block, and no secrets. The chain doesn't pause. If the cluster has several hosts, run this on
     any one of them.
     """
-    if anchor and not is_check:
-        raise click.UsageError("--anchor belongs to --verify")
-    if salvage and is_check:
-        raise click.UsageError("name either --salvage or --verify")
-    if is_check and is_repository(path):
-        _verify_repository(str(path), anchor, options["key_files"], take_target(options))
+    if anchor and not verify_only:
+        raise click.UsageError("--anchor requires --verify")
+    if salvage and verify_only:
+        raise click.UsageError("use either --salvage or --verify")
+    if verify_only and is_repository(path):
+        _verify_repository(str(path), anchor, options["key_files"], pop_target(options))
         return
     if isinstance(path, str):
         raise click.UsageError(
             "PATH can't be a URL; for a bucket, start the cluster with --backup-to"
         )
-    refuse_for_a_file(click.get_current_context())
+    check_no_repository_options(click.get_current_context())
     retries = options["retries"]
     try:
         with interruptible(), progress_bars() as track:
-            if is_check:
+            if verify_only:
                 with TemporaryDirectory(prefix=UNFINISHED_PREFIX) as folder:
                     description = _verify(path, Path(folder), track, is_own=False, anchor=anchor)
             else:
@@ -145,7 +145,7 @@ def main(
 def _verify_repository(
     place: str, anchor: Hash32 | None, key_files: Sequence[Path], target: RestoreTarget
 ) -> None:
-    """Restore a continuous backup into a temporary folder."""
+    """Verify the continuous backup at `place`, by restoring it up to `target` into a temporary folder."""
     with (
         interruptible(),
         progress_bars() as track,
@@ -154,9 +154,15 @@ def _verify_repository(
         reader, folder = RepositoryReader(place, target, key_files, Allowances()), Path(name)
         with reader.full_backup(folder) as backup:
             genesis = genesis_of(backup, track, checks_summary=bool(anchor))
-            go_on = partial(reader.roll_forward, folder=folder, track=track)
+            roll_forward = partial(reader.roll_forward, folder=folder, track=track)
             notes = unpack(
-                backup, genesis, folder, track, trusts_maker=False, anchor=anchor, go_on=go_on
+                backup,
+                genesis,
+                folder,
+                track,
+                trusts_creator=False,
+                anchor=anchor,
+                roll_forward=roll_forward,
             )
     for line in notes:
         click.echo(line, err=True)
@@ -166,7 +172,10 @@ def _verify_repository(
 def back_up(
     data_dir: Path, path: Path, retries: int, track: Track, *, salvage: bool = False
 ) -> tuple[Path, Description]:
-    """Make a backup at or in `path`, and return its file. Raises QuarkparsecError, OSError."""
+    """Write a verified backup as the file `path`, or into the folder `path`, and return its file and description.
+
+    Raises QuarkparsecError, OSError.
+    """
     directory = DataDirectory(data_dir)
     directory.check_is_there()
     identity = load_identity(directory.config)
@@ -177,40 +186,40 @@ def back_up(
             with salvaged(identity, draft.parent) as (root, found):
                 _write(identity, Fetched(root, found.shards), draft, track)
         else:
-            _write_patiently(identity, draft, retries, track)
-        made = _verify(draft, draft.parent, track, is_own=True)
+            _write_with_retries(identity, draft, retries, track)
+        description = _verify(draft, draft.parent, track, is_own=True)
         if path == folder:
             now = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
-            path = folder / f"chain-{made.chain_id}-{now}-block-{made.block}{SUFFIX}"
+            path = folder / f"chain-{description.chain_id}-{now}-block-{description.block}{SUFFIX}"
         _check_is_new(path)
         if salvage:
-            _keep_leftovers(found, path)
+            _save_later_transactions(found, path)
         rename(draft, path, replace=False)
     note_backup(directory.path)
-    return path, made
+    return path, description
 
 
-def make_verified(identity: Identity, draft: Path) -> Header:
-    """Write a backup as `draft`, verify it beside that, and return the header of its last block.
+def write_verified_backup(identity: Identity, draft: Path) -> Header:
+    """Write a backup as the file `draft`, verify it in the same folder, and return the header of its last block.
 
     Raises QuarkparsecError, OSError.
     """
-    header = _write_patiently(identity, draft, RETRIES, untracked)
+    header = _write_with_retries(identity, draft, RETRIES, untracked)
     _verify(draft, draft.parent, untracked, is_own=True)
     return header
 
 
-def _keep_leftovers(found: Salvaged, backup: Path) -> None:
-    """Write the transactions of later blocks beside a salvaged backup, and say what that lacks."""
+def _save_later_transactions(found: Salvaged, backup: Path) -> None:
+    """Save the transactions of later blocks beside the salvaged `backup`, and print what the backup may lack."""
     leftovers = backup.with_name(f"{backup.name}.later.txt")
     if found.later:
         write_file(leftovers, (f"{data(raw)}\n".encode() for raw in found.later))
-    for line in what_may_be_missing(found, leftovers):
+    for line in describe_possible_losses(found, leftovers):
         click.echo(line)
 
 
 def _folder_of(path: Path, directory: DataDirectory) -> Path:
-    """The folder that gets the backup. Raises InvalidInput."""
+    """Return the folder in which the backup for `path` is written. Raises InvalidInput if `path` is unsuitable."""
     if path.resolve().is_relative_to(directory.path.resolve()):
         raise InvalidInput(
             f"{path} is in the data directory, and would be lost with it; choose another place"
@@ -228,7 +237,11 @@ def _check_is_new(path: Path) -> None:
         raise InvalidInput(f"{path} already exists; choose another name")
 
 
-def _write_patiently(identity: Identity, draft: Path, retries: int, track: Track) -> Header:
+def _write_with_retries(identity: Identity, draft: Path, retries: int, track: Track) -> Header:
+    """Fetch the databases and write them to `draft`, with up to `retries` retries.
+
+    Returns the last block's header.
+    """
     left = retries
     while True:
         try:
@@ -242,12 +255,13 @@ def _write_patiently(identity: Identity, draft: Path, retries: int, track: Track
                 raise Unavailable(f"{error}. {advice}") from error
             if not left:
                 raise
-            click.echo(f"Starting again, because {error}", err=True)
+            click.echo(f"Retrying, because {error}", err=True)
             time.sleep(BACKUP_RETRY_MS / 1000)
             left -= 1
 
 
 def _write(identity: Identity, copies: Fetched, draft: Path, track: Track) -> Header:
+    """Write `copies` and the genesis file to the backup file `draft`, and return the last block's header."""
     path = identity.folder / identity.config.genesis
     root, shards = copies
     with path.open("rb") as genesis:
@@ -265,8 +279,12 @@ def _write(identity: Identity, copies: Fetched, draft: Path, track: Track) -> He
 def _verify(
     path: Path, folder: Path, track: Track, *, is_own: bool, anchor: Hash32 | None = None
 ) -> Description:
+    """Unpack the backup `path` into `folder`, audit it, and return its description.
+
+    `is_own` skips the re-execution of blocks, for a backup that this command has just made.
+    """
     with open_backup(path) as backup:
         genesis = genesis_of(backup, track, checks_summary=bool(anchor))
-        for line in unpack(backup, genesis, folder, track, trusts_maker=is_own, anchor=anchor):
+        for line in unpack(backup, genesis, folder, track, trusts_creator=is_own, anchor=anchor):
             click.echo(line, err=True)
         return backup.description

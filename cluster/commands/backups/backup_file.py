@@ -1,4 +1,4 @@
-"""The file of a backup. It is written and read piece by piece.
+"""The backup file format, which is written and read as a stream.
 
     QuarkParsec backup 1    a line with the version of this format
     {"chain_id": …}         a line that describes the backup, so that `head -2` shows it
@@ -12,8 +12,8 @@ A section is a series of pieces, and ends with the length 0. A piece is its leng
 by zlib. The file names no paths, so it can't choose where anything is written. It has no files of LevelDB either,
 whose parser isn't made for hostile input.
 
-The checksum is compared before anything but the version is believed. It finds accidents. Anybody can compute it, so
-the reader still limits every size, and the contents must still pass the audit.
+The checksum is compared before anything but the version is used. It detects accidental damage. Anybody can compute
+it, so the reader still limits every size, and the contents must still pass the audit.
 """
 
 from __future__ import annotations
@@ -43,16 +43,16 @@ from quarkparsec.versions import check_format
 from quarkparsec.wire.copies import Row, pack_rows, unpack_rows
 
 BACKUP_LINE_BYTES_MAX: Final = 1_024
-"""A line at the beginning of a backup. The description takes 200 bytes."""
+"""The longest header line of a backup. The description takes 200 bytes."""
 
 BACKUP_GENESIS_BYTES_MAX: Final = 512 * 2**20
-"""The genesis file in a backup, which an audit reads as a whole. This is enough for five million accounts."""
+"""The largest genesis file in any backup, which an audit reads whole. It is enough for five million accounts."""
 
 GENESIS_INFLATION_MAX: Final = 32
-"""A larger genesis file may have so many times the backup's size. Real ones shrink far less."""
+"""A genesis file above that limit may be this many times the backup's size. Real files compress far less."""
 
 SUMMARISED_BYTES_MIN: Final = 2**20
-"""A smaller genesis file is read in a moment."""
+"""The smallest genesis file that gets a summary. A smaller one is quick to parse."""
 
 FORMAT_VERSION: Final = 1
 SUMMARY_VERSION: Final = 2
@@ -65,7 +65,7 @@ _FASTEST: Final = 1
 
 
 class Description(msgspec.Struct, frozen=True):
-    """What a backup says of itself."""
+    """The metadata in the second line of a backup file."""
 
     chain_id: int
     block: Annotated[int, msgspec.Meta(ge=0, lt=2**62)]
@@ -87,13 +87,13 @@ def write_backup(
     databases: Iterable[Iterable[Row]],
     summary: Summary | None = None,
 ) -> None:
-    """Write a new file durably. Only its owner can read it. Raises OSError, DiskFull."""
+    """Write a new backup file at `path` durably, readable only by its owner. Raises OSError, DiskFull."""
     parts = _with_checksum(_parts(description, genesis, databases, summary), path.parent)
     write_file(path, parts, private=True, replace=False)
 
 
 def _with_checksum(parts: Iterable[bytes], folder: Path) -> Iterator[bytes]:
-    """The parts, then their checksum. Raises DiskFull if `folder` has too little room for the next one."""
+    """Yield `parts`, then their SHA-256. Raises DiskFull if `folder` runs low on space."""
     checksum = hashlib.sha256()
     for part in parts:
         leave_room(folder)
@@ -108,6 +108,7 @@ def _parts(
     databases: Iterable[Iterable[Row]],
     summary: Summary | None,
 ) -> Iterator[bytes]:
+    """Yield the bytes of a backup file up to its checksum: the two header lines, and the compressed sections."""
     version = FORMAT_VERSION if summary is None else SUMMARY_VERSION
     yield b"%b%d\n%b\n" % (_TITLE, version, msgspec.json.encode(description))
     texts = (
@@ -123,11 +124,12 @@ def _parts(
 
 
 def pieces_of(file: BinaryIO) -> Iterator[bytes]:
-    """The rest of a file."""
+    """Return the rest of `file` in pieces of `COPIED_ROWS_BYTES`."""
     return iter(partial(file.read, COPIED_ROWS_BYTES), b"")
 
 
 def _packed(rows: Iterable[Row]) -> Iterator[bytes]:
+    """Encode `rows` in pieces of about `COPIED_ROWS_BYTES`."""
     piece: list[Row] = []
     size_bytes = 0
     for key, value in rows:
@@ -141,7 +143,7 @@ def _packed(rows: Iterable[Row]) -> Iterator[bytes]:
 
 @contextmanager
 def open_backup(path: Path) -> Iterator[BackupReader]:
-    """Open a backup whose checksum is right. Raises Corrupt, Incompatible, InvalidInput, OSError."""
+    """Open the backup `path`, and verify its checksum. Raises Corrupt, Incompatible, InvalidInput, OSError."""
     if path.exists() and not path.is_file():
         raise InvalidInput(f"{path} is not a file; name the file of one backup")
     with path.open("rb") as file:
@@ -152,14 +154,14 @@ class BackupReader:
     """Reads the databases of a backup in their order. All methods raise Corrupt."""
 
     def __init__(self, file: BinaryIO, name: str = "") -> None:
-        """`name`: what errors call the file, if it is a copy."""
+        """Verify the checksum of `file`, and read its header. `name` replaces the file's name in errors."""
         self._file: Final = file
         self._name: Final = name or file.name
         self._end: Final = os.fstat(file.fileno()).st_size - _CHECKSUM_BYTES
         plausible = min(GENESIS_INFLATION_MAX * self._end, GENESIS_LIMITS.bytes_max)
         self._genesis_bytes_max: Final = max(BACKUP_GENESIS_BYTES_MAX, plausible)
         version = self._read_version()
-        self._check_sum()
+        self._verify_checksum()
         self.description: Final = self._read_description()
         check_format(self._name, b"%d" % self.description.data_format)
         self._genesis_at: Final = file.tell()
@@ -168,15 +170,15 @@ class BackupReader:
         """The summary of the genesis file, if that is a large one."""
 
     def genesis_pieces(self) -> Iterator[bytes]:
-        """The text of the genesis file. Nothing else may be read meanwhile."""
-        place, size_bytes = self._file.tell(), 0
+        """Yield the text of the genesis file in pieces. Nothing else may be read until the iteration has ended."""
+        position, size_bytes = self._file.tell(), 0
         self._file.seek(self._genesis_at)
         for piece in self._section():
             size_bytes += len(piece)
             if size_bytes > self._genesis_bytes_max:
-                raise self._damage("its genesis file is too large")
+                raise self._corruption_error("its genesis file is too large")
             yield piece
-        self._file.seek(place)
+        self._file.seek(position)
 
     @property
     def genesis(self) -> bytes:
@@ -184,23 +186,23 @@ class BackupReader:
         return b"".join(self.genesis_pieces())
 
     def next_database(self) -> Iterator[list[Row]]:
-        """The rows of the next database, a piece at a time."""
+        """Yield the rows of the next database, one piece at a time."""
         for piece in self._section():
             try:
                 yield unpack_rows(piece)
             except InvalidInput as error:
-                raise self._damage("some rows are malformed") from error
+                raise self._corruption_error("some rows are malformed") from error
 
     def skip_databases(self, count: int) -> None:
-        """Pass over the next databases."""
+        """Skip the next `count` sections without decompressing them."""
         for _ in range(count):
             while length := self._read_length():
                 self._file.seek(length, os.SEEK_CUR)
 
-    def check_is_over(self) -> None:
-        """Check that nothing but the checksum is left to read."""
+    def check_at_end(self) -> None:
+        """Raise Corrupt unless only the checksum is left to read."""
         if self._file.tell() != self._end:
-            raise self._damage("something follows the last shard")
+            raise self._corruption_error("something follows the last shard")
 
     def _read_version(self) -> int:
         line = self._file.readline(BACKUP_LINE_BYTES_MAX)
@@ -214,54 +216,56 @@ class BackupReader:
             )
         return int(found[1])
 
-    def _check_sum(self) -> None:
-        place, checksum = self._file.tell(), hashlib.sha256()
+    def _verify_checksum(self) -> None:
+        position, checksum = self._file.tell(), hashlib.sha256()
         self._file.seek(0)
         for start in range(0, self._end, COPIED_ROWS_BYTES):
             checksum.update(self._file.read(min(COPIED_ROWS_BYTES, self._end - start)))
         if self._file.read(_CHECKSUM_BYTES) != checksum.digest():
-            raise self._damage("its checksum is wrong, so it was cut short or changed")
-        self._file.seek(place)
+            raise self._corruption_error("its checksum is wrong, so it was cut short or changed")
+        self._file.seek(position)
 
     def _read_description(self) -> Description:
         line = self._file.readline(BACKUP_LINE_BYTES_MAX)
         try:
             return read_typed_json(line, Description)
         except MALFORMED as error:
-            raise self._damage("its description is malformed") from error
+            raise self._corruption_error("its description is malformed") from error
 
     def _read_summary(self) -> Summary:
         text, checksum = bytearray(), hashlib.sha256()
         for piece in self._section():
             text += piece
             if len(text) > self._genesis_bytes_max:
-                raise self._damage("the summary of its genesis file is too large")
+                raise self._corruption_error("the summary of its genesis file is too large")
         for piece in self.genesis_pieces():
             checksum.update(piece)
         try:
             summary = read_typed_json(bytes(text), Summary, GENESIS_LIMITS)
         except MALFORMED as error:
-            raise self._damage("the summary of its genesis file is malformed") from error
+            raise self._corruption_error("the summary of its genesis file is malformed") from error
         if summary.sha256 != checksum.digest():
-            raise self._damage("the summary is of another genesis file")
+            raise self._corruption_error("the summary is of another genesis file")
         return summary
 
     def _section(self) -> Iterator[bytes]:
+        """Yield the decompressed pieces of the next section."""
         while length := self._read_length():
             inflater = zlib.decompressobj()
             try:
                 piece = inflater.decompress(self._file.read(length), FRAME_BYTES_MAX)
             except zlib.error as error:
-                raise self._damage("a piece is malformed") from error
+                raise self._corruption_error("a piece is malformed") from error
             if not inflater.eof:
-                raise self._damage("a piece is too large, or incomplete")
+                raise self._corruption_error("a piece is too large, or incomplete")
             yield piece
 
     def _read_length(self) -> int:
         length = int.from_bytes(self._file.read(_LENGTH_BYTES), "big")
         if length > min(FRAME_BYTES_MAX, self._end - self._file.tell()):
-            raise self._damage("a piece is too large, or missing")
+            raise self._corruption_error("a piece is too large, or missing")
         return length
 
-    def _damage(self, reason: str) -> Corrupt:
+    def _corruption_error(self, reason: str) -> Corrupt:
+        """Build the error for a file that is damaged for this `reason`."""
         return Corrupt(f"{self._name} is damaged: {reason}")

@@ -1,6 +1,6 @@
-"""Queries to the leading master and to the slaves, from a command that waits for each answer.
+"""A blocking client of the bus, for commands that query the leading master and the slaves.
 
-The connections live in a thread of their own. So they keep showing that they are alive while the command executes
+The connections live in a thread of their own. So they keep sending heartbeats while the command executes
 blocks or waits for its disk.
 """
 
@@ -28,73 +28,87 @@ NAME: Final = "backup"
 
 
 class BusClient:
-    """Connects when it first asks; a `PeerHandler` of the bus, whose deadlines bound every query."""
+    """A blocking client that connects on first use.
+
+    It is a `PeerHandler` of the bus, whose deadlines bound each query.
+    """
 
     def __init__(self, identity: Identity) -> None:
         self._identity: Final = identity
         self._masters: Final = list(identity.config.masters)
-        """The one that answered last comes first."""
+        """The masters in the order in which they are tried; the one that answered last is first."""
         self._connections: Final[dict[tuple[str, Role], Connection]] = {}
         self._runner: Final = asyncio.Runner(loop_factory=asyncio.new_event_loop)
         self._loop: Final = self._runner.get_loop()
-        self._is_over: Final = asyncio.Event()
+        self._is_closing: Final = asyncio.Event()
         self._thread: Final = threading.Thread(target=self._run, name="bus", daemon=True)
         self._thread.start()
 
     def close(self) -> None:
         """Close all connections."""
-        self._loop.call_soon_threadsafe(self._is_over.set)
+        self._loop.call_soon_threadsafe(self._is_closing.set)
         self._thread.join()
 
     def root_chain_after(self, epoch: int) -> RootChain:
-        """A part of the leading master's chain, as a standby reads it. Raises Unavailable, Rejected."""
+        """Read the root blocks after `epoch` from the leading master, as a standby does.
+
+        Raises Unavailable, Rejected.
+        """
         reasons = []
         for _ in range(len(self._masters)):
             try:
-                return self._ask(self._masters[0], Role.MASTER, ReadRootChain(epoch), RootChain)
+                return self._request_blocking(
+                    self._masters[0], Role.MASTER, ReadRootChain(epoch), RootChain
+                )
             except Unavailable as error:
                 reasons.append(str(error))
                 self._masters.append(self._masters.pop(0))
         raise Unavailable(f"no master answers: {reasons[0]}")
 
     def request_master(self, name: str, query: Message, kind: type[Response]) -> Response:
-        """Ask one master, as a gateway does. Raises Unavailable, also if it doesn't lead, and its own errors."""
-        return self._ask(self._identity.config.master(name), Role.GATEWAY, query, kind)
+        """Send `query` to the master `name`, as a gateway does, and return its answer of type `kind`.
+
+        Raises Unavailable, also if that master doesn't lead, and any error that it returns.
+        """
+        return self._request_blocking(
+            self._identity.config.master(name), Role.GATEWAY, query, kind
+        )
 
     def request_leader(
         self, topology: Topology, query: CopyQuery | QueryRequest, kind: type[Response]
     ) -> Response:
-        """Ask the slave that leads a shard. Raises Unavailable, Rejected."""
+        """Send `query` to the slave that leads its shard in `topology`. Raises Unavailable, Rejected."""
         name = topology.holder(ShardId(query.shard_id))
-        (slave,) = (each for each in topology.slaves if each.name == name)
+        (slave,) = (slave for slave in topology.slaves if slave.name == name)
         try:
-            return self._ask(slave, Role.GATEWAY, query, kind)
-        except (Unavailable, InvalidInput) as error:  # the latter from one that only follows now
+            return self._request_blocking(slave, Role.GATEWAY, query, kind)
+        except (Unavailable, InvalidInput) as error:  # InvalidInput: the slave no longer leads
             raise Unavailable(
                 f"shard {query.shard_id} can't be read from {name}: {error}"
             ) from error
 
-    # --- what the bus calls
+    # --- PeerHandler
 
     async def opened(self, connection: Connection) -> None:
-        """Whoever knows the secret may answer."""
+        """Accept any peer: the handshake has proved that it knows the secret."""
 
     async def handle(self, connection: Connection, message: Message) -> Message:
         raise InvalidInput(f"a backup answers no requests, but got {type(message).__name__}")
 
     def notice(self, connection: Connection, message: Message) -> None:
-        """A master announces its term. That doesn't matter here, because it answers only while it leads."""
+        """Ignore a master's announcement of its term, because a master answers only while it leads."""
 
     def closed(self, connection: Connection) -> None:
-        """The next query connects again."""
+        """Do nothing: the next query reconnects."""
 
-    # --- within
+    # --- internals
 
-    def _ask(
+    def _request_blocking(
         self, place: MasterConfig | SlavePlace, role: Role, query: Message, kind: type[Response]
     ) -> Response:
-        asking = self._request(place, role, query)
-        answer = asyncio.run_coroutine_threadsafe(asking, self._loop).result()
+        """Run `_request` in the connections' thread, wait for the answer, and check that it is a `kind`."""
+        request = self._request(place, role, query)
+        answer = asyncio.run_coroutine_threadsafe(request, self._loop).result()
         return answer_of(place.name, answer, kind, Unavailable)
 
     async def _request(
@@ -109,10 +123,10 @@ class BusClient:
 
     def _run(self) -> None:
         with self._runner:
-            self._runner.run(self._close_at_the_end())
+            self._runner.run(self._wait_and_close())
 
-    async def _close_at_the_end(self) -> None:
-        await self._is_over.wait()
+    async def _wait_and_close(self) -> None:
+        await self._is_closing.wait()
         for connection in self._connections.values():
             connection.close()
             await connection.lost.wait()  # in the next iteration of the event loop

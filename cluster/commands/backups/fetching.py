@@ -1,4 +1,4 @@
-"""Copies of all databases of a cluster, at the end of one root block.
+"""Takes a consistent copy of all databases of a cluster, at the end of one root block.
 
 A running cluster is read over the bus, and pauses for nothing:
 
@@ -8,10 +8,10 @@ A running cluster is read over the bus, and pauses for nothing:
 3. The root chain is copied up to there, and each copy executes the blocks that it lacks
    (quarkparsec/replication/state_sync/consistent_cut.py).
 
-A split before step 2, or a leader that is lost or moves while it sends, raises Unavailable: the caller starts again.
+A split before step 2, or a leader that fails or moves while it sends, raises Unavailable: the caller starts again.
 
 A stopped cluster is read from its folders, but only if all its processes belong to this machine. One host of several
-can't know whether the others have gone on without it, and old data must not pass for a new backup. A
+can't know whether the others have continued without it, and stale data must not look like a new backup. A
 development chain is always read from its folders.
 """
 
@@ -64,20 +64,22 @@ _AFTER_ALL: Final = 2**62
 
 
 class Fetched(NamedTuple):
-    """The shards are at the head of the root chain."""
+    """Copies of the root chain and of all shards, with every shard at the root chain's head."""
 
     root: Store
     shards: Mapping[ShardId, Store]
 
 
 def fetched(identity: Identity, folder: Path, track: Track) -> AbstractContextManager[Fetched]:
-    """The copies, which are deleted at the end. Those of a running cluster are in `folder`.
+    """Return a context that copies the cluster's databases, and deletes the copies on exit.
+
+    The copies of a running cluster are made in `folder`.
 
     Raises Unavailable if another attempt may succeed, and Corrupt, Rejected, InvalidInput.
     """
     config = identity.config
-    keepers = {each.name for each in (*config.masters, *config.slaves)}
-    is_stopped = not is_in_use(identity.folder) and keepers <= names_here(config)
+    database_owners = {process.name for process in (*config.masters, *config.slaves)}
+    is_stopped = not is_in_use(identity.folder) and database_owners <= names_here(config)
     if is_stopped or identity.genesis.development:
         return _from_folders(identity.folder)
     return _from_bus(identity, folder, track)
@@ -89,17 +91,20 @@ def fetched(identity: Identity, folder: Path, track: Track) -> AbstractContextMa
 @contextmanager
 def _from_folders(data_dir: Path) -> Iterator[Fetched]:
     with opened(data_dir) as databases:
-        shards = {each: _complete_replica(databases, each) for each in databases.shards}
+        shards = {
+            shard_id: _complete_replica(databases, shard_id) for shard_id in databases.shards
+        }
         yield Fetched(databases.master, shards)
 
 
 def _complete_replica(databases: Databases, shard_id: ShardId) -> Store:
+    """Return a replica of `shard_id` that is at the root chain's head, after catching it up. Raises Corrupt."""
     chain = RootStore(databases.master)
     head = chain.head().number
     for store in databases.shards[shard_id].values():
-        faults: list[str] = []
-        is_complete = catch_up(databases.genesis, chain, shard_id, store, faults.append)
-        if is_complete and not faults and read_head(store).epoch <= head:
+        errors: list[str] = []
+        is_complete = catch_up(databases.genesis, chain, shard_id, store, errors.append)
+        if is_complete and not errors and read_head(store).epoch <= head:
             return store
     raise Corrupt(
         f"no replica of shard {shard_id} ends at block {head}, as the root chain does; "
@@ -115,7 +120,7 @@ def _from_bus(identity: Identity, folder: Path, track: Track) -> Iterator[Fetche
     with (
         closing(BusClient(identity)) as client,
         TemporaryDirectory(dir=folder) as copies,
-        new_databases(Path(copies), _topology(client).shard_count) as (root, shards),
+        new_databases(Path(copies), _fetch_topology(client).shard_count) as (root, shards),
     ):
         rows = _fetch_snapshots(client, shards, track)
         _fetch_root_chain(client, root, rows)
@@ -125,39 +130,41 @@ def _from_bus(identity: Identity, folder: Path, track: Track) -> Iterator[Fetche
         yield Fetched(root, shards)
 
 
-def _topology(client: BusClient) -> Topology:
+def _fetch_topology(client: BusClient) -> Topology:
+    """Fetch the current topology from the leading master."""
     return RootStore(MemoryStore(client.root_chain_after(_AFTER_ALL).rows)).topology()
 
 
 def _fetch_snapshots(
     client: BusClient, shards: Mapping[ShardId, LevelDBStore], track: Track
 ) -> Mapping[bytes, bytes]:
-    """Fill the shards' databases. Returns the rows that the master had right after the last snapshot was taken."""
+    """Download a snapshot into each of `shards`. Returns the master's rows from right after the last was taken."""
     copy_id = MoveId(0, secrets.randbits(32))  # no move has term 0
-    waves = _waves(_topology(client), shards)
+    waves = _waves(_fetch_topology(client), shards)
     rows: Mapping[bytes, bytes] = {}
 
     def fetch(topology: Topology, snapshots: list[SnapshotClient]) -> None:
         """Fetch one more piece of each snapshot, so that none is idle for long."""
-        for each in snapshots:
-            if each.request is not None:
-                piece = client.request_leader(topology, each.request, Rows)
-                put(shards[each.shard_id], each.take(piece))
+        for snapshot in snapshots:
+            if snapshot.request is not None:
+                piece = client.request_leader(topology, snapshot.request, Rows)
+                put(shards[snapshot.shard_id], snapshot.take(piece))
 
     for number in track("copying shards", range(len(waves))):
-        topology = _topology(client)
+        topology = _fetch_topology(client)
         snapshots = [SnapshotClient(shard_id, copy_id) for shard_id in waves[number]]
         fetch(topology, snapshots)
         rows = client.root_chain_after(_AFTER_ALL).rows
-        _check_count(RootStore(MemoryStore(rows)).head().shard_count, len(shards))
-        while any(each.request for each in snapshots):
+        _check_shard_count(RootStore(MemoryStore(rows)).head().shard_count, len(shards))
+        while any(snapshot.request for snapshot in snapshots):
             fetch(topology, snapshots)
     for store in shards.values():
-        _check_count(read_place(store).shard_count, len(shards))
+        _check_shard_count(read_place(store).shard_count, len(shards))
     return rows
 
 
 def _waves(topology: Topology, shard_ids: Iterable[ShardId]) -> list[list[ShardId]]:
+    """Group `shard_ids` into waves, in each of which a slave serves at most `BACKUP_SNAPSHOTS_MAX` snapshots."""
     waves: dict[int, list[ShardId]] = defaultdict(list)
     taken: Counter[str] = Counter()
     for shard_id in shard_ids:
@@ -167,15 +174,18 @@ def _waves(topology: Topology, shard_ids: Iterable[ShardId]) -> list[list[ShardI
     return list(waves.values())
 
 
-def _check_count(found: int, expected: int) -> None:
+def _check_shard_count(found: int, expected: int) -> None:
+    """Raise Unavailable if the shard count `found` isn't the `expected` one, which means a split."""
     if found != expected:
         raise Unavailable("the shards were split while they were being copied")
 
 
 def _fetch_root_chain(client: BusClient, store: LevelDBStore, rows: Mapping[bytes, bytes]) -> None:
-    """Copy the root blocks up to the head in `rows`, and these rows. Raises Corrupt if they don't lead there.
+    """Copy the root blocks up to the head in `rows` into `store`, and then `rows`.
 
-    The master may prune meanwhile. So the copy begins where the master's chain does at the end.
+    Raises Corrupt if the blocks don't lead to that head.
+
+    The master may prune meanwhile. So the copy starts at the first block that the master still keeps at the end.
     """
     head, chain = RootStore(MemoryStore(rows)).head(), RootStore(store)
     later: Mapping[bytes, bytes] = {}
@@ -192,13 +202,16 @@ def _fetch_root_chain(client: BusClient, store: LevelDBStore, rows: Mapping[byte
         )
     if chain.hash_of(head.number) != head.hash:
         raise Corrupt(f"the master has another root block {head.number} than before")
-    # A copy that `kill -9` leaves behind lies among the backups.
+    # URLs may hold credentials, and `kill -9` could leave this copy behind among the backups.
     rows = {key: without_urls(key, row) for key, row in rows.items()}
     put(store, {**rows, **pruning_rows(rows, later)})
 
 
 def is_overtaken(first: Mapping[bytes, bytes], last: Mapping[bytes, bytes]) -> bool:
-    """Whether a chain that had the `first` rows has since pruned their head, or what their certificates vouch for."""
+    """Return whether pruning has invalidated a copy, between the master's rows `first` and its rows `last`.
+
+    That is so if it has removed the head in `first`, or what the certificates in `first` prove.
+    """
     before, after = RootStore(MemoryStore(first)), RootStore(MemoryStore(last))
     certificate = last_certificate(MemoryStore(first))
     return (
@@ -209,11 +222,15 @@ def is_overtaken(first: Mapping[bytes, bytes], last: Mapping[bytes, bytes]) -> b
 
 
 def _blocks_after(client: BusClient, shard_id: ShardId, epoch: Epoch) -> Iterator[ShardBlock]:
-    """A shard's next blocks, from whoever leads it now. It may not have applied the last one yet."""
+    """Yield the blocks of `shard_id` after `epoch`, from its current leader.
+
+    Waits for blocks that the leader hasn't applied yet, and raises Unavailable after `CATCH_UP_TIMEOUT_MS` of
+    waiting.
+    """
     waited_ms = 0
     while waited_ms < CATCH_UP_TIMEOUT_MS:
         query = ReadBlocksAfter(shard_id, epoch)
-        blocks = client.request_leader(_topology(client), query, BlocksAfter).blocks
+        blocks = client.request_leader(_fetch_topology(client), query, BlocksAfter).blocks
         for block in map(ShardBlock.decode, blocks):
             epoch = block.header.number
             yield block

@@ -1,11 +1,11 @@
-"""The command `quarkparsec restore`: a new cluster that goes on from a backup.
+"""`quarkparsec restore`: creates a new cluster from a backup.
 
 The data directory is either new, or one that `new-cluster` has written and that has never run. Either way, its
 secret is not the old cluster's, so the processes of the two refuse each other. Only the databases of this machine's
 processes are written. They depend on nothing but the backup and the configuration, so all hosts agree.
 
 Everything is built in a folder inside the data directory, and moved into place at the end. No cluster starts while
-that folder exists, so even a restore that was killed can't pass for a chain.
+that folder exists, so even a restore that was killed can't be mistaken for a complete chain.
 """
 
 from __future__ import annotations
@@ -29,13 +29,13 @@ from cluster.commands.backups.backup_file import BackupReader, open_backup
 from cluster.commands.backups.continuous.options import (
     HEADING,
     PathOrBucket,
+    check_no_repository_options,
     is_repository,
     key_and_timeline_options,
-    refuse_for_a_file,
-    take_target,
+    pop_target,
     target_options,
 )
-from cluster.commands.backups.continuous.reading import RepositoryReader, listing
+from cluster.commands.backups.continuous.reading import RepositoryReader, describe_repository
 from cluster.commands.backups.unpacking import genesis_of, unpack
 from cluster.configuration.cluster_file import (
     ClusterConfig,
@@ -68,7 +68,7 @@ from quarkparsec.types import Hash32
 RPC_PORT: Final = 8545
 
 
-class WantedShape(NamedTuple):
+class ShapeOptions(NamedTuple):
     """The options for a new cluster on this machine; None for those that weren't given."""
 
     slaves: int | None = None
@@ -96,7 +96,7 @@ class WantedShape(NamedTuple):
     "--replicas",
     type=click.Choice(["1", "3", "5"]),
     callback=lambda _, __, value: int(value) if value else None,
-    help="How many processes have each piece of data.",
+    help="Number of processes that store each piece of data.",
     show_default="1",
 )
 @click.option(
@@ -107,12 +107,12 @@ class WantedShape(NamedTuple):
     help="Port of the JSON-RPC server. The ports between the processes follow from it.",
     show_default=str(RPC_PORT),
 )
-@anchor_option("The backup must have it, and its later blocks are executed again.")
+@anchor_option("The backup must contain that block, and its later blocks are executed again.")
 @click.option(
     "--force",
     is_flag=True,
-    help="On a chain with members, believe the backup's maker for all that they haven't certified. "
-    "From a continuous backup, also take blocks that the producer hasn't signed.",
+    help="On a chain with members, trust the backup's creator for everything that they haven't certified. "
+    "From a continuous backup, also accept blocks that the producer hasn't signed.",
 )
 @click.option(
     "--print-genesis", is_flag=True, help="Restore nothing, but print the backup's genesis file."
@@ -124,7 +124,7 @@ class WantedShape(NamedTuple):
     cls=Option,
     heading=HEADING,
     is_flag=True,
-    help="End before a block that the members have certified. Such a cluster can only follow.",
+    help="Allow a target before a block that the members have certified. Such a cluster can only follow.",
 )
 @click.option(
     "--list",
@@ -142,42 +142,47 @@ def main(
     force: bool,
     **options: Any,
 ) -> None:
-    """Verify a backup, and make a new cluster that goes on from it.
+    """Verify a backup, and create a new cluster that continues from it.
 
     BACKUP is a file, or the folder or the bucket of a continuous backup. A new or empty data directory becomes a
     cluster on this machine. For several hosts, write a data directory with quarkparsec new-cluster, copy it to all of
     them, and run this on each. Existing data is never replaced.
     """
     if anchor and force:
-        raise click.UsageError("name either --anchor or --force")
-    directory, shape = DataDirectory(data_dir), WantedShape(*map(options.pop, WantedShape._fields))
+        raise click.UsageError("use either --anchor or --force")
+    directory, shape = (
+        DataDirectory(data_dir),
+        ShapeOptions(*map(options.pop, ShapeOptions._fields)),
+    )
     if not is_repository(path):
-        refuse_for_a_file(click.get_current_context())
+        check_no_repository_options(click.get_current_context())
     elif options["is_listing"]:
-        click.echo("\n".join(listing(str(path))))
+        click.echo("\n".join(describe_repository(str(path))))
         return
     elif not print_genesis:
         _check_is_unused(directory)  # before a long download
-    with interruptible(), _opened(path, data_dir, options, force=force) as (backup, reader):
+    with interruptible(), _open_source(path, data_dir, options, force=force) as (backup, reader):
         if print_genesis:
             _print_genesis(backup)
             return
         with progress_bars() as track:
             genesis = genesis_of(backup, track, checks_summary=bool(anchor))
             is_host = directory.config.exists()
-            go_on = partial(reader.roll_forward, folder=data_dir, track=track) if reader else None
+            roll_forward = (
+                partial(reader.roll_forward, folder=data_dir, track=track) if reader else None
+            )
             fill = partial(
                 unpack,
                 backup,
                 genesis,
                 track=track,
-                trusts_maker=force,
+                trusts_creator=force,
                 anchor=anchor,
-                go_on=go_on,
+                roll_forward=roll_forward,
             )
-            vouchers = restore(backup, genesis, directory, shape, fill)
+            notes = restore(backup, genesis, directory, shape, fill)
     click.echo(f"Verified and restored {reader.reached if reader else backup.description}")
-    for line in vouchers:
+    for line in notes:
         click.echo(line)
     for note in _missing_settings(directory, genesis):
         click.echo(f"Note: {note}")
@@ -191,23 +196,28 @@ def main(
 
 
 def _print_genesis(backup: BackupReader) -> None:
-    if backup.summary:  # a restore would use that in the file's place
+    if (
+        backup.summary
+    ):  # a restore would use the summary instead of the file, so check that they agree
         genesis_of(backup, untracked, checks_summary=True)
     for piece in backup.genesis_pieces():
         click.echo(piece, nl=False)
 
 
 @contextmanager
-def _opened(
+def _open_source(
     source: Path | str, data_dir: Path, options: dict[str, Any], *, force: bool
 ) -> Iterator[tuple[BackupReader, RepositoryReader | None]]:
-    """The file of a backup. From a repository, that is the full backup, and a reader has the later blocks."""
+    """Open `source`, and yield a reader of its backup file.
+
+    For a repository, that is the full backup, and a `RepositoryReader` for the later blocks comes with it.
+    """
     if not is_repository(source):
         with open_backup(Path(source)) as backup:
             yield backup, None
         return
     allowed = Allowances(force, options["before_certified"])
-    reader = RepositoryReader(str(source), take_target(options), options["key_files"], allowed)
+    reader = RepositoryReader(str(source), pop_target(options), options["key_files"], allowed)
     # The copy goes to the disk that is to have the chain, which is the one known to be large.
     scratch = next(
         folder for folder in (data_dir, *data_dir.absolute().parents) if folder.is_dir()
@@ -220,10 +230,12 @@ def restore(
     backup: BackupReader,
     genesis: Genesis,
     directory: DataDirectory,
-    shape: WantedShape,
+    shape: ShapeOptions,
     fill: Callable[[Path], list[str]],
 ) -> list[str]:
-    """Make a data directory of the databases that `fill` creates in a folder, and return its notes.
+    """Create the cluster in `directory` from the databases that `fill` writes into a folder.
+
+    Returns `fill`'s notes.
 
     Raises QuarkparsecError, OSError.
     """
@@ -235,7 +247,7 @@ def restore(
         config = _local_config(replace(genesis, shard_count=backup.description.shards), shape)
     if genesis.development and config.replicas > 1:
         raise InvalidInput("a development chain has one replica")
-    with _drafted(directory) as draft:
+    with _staging_directory(directory) as draft:
         unpacked = draft.path / "unpacked"
         make_folder(unpacked)
         notes = fill(unpacked)
@@ -255,14 +267,15 @@ def restore(
 # --- the configuration
 
 
-def _local_config(genesis: Genesis, shape: WantedShape) -> ClusterConfig:
+def _local_config(genesis: Genesis, shape: ShapeOptions) -> ClusterConfig:
+    """Build the configuration of a new cluster on this machine."""
     replicas, port = shape.replicas or 1, shape.rpc_port or RPC_PORT
     with PortReservations() as ports:
         return new_config(genesis, replicas, shape.slaves, RpcPorts(port, port + 1), ports)
 
 
 def _missing_settings(directory: DataDirectory, genesis: Genesis) -> Iterator[str]:
-    """What the old cluster may have had, and no backup has."""
+    """Yield a note for each setting or key that the old cluster may have had, but that no backup contains."""
     config = load_config(directory.config)
     if config.retention is None:
         yield "a backup doesn't have --keep-blocks, so nothing is pruned until you set it again"
@@ -273,7 +286,7 @@ def _missing_settings(directory: DataDirectory, genesis: Genesis) -> Iterator[st
     if not (directory.path / FAUCET_FILE).exists():
         yield f"a backup doesn't have a faucet's key; if there was one, copy {FAUCET_FILE} into {directory.path}"
     if not config.authentication:
-        yield "a backup has neither users nor TLS, so JSON-RPC asks for no token until you set that again"
+        yield "a backup has neither users nor TLS, so JSON-RPC requires no token until you set that again"
     if genesis.producer is not None and not config.follow:
         yield (
             f"a backup has neither {KEY_FILE} nor --follow. A producer signs nothing until "
@@ -284,10 +297,14 @@ def _missing_settings(directory: DataDirectory, genesis: Genesis) -> Iterator[st
 
 
 def _host_config(
-    backup: BackupReader, genesis: Genesis, directory: DataDirectory, shape: WantedShape
+    backup: BackupReader, genesis: Genesis, directory: DataDirectory, shape: ShapeOptions
 ) -> ClusterConfig:
+    """Return the configuration that `new-cluster` has written in `directory`, if it suits `backup`.
+
+    Raises InvalidInput, Rejected.
+    """
     identity = load_identity(directory.config)
-    if shape != WantedShape():
+    if shape != ShapeOptions():
         raise InvalidInput(
             f"{directory.config} says which processes there are; "
             "leave out --slaves, --replicas and --rpc-port"
@@ -311,12 +328,12 @@ def _host_config(
 
 
 def _check_is_unused(directory: DataDirectory) -> None:
-    """Raise Rejected unless the folder is empty, or has a configuration and no databases."""
+    """Raise Rejected unless `directory` is empty, or has a configuration and no databases."""
     found = {path.name for path in directory.path.glob("*")}
     found -= {LOCK_FILE, directory.unfinished_restore.name, "lost+found"}
     if directory.config.exists():
         config = load_config(directory.config)
-        found &= {each.name for each in (*config.masters, *config.slaves)}
+        found &= {process.name for process in (*config.masters, *config.slaves)}
     if found:
         raise Rejected(
             f"{directory.path} already holds {min(found)}, and a restore replaces nothing; "
@@ -325,8 +342,8 @@ def _check_is_unused(directory: DataDirectory) -> None:
 
 
 @contextmanager
-def _drafted(directory: DataDirectory) -> Iterator[DataDirectory]:
-    """An empty folder, whose contents move into the data directory if all goes well."""
+def _staging_directory(directory: DataDirectory) -> Iterator[DataDirectory]:
+    """Yield an empty staging folder, whose contents move into `directory` if the context ends without an error."""
     draft = directory.unfinished_restore
     with ExitStack() as locks, Rollback() as rollback:
         directory.lock_alone(locks, rollback)

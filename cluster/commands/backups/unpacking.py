@@ -1,6 +1,7 @@
-"""Turns a backup into databases, and believes them only if they pass the audit.
+"""Unpacks a backup into databases, and accepts them only if they pass the audit.
 
-A new backup, an old one and a restore all take this way. So a backup that is called verified has been restored once.
+`backup`, `backup --verify` and `restore` all use this code. So a backup that is called verified has been restored
+once.
 """
 
 from __future__ import annotations
@@ -35,7 +36,7 @@ from quarkparsec.versions import FIRST_MARK, FORMAT_ROW
 
 
 def describe(genesis: Genesis, head: RootBlock, cluster: str) -> Description:
-    """The description of a backup that ends with `head`."""
+    """Build the description of a backup that ends with `head`, and comes from the cluster with the mark `cluster`."""
     block_hash = f"0x{head.hash.hex()}"
     data_format = data_format_of(head.rules)
     return Description(
@@ -44,9 +45,10 @@ def describe(genesis: Genesis, head: RootBlock, cluster: str) -> Description:
 
 
 def genesis_of(backup: BackupReader, track: Track, *, checks_summary: bool = False) -> Genesis:
-    """The chain of a backup. Raises Corrupt.
+    """Parse the genesis in `backup`. Raises Corrupt.
 
-    A large genesis file is slow to read. So its summary is believed, unless it names members or the caller asks.
+    A large genesis file is slow to parse. So its summary is trusted, unless it names members or `checks_summary` is
+    set.
     """
     try:
         if (summary := backup.summary) is None:
@@ -56,7 +58,7 @@ def genesis_of(backup: BackupReader, track: Track, *, checks_summary: bool = Fal
         if checks_summary or genesis.members:
             whole = parse_genesis(backup.genesis, track=track)
             if (replace(whole, alloc=alloc), whole.alloc.summary) != (genesis, summary.alloc):
-                raise InvalidInput("its summary is of another one")
+                raise InvalidInput("its summary doesn't match it")
         return genesis
     except InvalidInput as error:
         raise Corrupt(f"the genesis file in the backup is invalid: {error}") from error
@@ -68,29 +70,29 @@ def unpack(
     folder: Path,
     track: Track,
     *,
-    trusts_maker: bool,
+    trusts_creator: bool,
     anchor: Hash32 | None = None,
-    go_on: Callable[[BlockImport], list[str]] | None = None,
+    roll_forward: Callable[[BlockImport], list[str]] | None = None,
 ) -> list[str]:
-    """Create all databases in `folder`, and verify them. Raises Corrupt, DiskFull, Rejected.
+    """Create all databases of `backup` in `folder`, and verify them. Raises Corrupt, DiskFull, Rejected.
 
-    Returns who vouches for them, in words. If the caller `trusts_maker`, no block is executed again.
-    `go_on` may add later blocks before that is asked, and returns its own notes.
+    Returns notes on whose signatures prove the data. With `trusts_creator`, no block is executed again.
+    `roll_forward` may import later blocks before the proof, and returns its own notes.
     """
-    said = backup.description
-    with new_databases(folder, said.shards) as (root, shards), ExitStack() as opened:
+    description = backup.description
+    with new_databases(folder, description.shards) as (root, shards), ExitStack() as exit_stack:
 
         def empty_store(shard_id: ShardId) -> Store:
             leave_room(folder)
-            path = Path(opened.enter_context(TemporaryDirectory(prefix="replay-", dir=folder)))
-            return opened.enter_context(
-                closing(LevelDBStore(path / shard_folder(shard_id), Sharers(said.shards)))
+            path = Path(exit_stack.enter_context(TemporaryDirectory(prefix="replay-", dir=folder)))
+            return exit_stack.enter_context(
+                closing(LevelDBStore(path / shard_folder(shard_id), Sharers(description.shards)))
             )
 
         def new_shard(shard_id: ShardId) -> Store:
             leave_room(folder)
             store = LevelDBStore(folder / shard_folder(shard_id), Sharers(2 * len(shards)))
-            shards[shard_id] = opened.enter_context(closing(store))
+            shards[shard_id] = exit_stack.enter_context(closing(store))
             return store
 
         def new_auditor() -> Auditor:
@@ -102,10 +104,10 @@ def unpack(
         auditor, notes = new_auditor(), []
         auditor.check_stored(builds_genesis=backup.summary is None)
         _check_findings(auditor)
-        if go_on is not None:
-            notes = go_on(BlockImport(genesis, root, shards, new_shard))
+        if roll_forward is not None:
+            notes = roll_forward(BlockImport(genesis, root, shards, new_shard))
             auditor = new_auditor()
-        if trusts_maker:
+        if trusts_creator:
             return notes + _warnings(genesis, root, auditor)
         lines = prove_backup(genesis, root, anchor, auditor.replay_after)
         _check_findings(auditor)
@@ -119,22 +121,23 @@ def _fill_all(
     shards: Mapping[ShardId, LevelDBStore],
     track: Track,
 ) -> None:
-    said = backup.description
+    """Write the rows of `backup` into `root` and `shards`. Raises Corrupt if they contradict its description."""
+    description = backup.description
     put(root, {FORMAT_ROW: FIRST_MARK})
     for rows in backup.next_database():
         put(root, portable_batch(root, rows))
     chain = RootStore(root)
-    if describe(genesis, chain.head(), said.cluster) != said:
+    if describe(genesis, chain.head(), description.cluster) != description:
         raise Corrupt("the backup doesn't hold the chain that its description names")
     read_record(root)  # a master wouldn't start with malformed ones
-    read_amendments(root, said.block)
+    read_amendments(root, description.block)
     for shard_id in track("unpacking shards", list(shards)):
         _fill(backup, shards[ShardId(shard_id)], chain)
-    backup.check_is_over()
+    backup.check_at_end()
 
 
 def _warnings(genesis: Genesis, root: Store, auditor: Auditor) -> list[str]:
-    """Why whoever doesn't trust the maker would refuse a backup."""
+    """Return a warning if somebody who doesn't trust the backup's creator would refuse to restore it."""
     try:
         prove_backup(genesis, root, None, auditor.can_replay_after)
     except Rejected as refusal:
@@ -150,26 +153,31 @@ def _check_findings(auditor: Auditor) -> None:
 def unpack_shard(
     path: Path, shard_id: ShardId, chain: RootStore, folder: Path, track: Track
 ) -> None:
-    """Create the database of one shard, or of the shard that it was split from since. The caller must verify it.
+    """Unpack `shard_id` from the backup `path` into `folder`, or its ancestor if it was split off since.
+
+    The caller must verify the database.
 
     Raises Corrupt, DiskFull, or Rejected if the backup is not of `chain`.
     """
     with open_backup(path) as backup, closing(LevelDBStore(folder)) as store:
-        said = backup.description
-        if said.block < chain.oldest():
+        description = backup.description
+        if description.block < chain.oldest():
             raise Rejected(
-                f"{path} ends with block {said.block}, but the blocks before {chain.first_kept()} are pruned; "
+                f"{path} ends with block {description.block}, but the blocks before {chain.first_kept()} are pruned; "
                 "use a later backup"
             )
-        root = chain.block(Epoch(said.block))
-        if root is None or f"0x{root.hash.hex()}" != said.block_hash:
-            raise Rejected(f"{path} ends with a block {said.block} that this chain doesn't have")
-        backup.skip_databases(1 + shard_id % said.shards)
+        root = chain.block(Epoch(description.block))
+        if root is None or f"0x{root.hash.hex()}" != description.block_hash:
+            raise Rejected(
+                f"{path} ends with a block {description.block} that this chain doesn't have"
+            )
+        backup.skip_databases(1 + shard_id % description.shards)
         for _ in track("unpacking shards", [shard_id]):
             _fill(backup, store, chain)
 
 
 def _fill(backup: BackupReader, store: LevelDBStore, chain: RootStore) -> None:
+    """Write the next database of `backup` into the shard's `store`."""
     for rows in backup.next_database():
         put(store, dict(rows))
     detach(store, chain, Epoch(backup.description.block))

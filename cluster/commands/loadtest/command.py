@@ -59,7 +59,7 @@ MNEMONIC_ACCOUNTS: Final = 10
     "--poll-ms",
     type=NumberRange(1, 1_000),
     default=3,
-    help="Time between two requests for the receipt of such a transaction.",
+    help="Time between two requests for the receipt of a latency probe.",
 )
 @backlog_option(4_000)
 @timeout_option
@@ -100,8 +100,10 @@ def main(
     Exits with status 1 if a transaction is not committed or fails, and with 2 if the node is unavailable before or
     after the load.
     """
-    keys = [parse_key(os.fsencode(each), "--private-key", password) for each in private_keys]
-    keys += [read_key(each, password) for each in key_files]
+    keys = [
+        parse_key(os.fsencode(key_text), "--private-key", password) for key_text in private_keys
+    ]
+    keys += [read_key(key_file, password) for key_file in key_files]
     report = run(_plan(**given), funded_wallets(mnemonic, keys), Console(stderr=True))
     if as_json:
         click.echo(orjson.dumps(report.as_json(), option=orjson.OPT_INDENT_2))
@@ -127,12 +129,15 @@ def run(plan: LoadPlan, funded: list[Wallet], console: Console) -> LoadReport:
 
 
 def funded_wallets(mnemonic: str = TEST_MNEMONIC, keys: Sequence[bytes] = ()) -> list[Wallet]:
-    """The wallets that pay for a load test. Raises InvalidInput."""
+    """Return the wallets that pay for a load test: those of `keys`, or else the first of `mnemonic`.
+
+    Raises InvalidInput.
+    """
     return [Wallet(key) for key in keys or derive_keys(mnemonic, MNEMONIC_ACCOUNTS)]
 
 
 def workload_of(kind: str, cross_shard: int) -> Workload:
-    """The ordinary workload of that kind."""
+    """Return the workload for `--kind`, with `cross_shard` percent of its transactions going to another shard."""
     return TokenTransfers(cross_shard) if kind == "erc20" else Transfers(cross_shard)
 
 

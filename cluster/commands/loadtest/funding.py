@@ -32,7 +32,7 @@ POLL_S = 0.02
 
 
 def contract_gas(contract: Contract | None) -> int:
-    """The most gas that it takes to set up a contract."""
+    """Return the most gas that deploying `contract` and its set-up calls can use; 0 for None."""
     if contract is None:
         return 0
     return contract.gas_limit + sum(gas_limit for _, gas_limit in contract.calls)
@@ -41,7 +41,10 @@ def contract_gas(contract: Contract | None) -> int:
 async def set_up(
     client: RpcClient, funder: Wallet, contract: Contract, common: CommonFields
 ) -> Recipient:
-    """Create a contract and set it up. Returns its address. Raises Rejected, Unavailable."""
+    """Deploy `contract` from `funder`, send its set-up calls, and return its address.
+
+    Raises Rejected, Unavailable.
+    """
     address = create_address(funder.recipient, await _next_nonce(client, funder))
     creation = Action(
         CREATION, contract.gas_limit, call=contract.creation_code, listed=contract.listed
@@ -56,7 +59,7 @@ async def set_up(
 async def fund(
     client: RpcClient, funder: Wallet, amounts: Mapping[Recipient, int], common: CommonFields
 ) -> None:
-    """Send the senders their money. Raises Rejected, Unavailable."""
+    """Transfer `amounts`, in wei by recipient, from `funder`. Raises Rejected, Unavailable."""
     transfers = [Action(to, TRANSFER_GAS, amount) for to, amount in amounts.items() if amount]
     await carry_out(client, common, [(funder, transfer) for transfer in transfers])
 
@@ -64,7 +67,7 @@ async def fund(
 async def carry_out(
     client: RpcClient, common: CommonFields, steps: Sequence[Step]
 ) -> list[dict[str, Any]]:
-    """Send transactions, and return their receipts once all have succeeded. Raises Rejected, Unavailable."""
+    """Sign and send `steps`, and return their receipts once all have succeeded. Raises Rejected, Unavailable."""
     wallets = dict.fromkeys(wallet for wallet, _ in steps)
     nonces = {wallet: count(await _next_nonce(client, wallet)) for wallet in wallets}
     signed = [
@@ -72,9 +75,13 @@ async def carry_out(
     ]
     receipts = []
     for chunk in chunks(signed, SENDS_PER_BATCH):
-        await client.all(("eth_sendRawTransaction", [data(each.raw)]) for each in chunk)
-        for each in chunk:
-            receipts.append(await wait_for_receipt(client, each.hash, POLL_S, RECEIPT_TIMEOUT_S))
+        await client.all(
+            ("eth_sendRawTransaction", [data(transaction.raw)]) for transaction in chunk
+        )
+        for transaction in chunk:
+            receipts.append(
+                await wait_for_receipt(client, transaction.hash, POLL_S, RECEIPT_TIMEOUT_S)
+            )
     failed = sum(receipt["status"] != "0x1" for receipt in receipts)
     if failed:
         raise Rejected(f"{failed} of {len(signed)} funding transactions failed")

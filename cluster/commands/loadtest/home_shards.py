@@ -1,8 +1,8 @@
-"""The home shard of each account.
+"""Assigns the accounts of a load test to their home shards.
 
-It is the last four bytes of the address modulo the number of shards. Each shard gets its own senders, which an
-account of that shard funds, and its own receivers. A shard without such an account gets no load. A chain without
-shards counts as one shard.
+An account's home shard is the last four bytes of its address modulo the number of shards. Each shard gets its own
+senders, which an account of that shard funds, and its own receivers. A shard without such an account gets no load. A
+chain without shards counts as one shard.
 """
 
 from __future__ import annotations
@@ -36,8 +36,8 @@ class Funder(NamedTuple):
     """The funder's balance in wei."""
 
 
-async def ask_shard_count(client: RpcClient) -> int:
-    """The number of shards; 1 for a node without shards. Raises InvalidInput."""
+async def fetch_shard_count(client: RpcClient) -> int:
+    """Query the node's number of shards; 1 if it doesn't serve `qp_getCluster`. Raises InvalidInput."""
     try:
         cluster = await client.call("qp_getCluster")
     except Rejected:
@@ -46,7 +46,10 @@ async def ask_shard_count(client: RpcClient) -> int:
 
 
 def read_shard_count(cluster: object) -> int:
-    """The shard count in an answer of qp_getCluster, as a number or a quantity. Raises InvalidInput."""
+    """Return the shard count in the answer `cluster` to `qp_getCluster`, a number or a hex quantity.
+
+    Raises InvalidInput.
+    """
     value = cluster.get("shardCount") if isinstance(cluster, Mapping) else None
     try:
         count = int(value, 16) if isinstance(value, str) else value
@@ -58,14 +61,14 @@ def read_shard_count(cluster: object) -> int:
 
 
 def home_shard(recipient: Recipient, shard_count: int) -> ShardId:
-    """The home shard of an account."""
+    """Return the home shard of `recipient` on a chain with `shard_count` shards."""
     return shard_of(home_key(recipient), shard_count)
 
 
 def choose_funders(
     balances: Iterable[tuple[Wallet, int]], shard_count: int
 ) -> dict[ShardId, Funder]:
-    """The richest account of each shard that has one with any money, by shard."""
+    """Choose the richest wallet in `balances` for each shard. Shards without a funded wallet are left out."""
     funders: dict[ShardId, Funder] = {}
     for wallet, balance in balances:
         shard_id = home_shard(wallet.recipient, shard_count)
@@ -85,7 +88,10 @@ def spread(count: int, shards: Sequence[ShardId]) -> dict[ShardId, int]:
 def settle(
     candidates: Iterator[Wallet], wanted: Mapping[ShardId, int], shard_count: int
 ) -> dict[ShardId, list[Wallet]]:
-    """Take wallets until each shard has as many as it needs. Wallets of full shards are skipped."""
+    """Draw wallets from `candidates` until each shard has its `wanted` number, and return them by home shard.
+
+    Wallets of shards that have enough are skipped.
+    """
     settled: dict[ShardId, list[Wallet]] = {shard_id: [] for shard_id in wanted}
     missing = sum(wanted.values())
     while missing:
@@ -100,7 +106,7 @@ def settle(
 def receivers(
     source: random.Random, shard_id: ShardId, shard_count: int, count: int = RECEIVERS_PER_SHARD
 ) -> list[Recipient]:
-    """Random addresses whose home is a shard. Nobody has their keys; they only receive."""
+    """Generate `count` random addresses whose home is `shard_id`. Nobody has their keys; they only receive."""
     head_bytes = RECIPIENT_BYTES - SHARD_KEY_BYTES
     keys = [source.randrange(SHARD_KEY_MAX // shard_count) for _ in range(count)]
     return [

@@ -13,13 +13,13 @@ from cluster.command_line.options import NumberRange
 Decorator = Callable[[Callable[..., Any]], Callable[..., Any]]
 
 TRANSACTIONS_MAX: Final = 1_000_000
-"""Signed in advance, they take about 1 GB of memory."""
+"""The most transactions in one load. Signed in advance, they take about 1 GB of memory."""
 
 
 def number_option(
     name: str, default: int, text: str, least: int = 1, most: int | None = None
 ) -> Decorator:
-    """An option that takes a whole number."""
+    """Return the decorator for an integer option from `least` to `most`, with the help `text`."""
     return click.option(name, type=click.IntRange(least, most), default=default, help=text)
 
 

@@ -45,11 +45,11 @@ class Transfers(Workload):
 
     def script(self, shard_id: ShardId, population: Population) -> Script:
         crosses = share(self.cross_percent)
-        others = others_than(shard_id, population.receivers)
+        others = _other_shards(shard_id, population.receivers)
 
         def pay(nonce: int, source: random.Random) -> Action:
-            whom = source.choice(others) if crosses(nonce, source) else shard_id
-            return Action(source.choice(population.receivers[whom]), TRANSFER_GAS, VALUE)
+            target_shard = source.choice(others) if crosses(nonce, source) else shard_id
+            return Action(source.choice(population.receivers[target_shard]), TRANSFER_GAS, VALUE)
 
         return pay
 
@@ -68,23 +68,23 @@ class TokenTransfers(Transfers):
 
     def script(self, shard_id: ShardId, population: Population) -> Script:
         crosses = share(self.cross_percent)
-        others = others_than(shard_id, population.contracts)
+        others = _other_shards(shard_id, population.contracts)
 
         def pay(nonce: int, source: random.Random) -> Action:
-            where = source.choice(others) if crosses(nonce, source) else shard_id
-            call = token.transfer_call(source.choice(population.receivers[where]), VALUE)
-            return Action(population.contracts[where], token.TRANSFER_GAS, call=call)
+            target_shard = source.choice(others) if crosses(nonce, source) else shard_id
+            call = token.transfer_call(source.choice(population.receivers[target_shard]), VALUE)
+            return Action(population.contracts[target_shard], token.TRANSFER_GAS, call=call)
 
         return pay
 
 
 def issue(holders: Sequence[Recipient]) -> Contract:
-    """A token in Solidity, of which each holder gets some units."""
+    """Return a Solidity ERC-20 token whose set-up mints `TOKENS` units for each of `holders`."""
     slices = chunks(holders, HOLDERS_PER_MINT)
-    mints = [(token.mint_call(each, TOKENS), token.mint_gas(len(each))) for each in slices]
+    mints = [(token.mint_call(group, TOKENS), token.mint_gas(len(group))) for group in slices]
     return Contract(token.CREATION_CODE, token.DEPLOY_GAS, tuple(mints))
 
 
-def others_than(shard_id: ShardId, places: Mapping[ShardId, object]) -> list[ShardId]:
-    """All shards of `places` but one."""
-    return [each for each in places if each != shard_id]
+def _other_shards(shard_id: ShardId, places: Mapping[ShardId, object]) -> list[ShardId]:
+    """Return the keys of `places` except `shard_id`."""
+    return [other for other in places if other != shard_id]

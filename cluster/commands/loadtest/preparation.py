@@ -1,4 +1,4 @@
-"""Prepares a load test before the measurement: creates and funds the senders, and signs everything."""
+"""The plan of a load test, and its preparation: creates and funds the senders, and signs all transactions."""
 
 from __future__ import annotations
 
@@ -24,8 +24,8 @@ from cluster.commands.loadtest.workload import (
     CommonFields,
     Contract,
     Fees,
-    Party,
     Population,
+    ScriptedSender,
     Stage,
     Stream,
     Workload,
@@ -43,7 +43,7 @@ PROBERS: Final = 2
 SEED_BYTES: Final = 16
 
 
-class Cast(NamedTuple):
+class ShardSenders(NamedTuple):
     """The senders of one shard, each with the number of its transactions."""
 
     shard_id: ShardId
@@ -62,19 +62,22 @@ class Cast(NamedTuple):
         return [wallet.recipient for wallet in self.counts]
 
     def gas(self, workload: Workload) -> int:
-        """The most gas that all transactions can use, including the transfers that fund the senders."""
+        """Return the most gas that these senders' transactions can use, including the transfers that fund them."""
         counts = self.counts
         transactions = sum(counts.values()) + len(counts) * workload.set_up_calls
         return transactions * workload.gas_limit + len(counts) * TRANSFER_GAS
 
     def amounts(self, workload: Workload, fees: Fees) -> dict[Recipient, int]:
-        """Wei that each sender must hold."""
+        """Return the wei that each sender needs for all its transactions."""
         most, before = workload.gas_limit * fees.cap + VALUE, workload.set_up_calls
         return {wallet.recipient: (before + count) * most for wallet, count in self.counts.items()}
 
 
-def cast_senders(plan: LoadPlan, shards: Sequence[ShardId], shard_count: int) -> list[Cast]:
-    """New wallets for each of `shards`. The transactions are spread evenly over the shards with senders.
+def _create_senders(
+    plan: LoadPlan, shards: Sequence[ShardId], shard_count: int
+) -> list[ShardSenders]:
+    """Create the sender wallets for each of `shards`, and divide the transactions evenly among the shards with
+    senders.
 
     Raises Rejected if the workload needs more shards.
     """
@@ -84,24 +87,24 @@ def cast_senders(plan: LoadPlan, shards: Sequence[ShardId], shard_count: int) ->
     transactions = nothing | spread(plan.transactions, busy)
     probes = nothing | spread(plan.probes, busy)
     wanted = {shard_id: count + PROBERS for shard_id, count in senders.items()}
-    casts = []
+    groups = []
     for shard_id, (idle, loaded, *others) in settle(
         wallets(plan.seed), wanted, shard_count
     ).items():
-        counts = share_out(transactions[shard_id], len(others))
+        counts = _split_evenly(transactions[shard_id], len(others))
         load = dict(zip(others, counts, strict=True))
         count = probes[shard_id]
-        casts.append(Cast(shard_id, load, (idle, count), (loaded, count)))
-    return casts
+        groups.append(ShardSenders(shard_id, load, (idle, count), (loaded, count)))
+    return groups
 
 
-def share_out(count: int, parts: int) -> list[int]:
+def _split_evenly(count: int, parts: int) -> list[int]:
     """Split `count` into `parts` that differ by 1 at most."""
     return [count * (part + 1) // parts - count * part // parts for part in range(parts)]
 
 
 BALANCE_SHARE: Final = 0.9
-"""The part of the funders' money that a load test may use."""
+"""The fraction of the funders' balances that a load test may use."""
 
 
 class ChainInfo(NamedTuple):
@@ -114,10 +117,10 @@ class ChainInfo(NamedTuple):
 
 
 class Load(NamedTuple):
-    """Signed and ready to be sent."""
+    """The signed transactions of a load test, ready to be sent."""
 
     shards: list[ShardId]
-    """Where senders live."""
+    """The shards that have senders."""
     streams: list[Stream]
     idle_probes: list[Signed]
     loaded_probes: list[Stream]
@@ -125,13 +128,16 @@ class Load(NamedTuple):
 
 
 async def ask_chain(client: RpcClient, funded: Sequence[Wallet]) -> ChainInfo:
-    """Ask the node about its chain, and which of the given accounts can pay. Raises Rejected if none can."""
+    """Query the node for its chain, and choose a funder for each shard from `funded`.
+
+    Raises Rejected if none has money.
+    """
     try:
         version = str(await client.call("web3_clientVersion"))
     except Rejected:  # the node doesn't serve that namespace
         version = "unknown client"
     chain_id = int(await client.call("eth_chainId"), 16)
-    shard_count = await home_shards.ask_shard_count(client)
+    shard_count = await home_shards.fetch_shard_count(client)
     balances = await client.all(
         ("eth_getBalance", [data(wallet.recipient), "latest"]) for wallet in funded
     )
@@ -142,51 +148,57 @@ async def ask_chain(client: RpcClient, funded: Sequence[Wallet]) -> ChainInfo:
     return ChainInfo(version, chain_id, shard_count, funders)
 
 
-async def prepare(client: RpcClient, plan: LoadPlan, found: ChainInfo, progress: Progress) -> Load:
+async def prepare(
+    client: RpcClient, plan: LoadPlan, chain_info: ChainInfo, progress: Progress
+) -> Load:
     """Create the senders, fund them and sign everything. Raises Rejected, Unavailable."""
     workload = plan.workload
-    casts = cast_senders(plan, list(found.funders), found.shard_count)
-    recipients = {cast.shard_id: cast.recipients for cast in casts}
-    contracts = {each: workload.contract(each, recipients) for each in recipients}
+    groups = _create_senders(plan, list(chain_info.funders), chain_info.shard_count)
+    recipients = {group.shard_id: group.recipients for group in groups}
+    contracts = {shard_id: workload.contract(shard_id, recipients) for shard_id in recipients}
     base_fee = await ask_base_fee(client)
-    common = CommonFields(found.chain_id, _fees(base_fee, workload, casts, contracts, found))
+    common = CommonFields(
+        chain_info.chain_id, _affordable_fees(base_fee, workload, groups, contracts, chain_info)
+    )
     task = progress.add_task("funding", total=None)
 
-    async def fund_shard(cast: Cast) -> Recipient | None:
-        funder, contract = found.funders[cast.shard_id].wallet, contracts[cast.shard_id]
+    async def fund_shard(group: ShardSenders) -> Recipient | None:
+        funder, contract = chain_info.funders[group.shard_id].wallet, contracts[group.shard_id]
         address = contract and await set_up(client, funder, contract, common)
-        await fund(client, funder, cast.amounts(workload, common.fees), common)
+        await fund(client, funder, group.amounts(workload, common.fees), common)
         return address
 
-    addresses = await asyncio.gather(*map(fund_shard, casts))
+    addresses = await asyncio.gather(*map(fund_shard, groups))
     stage = Stage(
         client,
-        found.shard_count,
-        {shard_id: funder.wallet for shard_id, funder in found.funders.items()},
-        [wallet for cast in casts for wallet in cast.counts],
+        chain_info.shard_count,
+        {shard_id: funder.wallet for shard_id, funder in chain_info.funders.items()},
+        [wallet for group in groups for wallet in group.counts],
         partial(carry_out, client, common),
     )
     plan = replace(plan, workload=await workload.set_up(stage))
     progress.update(task, description="signing")
-    made = {shard: each for shard, each in zip(recipients, addresses, strict=True) if each}
-    load = await asyncio.to_thread(_sign, plan, found.shard_count, casts, made, common)
+    deployed = {
+        shard: address for shard, address in zip(recipients, addresses, strict=True) if address
+    }
+    load = await asyncio.to_thread(_sign, plan, chain_info.shard_count, groups, deployed, common)
     progress.remove_task(task)
     return load
 
 
-def _fees(
+def _affordable_fees(
     base_fee: int,
     workload: Workload,
-    casts: Sequence[Cast],
+    groups: Sequence[ShardSenders],
     contracts: Mapping[ShardId, Contract | None],
-    found: ChainInfo,
+    chain_info: ChainInfo,
 ) -> Fees:
-    """Fees that the poorest funder can back."""
+    """Choose the highest fees that every shard's funder can afford. Raises Rejected."""
     offers = []
-    set_up_gas = workload.set_up_gas(sum(len(cast.counts) for cast in casts))
-    for cast in casts:
-        budget = int(found.funders[cast.shard_id].balance * BALANCE_SHARE)
-        gas = cast.gas(workload) + contract_gas(contracts[cast.shard_id]) + set_up_gas
+    set_up_gas = workload.set_up_gas(sum(len(group.counts) for group in groups))
+    for group in groups:
+        budget = int(chain_info.funders[group.shard_id].balance * BALANCE_SHARE)
+        gas = group.gas(workload) + contract_gas(contracts[group.shard_id]) + set_up_gas
         offers.append(choose_fees(base_fee, gas, budget))
     return min(offers, key=lambda fees: fees.cap)
 
@@ -194,52 +206,52 @@ def _fees(
 def _sign(
     plan: LoadPlan,
     shard_count: int,
-    casts: Sequence[Cast],
+    groups: Sequence[ShardSenders],
     contracts: Mapping[ShardId, Recipient],
     common: CommonFields,
 ) -> Load:
+    """Generate and sign the load and the probes of all senders."""
     source = random.Random(plan.seed)  # noqa: S311 - whom to pay is no secret
     population = Population(
-        {cast.shard_id: [wallet.recipient for wallet in cast.load] for cast in casts},
+        {group.shard_id: [wallet.recipient for wallet in group.load] for group in groups},
         _receivers(source, shard_count),
         contracts,
     )
 
-    def party(shard_id: ShardId, wallet: Wallet) -> Party:
+    def make_sender(shard_id: ShardId, wallet: Wallet) -> ScriptedSender:
         seen = population._replace(sender=wallet.recipient)
-        return Party(wallet, plan.workload.script(shard_id, seen))
+        return ScriptedSender(wallet, plan.workload.script(shard_id, seen))
 
-    load: list[tuple[Party, int]] = []
-    idle: list[tuple[Party, int]] = []
-    loaded: list[tuple[Party, int]] = []
-    for cast in casts:
-        load += [(party(cast.shard_id, wallet), count) for wallet, count in cast.load.items()]
-        for probes, (wallet, count) in ((idle, cast.idle_prober), (loaded, cast.loaded_prober)):
-            probes.append((party(cast.shard_id, wallet), count))
+    load: list[tuple[ScriptedSender, int]] = []
+    idle: list[tuple[ScriptedSender, int]] = []
+    loaded: list[tuple[ScriptedSender, int]] = []
+    for group in groups:
+        load += [
+            (make_sender(group.shard_id, wallet), count) for wallet, count in group.load.items()
+        ]
+        for probes, (wallet, count) in ((idle, group.idle_prober), (loaded, group.loaded_prober)):
+            probes.append((make_sender(group.shard_id, wallet), count))
     signed = partial(
         sign_streams, common=common, source=source, first_nonce=plan.workload.set_up_calls
     )
     return Load(
-        [cast.shard_id for cast in casts if cast.load],
+        [group.shard_id for group in groups if group.load],
         signed(load),
-        _in_turn(signed(idle)),
+        _interleave(signed(idle)),
         signed(loaded),
     )
 
 
 def _receivers(source: random.Random, shard_count: int) -> dict[ShardId, list[Recipient]]:
-    """Addresses to pay, by shard."""
+    """Generate random addresses to pay, by shard."""
     shards = map(ShardId, range(shard_count))
-    return {each: home_shards.receivers(source, each, shard_count) for each in shards}
+    return {shard_id: home_shards.receivers(source, shard_id, shard_count) for shard_id in shards}
 
 
-def _in_turn(streams: Sequence[Stream]) -> list[Signed]:
-    """All transactions, one of each stream after the other."""
+def _interleave(streams: Sequence[Stream]) -> list[Signed]:
+    """Merge the transactions of `streams` round-robin."""
     rounds = zip_longest(*(stream.transactions for stream in streams))
-    return [transaction for each in rounds for transaction in each if transaction is not None]
-
-
-# The plan of a load test.
+    return [transaction for row in rounds for transaction in row if transaction is not None]
 
 
 @dataclass(frozen=True)

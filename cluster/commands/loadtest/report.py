@@ -39,8 +39,9 @@ class LoadReport:
     accepted: int
     committed: int
     failed: int
-    """Committed without success."""
+    """The number of transactions that were committed, but have no successful receipt."""
     skipped: int
+    """The number of transactions that were never sent."""
     wrong_nonces: int
     errors: dict[str, int]
     blocks: int
@@ -49,11 +50,11 @@ class LoadReport:
     commit_s: float
     """Seconds from the first transaction that was sent to the last receipt."""
     idle: Latency | None
-    """Single transactions while nothing else was going on."""
+    """The latency of single transactions without other load."""
     loaded: Latency | None
-    """Single transactions under the load."""
+    """The latency of single transactions under the load."""
     waits: Latency | None
-    """The load itself, from sending to a block; the generator keeps a backlog, so this isn't latency."""
+    """The time from sending to a block for the load itself. The generator keeps a backlog, so this isn't latency."""
     cpu_s: dict[str, float]
     """The CPU time of each process of the node, if the plan knows it."""
 
@@ -63,17 +64,17 @@ class LoadReport:
 
     @property
     def committed_per_s(self) -> float:
-        """End to end, successes only."""
+        """Successful transactions per second, from the first send to the last receipt."""
         return (self.committed - self.failed) / self.commit_s if self.commit_s else 0.0
 
     @property
     def is_flawless(self) -> bool:
-        """Everything that was to be sent was committed and succeeded, and the nonces agree."""
+        """Whether all transactions were committed and succeeded, without errors or wrong nonces."""
         complete = self.committed == self.transactions
         return complete and not (self.failed or self.wrong_nonces or self.errors)
 
     def as_json(self) -> dict[str, Any]:
-        """Plain values, the rates included."""
+        """Return the report as JSON values, including the rates."""
         return {
             **asdict(self),
             "idle": self.idle._asdict() if self.idle else None,
@@ -86,7 +87,7 @@ class LoadReport:
 
 
 def measure_latency(elapsed_ms: Sequence[float]) -> Latency | None:
-    """Median, 99th percentile by nearest rank, and maximum; None of nothing."""
+    """Return the median, the 99th percentile by nearest rank, and the maximum of `elapsed_ms`; None if empty."""
     if not elapsed_ms:
         return None
     ordered = sorted(elapsed_ms)
@@ -95,7 +96,7 @@ def measure_latency(elapsed_ms: Sequence[float]) -> Latency | None:
 
 
 def render(report: LoadReport) -> RenderableType:
-    """The report for a terminal."""
+    """Render `report` for a terminal."""
     table = LabelledRows()
     how = "one per request" if report.batch == 1 else f"{report.batch} per request"
     shards = ", ".join(map(str, report.shards))
@@ -119,7 +120,7 @@ def render(report: LoadReport) -> RenderableType:
 
 
 def _latency(latency: Latency | None) -> str:
-    """A latency as text."""
+    """Format `latency` for the report."""
     if latency is None:
         return "not measured"
     return f"p50 {latency.p50_ms:,.1f} ms, p99 {latency.p99_ms:,.1f} ms, {latency.samples} samples"

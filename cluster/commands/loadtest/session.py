@@ -1,4 +1,4 @@
-"""One load test, from the first query to the node to the report."""
+"""Runs one load test: sends the transactions, follows the chain until they are committed, and verifies them."""
 
 from __future__ import annotations
 
@@ -38,9 +38,9 @@ _NUMBER: Final = re.compile(r"\d+")
 
 
 class Observations(NamedTuple):
-    """What was measured."""
+    """The raw measurements of one load test."""
 
-    tally: Tally
+    tracker: LoadTracker
     started: float
     blocks: list[int]
     idle_ms: list[float]
@@ -56,28 +56,33 @@ async def run_load_test(
     timeout = aiohttp.ClientTimeout(total=REQUEST_TIMEOUT_S)
     async with aiohttp.ClientSession(connector=connector, timeout=timeout) as session:
         client = RpcClient(session, plan.url)
-        found = await ask_chain(client, funded)
-        with _explained("no load was sent, because its preparation failed"):
-            load = await prepare(client, plan, found, progress)
-        return await send_load(client, plan, found, load, progress)
+        chain_info = await ask_chain(client, funded)
+        with _with_error_context("no load was sent, because its preparation failed"):
+            load = await prepare(client, plan, chain_info, progress)
+        return await send_load(client, plan, chain_info, load, progress)
 
 
 async def send_load(
-    client: RpcClient, plan: LoadPlan, found: ChainInfo, load: Load, progress: Progress
+    client: RpcClient, plan: LoadPlan, chain_info: ChainInfo, load: Load, progress: Progress
 ) -> LoadReport:
-    """Send a prepared load, and check its receipts and nonces. Raises Unavailable if the node is away for that."""
+    """Send the prepared `load`, and verify its receipts and nonces.
+
+    Raises Unavailable if the node is unreachable for the verification.
+    """
     measured = await _measure(client, plan, load, progress)
-    tally = measured.tally
-    sent = f"{tally.total - tally.unsent:,} were sent"
-    seen = f"{len(tally.committed):,} of {tally.total:,} transactions were seen in blocks"
-    details = "; ".join((sent, *tally.errors))
-    with _explained(f"{seen}, but their receipts and nonces can't be checked ({details})"):
-        return await _report(client, plan, found, load, measured)
+    tracker = measured.tracker
+    sent = f"{tracker.total - tracker.unsent:,} were sent"
+    seen = f"{len(tracker.committed):,} of {tracker.total:,} transactions were seen in blocks"
+    details = "; ".join((sent, *tracker.errors))
+    with _with_error_context(
+        f"{seen}, but their receipts and nonces can't be checked ({details})"
+    ):
+        return await _report(client, plan, chain_info, load, measured)
 
 
 @contextmanager
-def _explained(how_far: str) -> Iterator[None]:
-    """If the node is unavailable, say how far the test has got."""
+def _with_error_context(how_far: str) -> Iterator[None]:
+    """Prefix the message of an Unavailable from this context with `how_far`, which says how far the test got."""
     try:
         yield
     except Unavailable as error:
@@ -87,14 +92,14 @@ def _explained(how_far: str) -> Iterator[None]:
 async def _measure(
     client: RpcClient, plan: LoadPlan, load: Load, progress: Progress
 ) -> Observations:
-    """Send the first probes alone, then the load together with the others."""
+    """Send the idle probes alone, then the load together with the other probes, and return the measurements."""
     task = progress.add_task("latency, idle", total=None)
-    with _explained("no load was sent, because the measurement before it failed"):
+    with _with_error_context("no load was sent, because the measurement before it failed"):
         idle_ms = await probe(client, load.idle_probes, plan.poll_s)
         first_block = int(await client.call("eth_blockNumber"), 16) + 1
     progress.remove_task(task)
     total = sum(len(stream.transactions) for stream in load.streams)
-    tally = Tally(total, plan.backlog)
+    tracker = LoadTracker(total, plan.backlog)
     blocks: list[int] = []
     loaded_ms: list[float] = []
     cpu_before = plan.cpu_times_s()
@@ -102,88 +107,96 @@ async def _measure(
     try:
         async with asyncio.timeout(plan.timeout_s), asyncio.TaskGroup() as tasks:
             tasks.create_task(
-                send_streams(client, load.streams, plan.in_flight, plan.batch, tally)
+                send_streams(client, load.streams, plan.in_flight, plan.batch, tracker)
             )
-            tasks.create_task(follow(client, first_block, tally, blocks))
+            tasks.create_task(_follow_chain(client, first_block, tracker, blocks))
             for stream in load.loaded_probes:
-                tasks.create_task(_probe_under_load(client, stream, plan.poll_s, tally, loaded_ms))
-            tasks.create_task(_display(tally, progress))
+                tasks.create_task(
+                    _probe_under_load(client, stream, plan.poll_s, tracker, loaded_ms)
+                )
+            tasks.create_task(_display(tracker, progress))
     except TimeoutError:
-        tally.errors[f"timed out after {plan.timeout_s:g} s"] += 1
+        tracker.errors[f"timed out after {plan.timeout_s:g} s"] += 1
     cpu_s = {name: spent - cpu_before[name] for name, spent in plan.cpu_times_s().items()}
-    return Observations(tally, started, blocks, idle_ms, loaded_ms, cpu_s)
+    return Observations(tracker, started, blocks, idle_ms, loaded_ms, cpu_s)
 
 
 async def _probe_under_load(
     client: RpcClient,
     stream: Stream,
     poll_s: float,
-    tally: Tally,
+    tracker: LoadTracker,
     elapsed_ms: list[float],
 ) -> None:
     try:
-        elapsed_ms += await probe(client, stream.transactions, poll_s, lambda: not tally.is_done)
+        elapsed_ms += await probe(client, stream.transactions, poll_s, lambda: not tracker.is_done)
     except (Rejected, Unavailable) as error:
-        tally.failed("probe", error)
+        tracker.record_error("probe", error)
 
 
-async def _display(tally: Tally, progress: Progress) -> None:
-    accepted = progress.add_task("accepted", total=tally.total)
-    committed = progress.add_task("committed", total=tally.total)
+async def _display(tracker: LoadTracker, progress: Progress) -> None:
+    """Update the progress bars from `tracker` until the load is done."""
+    accepted = progress.add_task("accepted", total=tracker.total)
+    committed = progress.add_task("committed", total=tracker.total)
     while True:
-        progress.update(accepted, completed=tally.accepted)
-        progress.update(committed, completed=len(tally.committed))
-        if tally.is_done:
+        progress.update(accepted, completed=tracker.accepted)
+        progress.update(committed, completed=len(tracker.committed))
+        if tracker.is_done:
             return
         await asyncio.sleep(DISPLAY_S)
 
 
 async def _report(
-    client: RpcClient, plan: LoadPlan, found: ChainInfo, load: Load, measured: Observations
+    client: RpcClient, plan: LoadPlan, chain_info: ChainInfo, load: Load, measured: Observations
 ) -> LoadReport:
-    """Check what happened, and sum it up."""
-    tally, started = measured.tally, measured.started
-    checked, blocks = tally.committed, measured.blocks
+    """Verify the receipts and nonces of the `measured` load, and build the report."""
+    tracker, started = measured.tracker, measured.started
+    checked, blocks = tracker.committed, measured.blocks
     if plan.sampled_receipts is not None:
         checked, blocks = set(sorted(checked)[: plan.sampled_receipts]), []
     failed = await failed_transactions(client, checked, blocks)
-    wrong_nonces = await _count_wrong_nonces(client, load.streams, tally)
+    wrong_nonces = await _count_wrong_nonces(client, load.streams, tracker)
     return LoadReport(
         url=shown_url(plan.url),
-        client=found.client_version,
-        chain_id=found.chain_id,
+        client=chain_info.client_version,
+        chain_id=chain_info.chain_id,
         kind=plan.workload.name,
         batch=plan.batch,
         in_flight=plan.in_flight,
         senders=len(load.streams),
         shards=load.shards,
-        shards_without_funds=[s for s in range(found.shard_count) if s not in found.funders],
-        transactions=tally.total,
-        accepted=tally.accepted,
-        committed=len(tally.committed),
+        shards_without_funds=[
+            s for s in range(chain_info.shard_count) if s not in chain_info.funders
+        ],
+        transactions=tracker.total,
+        accepted=tracker.accepted,
+        committed=len(tracker.committed),
         failed=len(failed),
-        skipped=tally.unsent,
+        skipped=tracker.unsent,
         wrong_nonces=wrong_nonces,
-        errors=dict(tally.errors),
+        errors=dict(tracker.errors),
         blocks=len(measured.blocks),
-        send_s=_seconds(started, tally.last_sent),
-        commit_s=_seconds(started, tally.last_committed),
+        send_s=_seconds(started, tracker.last_sent),
+        commit_s=_seconds(started, tracker.last_committed),
         idle=measure_latency(measured.idle_ms),
         loaded=measure_latency(measured.loaded_ms),
-        waits=measure_latency(tally.waits_ms),
+        waits=measure_latency(tracker.waits_ms),
         cpu_s=measured.cpu_s,
     )
 
 
 def _seconds(start: float, end: float) -> float:
-    """The seconds from start to end; 0 if the end never came."""
+    """Return the seconds from `start` to `end`; 0 if `end` was never set."""
     return round(max(0.0, end - start), 4)
 
 
 async def failed_transactions(
     client: RpcClient, hashes: set[str], blocks: Sequence[int]
 ) -> set[str]:
-    """The transactions of `hashes` without a successful receipt. They are expected in `blocks`."""
+    """Return those of `hashes` that have no successful receipt.
+
+    The receipts of `blocks` are fetched in bulk first.
+    """
     unproven = set(hashes)
     try:
         for number in blocks:
@@ -191,27 +204,32 @@ async def failed_transactions(
     except QuarkparsecError:
         pass  # the node lacks the method, or the answer is too large: ask for each receipt below
     ordered = sorted(unproven)
-    receipts = await client.all(("eth_getTransactionReceipt", [each]) for each in ordered)
+    receipts = await client.all(
+        ("eth_getTransactionReceipt", [transaction_hash]) for transaction_hash in ordered
+    )
     return unproven - _succeeded(receipts)
 
 
-async def _count_wrong_nonces(client: RpcClient, streams: Sequence[Stream], tally: Tally) -> int:
-    """The number of senders whose nonce differs from the number of their committed transactions.
+async def _count_wrong_nonces(
+    client: RpcClient, streams: Sequence[Stream], tracker: LoadTracker
+) -> int:
+    """Count the senders whose nonce doesn't match the number of their committed transactions.
 
-    The doubtful ones, and those that waited when the time was up, may have been committed since.
+    Unanswered transactions, and those still pending at the timeout, may or may not have been committed since.
     """
     counts = await client.all(
         ("eth_getTransactionCount", [data(stream.sender), "latest"]) for stream in streams
     )
-    wrong, undecided = 0, tally.doubtful.union(tally.waiting)
+    wrong, undecided = 0, tracker.in_doubt.union(tracker.pending)
     for count, stream in zip(counts, streams, strict=True):
         hashes = {data(transaction.hash) for transaction in stream.transactions}
-        least = stream.first_nonce + len(hashes & tally.committed)
+        least = stream.first_nonce + len(hashes & tracker.committed)
         wrong += not least <= int(count, 16) <= least + len(hashes & undecided)
     return wrong
 
 
 def _succeeded(receipts: Iterable[dict[str, Any] | None]) -> set[str]:
+    """Return the transaction hashes of the successful `receipts`."""
     return {
         receipt["transactionHash"]
         for receipt in receipts
@@ -219,20 +237,20 @@ def _succeeded(receipts: Iterable[dict[str, Any] | None]) -> set[str]:
     }
 
 
-# Follows the chain block by block until all transactions are committed.
-#
-# The transaction hashes of a block say which ones are committed. Asking for all receipts would cost the node more
-# than the load itself. At the end, one receipt is requested, that of the last transaction, because only a receipt
-# acknowledges a transaction.
+async def _follow_chain(
+    client: RpcClient, first_block: int, tracker: LoadTracker, blocks: list[int]
+) -> None:
+    """Follow the chain from `first_block` until all transactions in `tracker` are committed.
 
-
-async def follow(client: RpcClient, first_block: int, tally: Tally, blocks: list[int]) -> None:
-    """Watch the chain from `first_block` on until all is committed. `blocks` collects the blocks that hold a part."""
+    The numbers of the blocks that contain some are appended to `blocks`. Only the blocks' transaction hashes are
+    read, because fetching all receipts would cost the node more than the load itself. At the end, the receipt of the
+    last transaction is fetched, because only a receipt acknowledges a transaction.
+    """
     number, last = first_block, None
-    while not tally.is_done:
+    while not tracker.is_done:
         new = await _blocks_from(client, number)
         for block in new:
-            last = await _cross_off(block, tally, blocks) or last
+            last = await _record_block(block, tracker, blocks) or last
         number += len(new)
         if not new:
             await asyncio.sleep(POLL_S)
@@ -240,41 +258,40 @@ async def follow(client: RpcClient, first_block: int, tally: Tally, blocks: list
         try:
             await wait_for_receipt(client, bytes.fromhex(last[2:]), POLL_S, RECEIPT_TIMEOUT_S)
         except (Rejected, Unavailable) as error:
-            tally.failed("the last receipt", error)
+            tracker.record_error("the last receipt", error)
         else:
-            tally.last_committed = time.perf_counter()
+            tracker.last_committed = time.perf_counter()
 
 
 async def _blocks_from(client: RpcClient, number: int) -> list[dict[str, Any]]:
-    """The blocks from `number` on that exist now."""
+    """Fetch up to `BLOCKS_PER_BATCH` blocks from `number` on; none if the node doesn't answer."""
     try:
         head = int(await client.call("eth_blockNumber"), 16)
         numbers = range(number, min(head + 1, number + BLOCKS_PER_BATCH))
         if not numbers:
             return []
-        found = await client.batch(
-            [("eth_getBlockByNumber", [hex(each), False]) for each in numbers]
+        chain_info = await client.batch(
+            [("eth_getBlockByNumber", [hex(block_number), False]) for block_number in numbers]
         )
     except (Rejected, Unavailable):
-        return []  # the node may come back; the load test has a time limit
-    return list(itertools.takewhile(lambda block: isinstance(block, dict), found))
+        return []  # the node may recover; the load test has a time limit
+    return list(itertools.takewhile(lambda block: isinstance(block, dict), chain_info))
 
 
-async def _cross_off(block: dict[str, Any], tally: Tally, blocks: list[int]) -> str | None:
-    """Note the transactions of a block. Returns its last transaction if any of them is ours."""
-    before = len(tally.committed)
-    await tally.saw_block(block["transactions"], time.perf_counter())
-    if len(tally.committed) == before:
+async def _record_block(
+    block: dict[str, Any], tracker: LoadTracker, blocks: list[int]
+) -> str | None:
+    """Mark the transactions in `block` as committed.
+
+    If any belongs to the load, append the block's number to `blocks`, and return the hash of its last transaction.
+    """
+    before = len(tracker.committed)
+    await tracker.record_block(block["transactions"], time.perf_counter())
+    if len(tracker.committed) == before:
         return None
     blocks.append(int(block["number"], 16))
     last: str = block["transactions"][-1]
     return last
-
-
-# Sends the signed transactions with many concurrent requests, and keeps the nonces of each sender in order.
-#
-# Each task has one request in flight. It takes transactions from its own senders in turn. If a transaction is
-# refused, the later ones of the same sender are not sent, because they would wait for the missing nonce.
 
 
 class Unsent:
@@ -289,44 +306,54 @@ class Unsent:
     def take(self) -> Signed:
         return self._remaining.popleft()
 
-    def give_up(self) -> None:
-        """Drop the rest."""
+    def drop_remaining(self) -> None:
+        """Drop the remaining transactions."""
         self._remaining.clear()
 
 
 async def send_streams(
-    client: RpcClient, streams: Sequence[Stream], in_flight: int, batch: int, tally: Tally
+    client: RpcClient, streams: Sequence[Stream], in_flight: int, batch: int, tracker: LoadTracker
 ) -> None:
-    """Send everything, and record the results in `tally`."""
+    """Send all `streams` with `in_flight` concurrent requests of `batch` transactions, and update `tracker`.
+
+    Each task has one request in flight, and takes transactions from its own senders round-robin, which keeps each
+    sender's nonces in order. After a refusal, the sender's later transactions are not sent, because they would wait
+    for the missing nonce.
+    """
     lanes = [streams[start::in_flight] for start in range(min(in_flight, len(streams)))]
     try:
-        await asyncio.gather(*(_send_lane(client, lane, batch, tally) for lane in lanes))
+        await asyncio.gather(*(_send_lane(client, lane, batch, tracker) for lane in lanes))
     finally:
-        tally.sending_done = True
+        tracker.sending_done = True
 
 
 async def _send_lane(
-    client: RpcClient, streams: Sequence[Stream], batch: int, tally: Tally
+    client: RpcClient, streams: Sequence[Stream], batch: int, tracker: LoadTracker
 ) -> None:
+    """Send `streams` with one request at a time, pausing while the backlog is full."""
     rotation = deque(Unsent(stream) for stream in streams)
-    while taken := take_in_turn(rotation, batch):
-        await tally.wait_for_room()
-        begun = time.perf_counter()
+    while taken := take_round_robin(rotation, batch):
+        await tracker.wait_for_capacity()
+        sent_at = time.perf_counter()
         for _, transaction in taken:
-            tally.sent(data(transaction.hash), begun)
+            tracker.record_sent(data(transaction.hash), sent_at)
         outcomes = await _send(client, [transaction for _, transaction in taken])
         now = time.perf_counter()
         for (unsent, transaction), outcome in zip(taken, outcomes, strict=True):
             if isinstance(outcome, Exception):
-                note = tally.unanswered if isinstance(outcome, Unavailable) else tally.refused
-                note(data(transaction.hash), str(outcome))
-                unsent.give_up()
+                record = (
+                    tracker.record_unanswered
+                    if isinstance(outcome, Unavailable)
+                    else tracker.record_refused
+                )
+                record(data(transaction.hash), str(outcome))
+                unsent.drop_remaining()
             else:
-                tally.took(now)
+                tracker.record_accepted(now)
 
 
-def take_in_turn(rotation: deque[Unsent], count: int) -> list[tuple[Unsent, Signed]]:
-    """The next `count` transactions, one from each stream in turn. Finished streams are removed."""
+def take_round_robin(rotation: deque[Unsent], count: int) -> list[tuple[Unsent, Signed]]:
+    """Take up to `count` transactions from the senders in `rotation`, round-robin. Finished senders are removed."""
     taken: list[tuple[Unsent, Signed]] = []
     while rotation and len(taken) < count:
         unsent = rotation.popleft()
@@ -337,7 +364,7 @@ def take_in_turn(rotation: deque[Unsent], count: int) -> list[tuple[Unsent, Sign
 
 
 async def _send(client: RpcClient, transactions: Sequence[Signed]) -> Sequence[object]:
-    """The outcome of each transaction: its hash, or an error."""
+    """Send `transactions` in one request, and return the outcome of each: its hash, or an exception."""
     calls = [("eth_sendRawTransaction", [data(transaction.raw)]) for transaction in transactions]
     try:
         if len(calls) == 1:
@@ -352,15 +379,17 @@ async def probe(
     client: RpcClient,
     transactions: Iterable[Signed],
     poll_s: float,
-    go_on: Callable[[], bool] = lambda: True,
+    should_continue: Callable[[], bool] = lambda: True,
 ) -> list[float]:
-    """Send transactions one after the other, each after the receipt of the last. Returns the time of each in ms.
+    """Send `transactions` one at a time, each after the previous receipt, and return their latencies in ms.
 
-    That is the time that the user of a wallet waits, plus one poll at most.
+    Stops early once `should_continue` returns false.
+
+    The latency is the time that the user of a wallet waits, plus one poll at most.
     """
     elapsed_ms: list[float] = []
     for transaction in transactions:
-        if not go_on():
+        if not should_continue():
             break
         start = time.perf_counter()
         await client.call("eth_sendRawTransaction", data(transaction.raw))
@@ -369,82 +398,88 @@ async def probe(
     return elapsed_ms
 
 
-# The progress of a load test, which the sending and the following part share.
-
-
-class Tally:
-    """The transactions that were sent, committed or refused."""
+class LoadTracker:
+    """The state of every transaction of the load, shared by the tasks that send and that follow the chain."""
 
     def __init__(self, total: int, backlog_max: int) -> None:
         self.total: Final = total
         self.accepted = 0
         self.unsent = total
-        """In the end, those that follow a refused one of the same sender, or for which the time was up."""
+        """The number not sent yet.
+
+        At the end, those that follow a refusal of the same sender, or missed the timeout.
+        """
         self.errors: Final[Counter[str]] = Counter()
-        self.waiting: Final[dict[str, float]] = {}
-        """When each transaction was sent that is in no block yet, by hash."""
+        self.pending: Final[dict[str, float]] = {}
+        """The send time of each transaction that is in no block yet, by hash."""
         self.waits_ms: Final[list[float]] = []
         """The time from sending each transaction to seeing it in a block."""
         self.committed: Final[set[str]] = set()
-        self.doubtful: Final[set[str]] = set()
-        """Transactions that the node may have taken without saying so, and that are in no block yet."""
+        self.in_doubt: Final[set[str]] = set()
+        """The transactions whose request got no answer, so that the node may have them, and that are in no block yet.
+        """
         self.sending_done = False
         self.last_sent = self.last_committed = 0.0
-        """Seconds of time.perf_counter."""
+        """When the last transaction was accepted, and when the last was committed, by `time.perf_counter`."""
         self._backlog_max: Final = backlog_max
-        self._room: Final = asyncio.Condition()
+        self._has_capacity: Final = asyncio.Condition()
 
-    async def wait_for_room(self) -> None:
-        """Return once the backlog is below its limit."""
-        async with self._room:
-            await self._room.wait_for(lambda: len(self.waiting) < self._backlog_max)
+    async def wait_for_capacity(self) -> None:
+        """Wait until the backlog is below its limit."""
+        async with self._has_capacity:
+            await self._has_capacity.wait_for(lambda: len(self.pending) < self._backlog_max)
 
-    def sent(self, transaction_hash: str, now: float) -> None:
-        """A transaction is about to be sent."""
+    def record_sent(self, transaction_hash: str, now: float) -> None:
+        """Record that a transaction is about to be sent."""
         self.unsent -= 1
-        self.waiting[transaction_hash] = now
+        self.pending[transaction_hash] = now
 
-    def took(self, now: float) -> None:
-        """The node accepted a transaction."""
+    def record_accepted(self, now: float) -> None:
+        """Record that the node has accepted a transaction."""
         self.accepted += 1
         self.last_sent = now
 
-    def refused(self, transaction_hash: str, reason: str) -> None:
-        """The node refused a transaction."""
-        self.waiting.pop(transaction_hash, None)
+    def record_refused(self, transaction_hash: str, reason: str) -> None:
+        """Record that the node has refused a transaction for this `reason`."""
+        self.pending.pop(transaction_hash, None)
         self.errors[error_kind(reason)] += 1
 
-    def unanswered(self, transaction_hash: str, reason: str) -> None:
-        """The node was unavailable for a transaction. Nobody waits for it, but it counts if it is in a block."""
-        self.refused(transaction_hash, reason)
+    def record_unanswered(self, transaction_hash: str, reason: str) -> None:
+        """Record that a transaction's request got no answer.
+
+        It isn't waited for, but counts if it appears in a block.
+        """
+        self.record_refused(transaction_hash, reason)
         if transaction_hash in self.committed:
             self.accepted += 1
         else:
-            self.doubtful.add(transaction_hash)
+            self.in_doubt.add(transaction_hash)
 
-    def failed(self, step: str, error: Exception) -> None:
-        """A step other than sending the load has failed."""
+    def record_error(self, step: str, error: Exception) -> None:
+        """Record the `error` of a `step` other than sending the load."""
         self.errors[f"{step}: {error_kind(str(error))}"] += 1
 
-    async def saw_block(self, hashes: list[str], now: float) -> None:
-        """A new block holds these transactions, ours or not."""
-        if taken := self.doubtful and self.doubtful.intersection(hashes):
-            self.doubtful.difference_update(taken)
+    async def record_block(self, hashes: list[str], now: float) -> None:
+        """Record that a new block contains the transactions `hashes`, which needn't belong to the load."""
+        if taken := self.in_doubt and self.in_doubt.intersection(hashes):
+            self.in_doubt.difference_update(taken)
             self.committed.update(taken)
             self.accepted += len(taken)
-        ours = self.waiting.keys() & hashes
+        ours = self.pending.keys() & hashes
         if ours:
-            self.waits_ms.extend((now - self.waiting.pop(each)) * 1_000 for each in ours)
+            self.waits_ms.extend(
+                (now - self.pending.pop(transaction_hash)) * 1_000 for transaction_hash in ours
+            )
             self.committed.update(ours)
             self.last_committed = now
-            async with self._room:
-                self._room.notify_all()
+            async with self._has_capacity:
+                self._has_capacity.notify_all()
 
     @property
     def is_done(self) -> bool:
-        return self.sending_done and not self.waiting
+        return self.sending_done and not self.pending
 
 
 def error_kind(reason: str) -> str:
-    """The text of an error without its numbers, so that similar errors are counted together."""
+    """Return `reason` with its numbers masked, so that similar errors are counted together."""
     return _NUMBER.sub("N", _HEX.sub("0x…", reason))[:200]

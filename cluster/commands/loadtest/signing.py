@@ -21,7 +21,7 @@ CREATION: Final = b""
 """The `to` of a transaction that creates a contract."""
 
 SIGNED_BY_ONE_PROCESS_MAX: Final = 4_000
-"""Signatures that need no further processes: 0.3 s of work, about as long as it takes to start those."""
+"""The most signatures made without worker processes: 0.3 s of work, about the time to start workers."""
 
 Listed = Recipient | tuple[Recipient, int]
 """An entry of an access list: an account, alone or with one storage key."""
@@ -73,12 +73,12 @@ class Wallet:
 
 
 def wallets(seed: bytes) -> Iterator[Wallet]:
-    """An endless series of new wallets. The same seed gives the same series."""
+    """Generate an endless series of wallets. The same `seed` gives the same series."""
     return (Wallet(keccak(seed + number.to_bytes(8, "big"))) for number in itertools.count())
 
 
 def sign_all(jobs: Sequence[tuple[Wallet, Sequence[DynamicFeeTransaction]]]) -> list[list[Signed]]:
-    """Sign the transactions of each wallet. If there are many, use all cores."""
+    """Sign the transactions of each wallet in `jobs`, on all cores if there are many."""
     plain = [(wallet.private_key, list(transactions)) for wallet, transactions in jobs]
     count = sum(len(transactions) for _, transactions in plain)
     processes = os.cpu_count() or 1
@@ -104,7 +104,7 @@ def _encode_fields(unsigned: DynamicFeeTransaction) -> list[bytes]:
         rlp.encode_bytes(unsigned.to),
         rlp.encode_scalar(unsigned.value),
         rlp.encode_bytes(unsigned.data),
-        rlp.encode_sequence([_encode_listed(each) for each in unsigned.listed]),
+        rlp.encode_sequence([_encode_listed(entry) for entry in unsigned.listed]),
     ]
 
 

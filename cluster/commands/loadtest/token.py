@@ -20,11 +20,11 @@ CREATION_CODE: Final = bytes.fromhex(_ARTIFACT["bytecode"].removeprefix("0x"))
 
 DEPLOY_GAS: Final = 1_000_000
 TRANSFER_GAS: Final = 60_000
-"""A transfer to a holder of nothing takes about 52,000."""
+"""The gas limit of a transfer. One to a new holder takes about 52,000."""
 
 MINT_GAS_PER_HOLDER: Final = 30_000
 MINT_GAS: Final = 80_000
-"""The gas for minting to nobody; each holder is on top."""
+"""The base gas of a mint, to which `MINT_GAS_PER_HOLDER` is added for each holder."""
 
 _TRANSFER: Final = keccak(b"transfer(address,uint256)")[:4]
 _MINT: Final = keccak(b"mint(address[],uint256)")[:4]
@@ -32,23 +32,23 @@ _BALANCE: Final = keccak(b"balanceOf(address)")[:4]
 
 
 def transfer_call(to: Recipient, value: int) -> bytes:
-    """Calldata that moves `value` units from the sender to `to`."""
+    """Encode a call that transfers `value` units from the sender to `to`."""
     return _TRANSFER + _word(to) + value.to_bytes(32, "big")
 
 
 def balance_call(holder: Recipient) -> bytes:
-    """Calldata that asks for the units of a holder."""
+    """Encode a call of `balanceOf(holder)`."""
     return _BALANCE + _word(holder)
 
 
 def mint_call(holders: Sequence[Recipient], value: int) -> bytes:
-    """Calldata by which the owner gives each holder `value` new units."""
+    """Encode the owner's call that mints `value` units for each of `holders`."""
     head = _MINT + (64).to_bytes(32, "big") + value.to_bytes(32, "big")
     return head + len(holders).to_bytes(32, "big") + b"".join(map(_word, holders))
 
 
 def mint_gas(holders: int) -> int:
-    """The gas limit of minting to so many."""
+    """Return the gas limit for a mint to this number of `holders`."""
     return MINT_GAS + holders * MINT_GAS_PER_HOLDER
 
 

@@ -73,11 +73,11 @@ class Population(NamedTuple):
     """Accounts without known keys."""
     contracts: Mapping[ShardId, Recipient]
     sender: Recipient | None = None
-    """The account whose script is asked for."""
+    """The sender for which `Workload.script` is being called."""
 
 
 class Stage(NamedTuple):
-    """What a workload can use for its own set-up."""
+    """The client, accounts and send function that a workload can use in `Workload.set_up`."""
 
     client: RpcClient
     shard_count: int
@@ -101,24 +101,27 @@ class Workload(ABC):
         """The name in the report."""
 
     def senders(self, count: int, shards: Sequence[ShardId]) -> dict[ShardId, int]:
-        """The number of senders on each of the shards that have a funder. Raises Rejected if those are too few."""
+        """Divide `count` senders among the `shards` that have a funder. Raises Rejected if the shards are too few."""
         return spread_senders(count, shards, 2)
 
     def contract(self, shard_id: ShardId, senders: ByShard) -> Contract | None:
-        """The contract that a shard needs before the load, if any."""
+        """Return the contract to deploy on `shard_id` before the load, if any."""
         return None
 
     def set_up_gas(self, senders: int) -> int:
-        """The most gas that `set_up` takes from one funder."""
+        """Return the most gas that `set_up` takes from one funder, given the number of `senders`."""
         return 0
 
     async def set_up(self, stage: Stage) -> Workload:
-        """Do what takes more than `contract`, once the senders have money. Returns the workload that knows of it."""
+        """Do any further set-up once the senders are funded.
+
+        Returns the workload to run, which may hold its results.
+        """
         return self
 
     @abstractmethod
     def script(self, shard_id: ShardId, population: Population) -> Script:
-        """The transactions of one sender on a shard."""
+        """Return the function that generates the transactions of one sender on `shard_id`."""
 
 
 class CommonFields(NamedTuple):
@@ -128,8 +131,8 @@ class CommonFields(NamedTuple):
     fees: Fees
 
 
-class Party(NamedTuple):
-    """One sender."""
+class ScriptedSender(NamedTuple):
+    """One sender's wallet, and the script that generates its transactions."""
 
     wallet: Wallet
     script: Script
@@ -144,18 +147,18 @@ class Stream(NamedTuple):
 
 
 def sign_streams(
-    counts: Sequence[tuple[Party, int]],
+    counts: Sequence[tuple[ScriptedSender, int]],
     common: CommonFields,
     source: random.Random,
     first_nonce: int = 0,
 ) -> list[Stream]:
-    """Sign the given number of transactions for each party."""
+    """Generate and sign transactions for each sender in `counts`, as many as it is paired with."""
     jobs = [
         (
-            party.wallet,
-            [unsigned(party.script(n, source), first_nonce + n, common) for n in range(count)],
+            sender.wallet,
+            [unsigned(sender.script(n, source), first_nonce + n, common) for n in range(count)],
         )
-        for party, count in counts
+        for sender, count in counts
     ]
     return [
         Stream(wallet.recipient, transactions, first_nonce)
@@ -164,7 +167,7 @@ def sign_streams(
 
 
 def unsigned(action: Action, nonce: int, common: CommonFields) -> DynamicFeeTransaction:
-    """The transaction for an action, with its nonce and fees."""
+    """Build the transaction for `action`, with `nonce` and the `common` chain id and fees."""
     to, gas_limit, value, call, listed = action
     tip, cap = common.fees
     return DynamicFeeTransaction(
@@ -173,12 +176,12 @@ def unsigned(action: Action, nonce: int, common: CommonFields) -> DynamicFeeTran
 
 
 def is_due(index: int, percent: int) -> bool:
-    """Whether the transaction with this index belongs to the share. A tenth means every tenth."""
+    """Return whether `index` is among an evenly spaced `percent` of all indexes. With 10, that is every tenth."""
     return index * percent % 100 < percent
 
 
 def share(percent: int) -> Callable[[int, random.Random], bool]:
-    """`is_due` with a random offset, so that the senders are not in step."""
+    """Return a predicate like `is_due` with a random offset, so that the senders are not in step."""
     offset: int | None = None
 
     def is_in(index: int, source: random.Random) -> bool:
@@ -191,33 +194,34 @@ def share(percent: int) -> Callable[[int, random.Random], bool]:
 
 
 def spread_senders(count: int, shards: Sequence[ShardId], shards_min: int) -> dict[ShardId, int]:
-    """Spread senders over all shards, at least one on each. Raises Rejected if there are too few shards."""
+    """Divide `count` senders among `shards`, at least one each.
+
+    Raises Rejected with fewer than `shards_min` shards.
+    """
     if len(shards) < shards_min:
         raise Rejected(f"this load needs {shards_min} shards that each have a funded account")
     return spread(max(count, len(shards)), shards)
 
 
 def chunks(items: Sequence[_Item], size: int) -> list[Sequence[_Item]]:
-    """The items in slices of that size. The last one may be shorter."""
+    """Split `items` into slices of `size`. The last slice may be shorter."""
     return [items[start : start + size] for start in range(0, len(items), size)]
 
 
-# The fees that the transactions of a load test offer.
-#
-# Under load, the base fee rises by up to an eighth with every block. So the fee cap is far above the current base
-# fee, and no transaction has to wait for a lower one. But a sender must be able to pay the cap for all its waiting
-# transactions, so the cap is limited by the money of the funders.
-
-
 class Fees(NamedTuple):
-    """Wei per gas."""
+    """The priority fee and the fee cap of a load's transactions, in wei per gas."""
 
     tip: int
     cap: int
 
 
 def choose_fees(base_fee: int, gas: int, budget: int) -> Fees:
-    """The fees for `gas` that `budget` wei can pay. Raises Rejected if the budget is too small."""
+    """Choose fees at which `budget` wei can pay for `gas`. Raises Rejected if the budget is too small.
+
+    Under load, the base fee rises by up to an eighth with every block. So the cap is far above `base_fee`, and no
+    transaction has to wait for a lower one. But a sender must be able to pay the cap for all its pending
+    transactions, so the budget limits the cap.
+    """
     affordable = budget // gas
     cap = min(max(CAP_OVER_BASE_FEE * base_fee, 2 * TIP), affordable)
     if cap < CAP_OVER_BASE_FEE_MIN * base_fee or cap == 0:

@@ -1,4 +1,4 @@
-"""The command line of `quarkparsec add-key`."""
+"""`quarkparsec add-key`: stores a member's or the producer's key, or a remote signer, in a data directory."""
 
 from __future__ import annotations
 
@@ -32,19 +32,21 @@ from quarkparsec.network.urls import check_url
 from quarkparsec.types import Recipient
 
 CATCH_UP_WAIT_S: Final = 20
-"""How long the command waits for a follower that gets no nearer to its sources."""
+"""How long the command waits for a follower whose lag doesn't shrink."""
 
 BEGIN_ATTEMPTS_MAX: Final = 5
-"""How often it waits again, because the follower has fallen behind in the meantime."""
+"""How often the command tries to start attesting, if the follower keeps falling behind in between."""
 
 _POLL_S: Final = 0.2
 _FILES: Final = ("root_ca", "client_cert", "client_private_key")
 
 
 def _signer_option(
-    name: str, kind: Any, words: str
+    name: str, kind: Any, help_text: str
 ) -> Callable[[Callable[..., None]], Callable[..., None]]:
-    return click.option(f"--external-signer.{name}", name.replace("-", "_"), type=kind, help=words)
+    return click.option(
+        f"--external-signer.{name}", name.replace("-", "_"), type=kind, help=help_text
+    )
 
 
 @click.command(
@@ -71,7 +73,7 @@ def _signer_option(
     "--accept",
     type=click.IntRange(1, 2**61),
     metavar="BLOCK",
-    help="Let the member sign a block at which it waits for its operator, as `status` says.",
+    help="Let the member sign this block, for which `status` says that it needs the operator's approval.",
 )
 @click.option("--yes", "-y", is_flag=True, help="Don't ask, even in a terminal.")
 @data_dir_option
@@ -82,16 +84,16 @@ def main(role: str, yes: bool, data_dir: Path, **options: Any) -> None:
     hosts. If the cluster has that address already, the new key or signer takes its place.
     """
     if options["accept"] and (role != "member" or options["new"]):
-        raise click.UsageError("--accept belongs to the present key of a member")
-    key = _key(options)
+        raise click.UsageError("--accept requires the existing key of a member")
+    key = _key_from_options(options)
     DataDirectory(data_dir).check_is_there()
     if isinstance(key, RemoteKey):
-        asyncio.run(_try_signer(key))
+        asyncio.run(_test_signer(key))
     path, address = data_dir / (MEMBER_KEY_FILE if role == "member" else KEY_FILE), address_of(key)
-    status = _caught_up(data_dir, options["accept"]) if role == "member" else None
-    every_rules = (status.rules, *status.rules["upcoming"]) if status else ()
-    members = [it for each in every_rules for it in each.get("members", ())]
-    if label := {it.get("approver"): it["label"] for it in members}.get(data(address)):
+    status = _wait_until_caught_up(data_dir, options["accept"]) if role == "member" else None
+    all_rules = (status.rules, *status.rules["upcoming"]) if status else ()
+    members = [rules for member in all_rules for rules in member.get("members", ())]
+    if label := {member.get("approver"): member["label"] for member in members}.get(data(address)):
         raise Rejected(
             f"that is {label}'s key for approvals, which must stay offline; name its key for blocks"
         )
@@ -101,24 +103,26 @@ def main(role: str, yes: bool, data_dir: Path, **options: Any) -> None:
         rollback.watch(path)
         add_key(path, key)
         if status is not None:
-            _begin(data_dir, address, options["accept"], rollback)
-    where = "The signer" if isinstance(key, RemoteKey) else "The key"
+            _start_attesting(data_dir, address, options["accept"], rollback)
+    subject = "The signer" if isinstance(key, RemoteKey) else "The key"
     click.echo(
-        f"{where} of {data(address)} is in {path}. Keep that file secret; backups don't have it."
+        f"{subject} of {data(address)} is in {path}. Keep that file secret; backups don't have it."
     )
     if status is not None:
-        label = {it["address"]: it["label"] for it in members}.get(data(address))
+        label = {member["address"]: member["label"] for member in members}.get(data(address))
         click.echo(
             f"This cluster signs for {label} from now on."
             if label
-            else "That is no member's address yet. This cluster signs with it once the rules name it."
+            else "That address isn't a member's yet. This cluster signs with it once the rules name it."
         )
 
 
-def _key(options: dict[str, Any]) -> StoredKey:
-    """Raises InvalidInput."""
+def _key_from_options(options: dict[str, Any]) -> StoredKey:
+    """Return the key that `options` select: from a file, newly generated, or a remote signer. Raises InvalidInput."""
     if [bool(options[name]) for name in ("file", "new", "url")].count(True) != 1:
-        raise click.UsageError("name either --file or --keystore, --new or --external-signer.url")
+        raise click.UsageError(
+            "use exactly one of --file (or --keystore), --new and --external-signer.url"
+        )
     if not options["url"]:
         if options["address"] or any(options[name] for name in _FILES):
             raise click.UsageError("the options of --external-signer need its url")
@@ -129,24 +133,29 @@ def _key(options: dict[str, Any]) -> StoredKey:
         )
     check_url(options["url"])
     if options["address"] is None:
-        raise click.UsageError("--external-signer.address says which of the signer's keys it is")
+        raise click.UsageError(
+            "--external-signer.address is required, to select one of the signer's keys"
+        )
     if options["client_private_key"] and not options["client_cert"]:
         raise click.UsageError("--external-signer.client-private-key needs its client-cert")
     files = {name: str(options[name].absolute()) for name in _FILES if options[name]}
     return RemoteKey(SignerSettings(data(options["address"]), options["url"], **files))
 
 
-async def _try_signer(key: RemoteKey) -> None:
-    """Raises Unavailable."""
+async def _test_signer(key: RemoteKey) -> None:
+    """Have the remote signer of `key` sign a test message. Raises Unavailable."""
     try:
         await key.fetch("QuarkParsec: this message only tests the signer")
     finally:
         await key.close()
 
 
-def _caught_up(data_dir: Path, accepted: int | None) -> AdminStatus:
-    """The cluster's status, once it has caught up, waits at the accepted block, or gets no nearer. Raises
-    Unavailable."""
+def _wait_until_caught_up(data_dir: Path, accepted: int | None) -> AdminStatus:
+    """Wait until the cluster has caught up, is just before block `accepted`, or makes no progress, and return its
+    status.
+
+    Raises Unavailable.
+    """
     deadline_s, least_lag = time.monotonic() + CATCH_UP_WAIT_S, None
     while True:
         try:
@@ -166,6 +175,7 @@ def _caught_up(data_dir: Path, accepted: int | None) -> AdminStatus:
 
 
 def _confirm(head: int, *, yes: bool) -> None:
+    """Warn about double signing with an existing key, and ask the user to continue. `head` is the last block."""
     click.echo(
         "A member must never sign two histories. If this key has signed in another data directory, stop that one, "
         f"and make sure that the other members have the same block {head:,} as this cluster."
@@ -173,8 +183,10 @@ def _confirm(head: int, *, yes: bool) -> None:
     confirm(yes=yes)
 
 
-def _begin(data_dir: Path, address: Recipient, accepted: int | None, rollback: Rollback) -> None:
-    """Raises Rejected, Unavailable."""
+def _start_attesting(
+    data_dir: Path, address: Recipient, accepted: int | None, rollback: Rollback
+) -> None:
+    """Make the cluster start attesting with the key of `address`. Raises Rejected, Unavailable."""
     for attempts_left in reversed(range(BEGIN_ATTEMPTS_MAX)):
         try:
             ask_admin(data_dir, "admin_beginAttesting", data(address), *filter(None, [accepted]))
@@ -184,6 +196,6 @@ def _begin(data_dir: Path, address: Recipient, accepted: int | None, rollback: R
                 raise Rejected(f"this host has the key now, but {error}") from error
             if not (attempts_left and "is catching up" in str(error)):
                 raise
-            _caught_up(data_dir, accepted)
+            _wait_until_caught_up(data_dir, accepted)
         else:
             return

@@ -35,10 +35,10 @@ class Expiry(ValueType[int]):
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> int:
         now_s = int(time.time())
         try:
-            time_s = _time_of(value, now_s)
+            time_s = _parse_time(value, now_s)
         except ValueError:
             examples = "12h, 7d, 2031-01-31 or 2031-01-31T12:00+01:00"
-            self.fail(f"{value!r} is no duration or date, such as {examples}", param, ctx)
+            self.fail(f"{value!r} is not a duration or a date, such as {examples}", param, ctx)
         if not now_s < time_s <= TIME_MAX_S:
             self.fail(f"{value} must be in the future, and before the year 10000", param, ctx)
         return time_s
@@ -52,8 +52,8 @@ expires_option: Final = click.option(
 )
 
 
-def _time_of(text: str, now_s: int) -> int:
-    """Raises ValueError."""
+def _parse_time(text: str, now_s: int) -> int:
+    """Convert `text`, a duration from `now_s` or an ISO 8601 date, to a Unix time. Raises ValueError."""
     if days := re.fullmatch(r"([0-9]{1,9})d", text):
         return now_s + int(days[1]) * 86_400
     with suppress(InvalidInput):
@@ -63,7 +63,7 @@ def _time_of(text: str, now_s: int) -> int:
 
 
 def read_signature(value: str) -> str:
-    """A wallet's signature in hexadecimal, or for `@file`, the one in that file. Raises InvalidInput."""
+    """Return the signature in `value`, which is hexadecimal or `@file`, in hexadecimal. Raises InvalidInput."""
     text = _read(Path(value[1:]).expanduser(), bounded.TOKEN) if value.startswith("@") else value
     try:
         return data(parse_data(text.strip(), size=SIGNATURE_BYTES))
@@ -72,35 +72,35 @@ def read_signature(value: str) -> str:
 
 
 def write_proposal(
-    text: str, path: Path | None, threshold: int, then: str, revision: int = 0
+    text: str, path: Path | None, threshold: int, next_command: str, revision: int = 0
 ) -> None:
-    """Write a proposal to a new file, and say what to do with it. In the command `then`, {} stands for that file.
+    """Write the proposal `text` to `path`, by default proposal-N.txt, and print how to sign and submit it.
 
-    A long one gets a second file with its summary, if the chain's `revision` allows that.
-    Raises InvalidInput, OSError.
+    `next_command` is the command that submits it, in which {} stands for the file. A long proposal gets a second file
+    with its summary, if the chain's `revision` allows that. Raises InvalidInput, OSError.
     """
     proposal = Proposal.read(text)
     path = path or Path(f"proposal-{proposal.number}.txt")
-    summary, beside = proposal.summary(revision), path.parent / f"{path.stem}-summary.txt"
-    files = {path: text} | ({beside: summary} if summary else {})
-    for each, content in files.items():
-        if each.exists() and _read(each) != content:
+    summary, summary_path = proposal.summary(revision), path.parent / f"{path.stem}-summary.txt"
+    files = {path: text} | ({summary_path: summary} if summary else {})
+    for target, content in files.items():
+        if target.exists() and _read(target) != content:
             raise InvalidInput(
-                f"{each} exists, and says something else; move it away, or choose another --output"
+                f"{target} exists with different contents; move it away, or choose another --output"
             )
     # Without a last line end, a tool that signs the whole file gets the same text as a shell's $(cat …).
-    for each, content in files.items():
-        write_file(each, content.encode())
+    for target, content in files.items():
+        write_file(target, content.encode())
     name = shlex.quote(str(path))
     click.echo(
         f"Nothing has changed yet: {counted(threshold, 'member')} must approve {path}. "
         "Each reads it, and signs it, with its approver's key if it has one, such as with\n\n"
         f'  cast wallet sign --interactive "$(cat {name})"\n\n'
-        f"Then run\n\n  quarkparsec {then.format(name)} --signature 0x… --signature 0x…"
+        f"Then run\n\n  quarkparsec {next_command.format(name)} --signature 0x… --signature 0x…"
     )
     if len(text) > SIGNABLE_BYTES:
         advice = (
-            f"A member can sign {beside} instead, after comparing its last line with `sha256sum {name}`."
+            f"A member can sign {summary_path} instead, after comparing its last line with `sha256sum {name}`."
             if summary
             else f"From revision {SUMMARIES} of the rules on, members can sign a summary instead."
         )
@@ -110,29 +110,32 @@ def write_proposal(
 
 
 def read_proposal(path: Path, status: ClusterState) -> Proposal:
-    """The proposal in a file, if the chain with this `admin_status` can record it. Raises InvalidInput, Rejected."""
+    """Read the proposal in `path`, and check its chain, number and expiry against `status`.
+
+    Raises InvalidInput, Rejected.
+    """
     text = _read(path)
     try:
         proposal = Proposal.read(text)
     except InvalidInput as error:
         raise InvalidInput(f"{path}: {error}") from error
-    ours = status.network.genesis_hash
-    if data(proposal.genesis_hash) != ours:
+    genesis_hash = status.network.genesis_hash
+    if data(proposal.genesis_hash) != genesis_hash:
         raise Rejected(
-            f"{path} is a proposal for another chain, {data(proposal.genesis_hash)}; this one is {ours}"
+            f"{path} is a proposal for another chain, {data(proposal.genesis_hash)}; this one is {genesis_hash}"
         )
-    due = int(status.rules["nextProposal"], 16)
-    if proposal.number < due:
+    expected = int(status.rules["nextProposal"], 16)
+    if proposal.number < expected:
         raise Rejected(
             f"{path} is proposal {proposal.number}, and that number is used up: this or another change has been "
             "recorded with it. A new change needs a new proposal"
         )
-    if proposal.number > due:
+    if proposal.number > expected:
         raise Rejected(
-            f"{path} is proposal {proposal.number}, but this cluster's next one is {due}"
+            f"{path} is proposal {proposal.number}, but this cluster's next one is {expected}"
         )
-    if fault := expiry_fault(proposal.change, int(time.time())):
-        raise Rejected(f"{path}: {fault}")
+    if reason := expiry_fault(proposal.change, int(time.time())):
+        raise Rejected(f"{path}: {reason}")
     return proposal
 
 

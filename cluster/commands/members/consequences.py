@@ -1,4 +1,4 @@
-"""What `change-rules` says about a change's consequences for the members. Rules and changes are in JSON."""
+"""The notes and warnings of `change-rules` about what a change means for the members. Rules and changes are JSON."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from cluster.commands.allow_lists import withdrawals
-from cluster.commands.members.options import same_member
+from cluster.commands.members.options import find_member
 from quarkparsec.chain.revisions import APPROVED_SCHEDULES
 from quarkparsec.codec.plurals import counted
 from quarkparsec.jsonrpc.answers.cluster import ClusterState
@@ -15,7 +15,7 @@ View = Mapping[str, Any]
 
 
 def scheduled_for(status: ClusterState, at_block: int | None) -> dict[str, Any]:
-    """The rules that a block is due to have; by default, the first one for which they can still change."""
+    """Return the rules scheduled for `at_block`; by default for the first block whose rules can still change."""
     rules, block = dict(status.rules), at_block or status.epoch + 2
     for change in rules["upcoming"]:
         rules |= change if int(change["atBlock"], 16) <= block else {}
@@ -23,50 +23,53 @@ def scheduled_for(status: ClusterState, at_block: int | None) -> dict[str, Any]:
 
 
 def next_rules(status: ClusterState) -> dict[str, Any]:
-    """The rules of the block after the head."""
+    """Return the rules of the block after the head."""
     return scheduled_for(status, status.epoch + 1)
 
 
 def unapproved(status: ClusterState) -> list[View]:
-    """The changes from before the members that are still scheduled. After their first approval, no block tells."""
+    """Return the changes that were scheduled before the chain had members, and are still pending.
+
+    Once the members have approved a proposal, these can't be told apart, and the result is empty.
+    """
     rules = next_rules(status)
     is_known = rules.get("members") and rules["nextProposal"] == "0x1"
-    return _after(status, status.epoch + 1) if is_known else []
+    return _changes_after(status, status.epoch + 1) if is_known else []
 
 
 def notes(status: ClusterState, change: View, at_block: int | None) -> Iterator[str]:
-    """What a change withdraws, and what else its values don't show."""
+    """Yield notes on the side effects of `change` at `at_block`, such as the scheduled changes that it cancels."""
     block, rules = at_block or status.epoch + 2, next_rules(status)
-    later, members = _after(status, block), change.get("members", ())
+    later, members = _changes_after(status, block), change.get("members", ())
     if members and not rules.get("members"):
         yield "Note: from then on, every change needs the members' signatures, also one that corrects an address"
         yield (
-            f"Note: no member signs yet. finalized stands still from then on, until {change.get('threshold')} of "
+            f"Note: no member signs yet. Finality will stall from then on, until {change.get('threshold')} of "
             "them follow the chain and have run `quarkparsec add-key member`"
         )
-        for each in later:
-            yield f"Note: this withdraws {_described(each)}; propose it to the members"
+        for scheduled in later:
+            yield f"Note: this withdraws {_describe_change(scheduled)}; propose it to the members"
         return
     yield from withdrawals(change, block, later)
-    for each in later:
-        if change.get("producer") and "producer" in each and rules.get("members"):
-            what = f"the producer that was scheduled for block {int(each['atBlock'], 16):,}"
+    for scheduled in later:
+        if change.get("producer") and "producer" in scheduled and rules.get("members"):
+            what = f"the producer that was scheduled for block {int(scheduled['atBlock'], 16):,}"
             if int(rules["revision"], 16) >= APPROVED_SCHEDULES:
                 yield f"Note: this withdraws {what}"
             else:
-                yield f"Warning: {what}, {each['producer']}, still takes over"
-    for each in unapproved(status):
-        yield f"Warning: the members have never approved {_described(each)}, which is from before their time"
+                yield f"Warning: {what}, {scheduled['producer']}, still takes over"
+    for scheduled in unapproved(status):
+        yield f"Warning: the members have never approved {_describe_change(scheduled)}, which predates them"
     before = scheduled_for(status, block).get("members", ())
-    for each in members:
-        if "approver" not in each and "approver" in (same_member(each, before) or {}):
-            yield f"Note: {each['label']} loses its approver, so the key that signs its blocks approves again"
+    for member in members:
+        if "approver" not in member and "approver" in (find_member(member, before) or {}):
+            yield f"Note: {member['label']} loses its approver, so the key that signs its blocks approves again"
 
 
-def threshold_warning(status: ClusterState, change: View, at_block: int | None) -> str:
-    """A warning if the members that sign today couldn't reach the threshold after a change; otherwise ""."""
+def threshold_warning(status: ClusterState, change: View, at_block: int | None) -> str | None:
+    """Return a warning if the members that sign today couldn't reach the threshold after `change`; otherwise None."""
     if not (change.keys() & {"members", "threshold"} and next_rules(status).get("members")):
-        return ""
+        return None
     after = scheduled_for(status, at_block) | dict(change)
     threshold = int(str(after["threshold"]), 0)
     certification = status.network.certification
@@ -75,21 +78,24 @@ def threshold_warning(status: ClusterState, change: View, at_block: int | None) 
         for member in (certification.members if certification else ())
         if member.signed and not (member.missing or member.other_history)
     }
-    silent = sorted(each["label"] for each in after["members"] if each["address"] not in signing)
-    if (count := len(after["members"]) - len(silent)) >= threshold:
-        return ""
+    not_signing = sorted(
+        member["label"] for member in after["members"] if member["address"] not in signing
+    )
+    if (count := len(after["members"]) - len(not_signing)) >= threshold:
+        return None
     return (
         f"Warning: {counted(threshold, 'member')} must sign from then on, but this cluster sees only {count} "
-        f"of their keys sign today; not yet: {', '.join(silent)}. finalized will stand still until enough of those "
+        f"of their keys sign today; not yet: {', '.join(not_signing)}. Finality will stall until enough of those "
         "follow the chain and have run `quarkparsec add-key member`"
     )
 
 
-def _after(status: ClusterState, block: int) -> list[View]:
+def _changes_after(status: ClusterState, block: int) -> list[View]:
+    """Return the changes that are scheduled for after `block`."""
     upcoming = status.rules["upcoming"]
-    return [each for each in upcoming if int(each["atBlock"], 16) > block]
+    return [change for change in upcoming if int(change["atBlock"], 16) > block]
 
 
-def _described(change: View) -> str:
+def _describe_change(change: View) -> str:
     names = ", ".join(name for name in change if name != "atBlock")
     return f"the change of {names} for block {int(change['atBlock'], 16):,}"

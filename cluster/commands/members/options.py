@@ -16,18 +16,18 @@ from quarkparsec.chain.members.quorum import ChainMember, usual_threshold
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.views.rules import member_view
 
-Listed = Mapping[str, str]
-"""A member as JSON has it."""
+MemberJson = Mapping[str, str]
+"""A member in JSON: its label, its address, and optionally its approver."""
 
 
-class LabelledAddress(ValueType[Listed]):
+class LabelledAddress(ValueType[MemberJson]):
     """A member's label and address."""
 
     name = "LABEL=ADDRESS"
 
     def convert(
         self, value: Any, param: click.Parameter | None, ctx: click.Context | None
-    ) -> Listed:
+    ) -> MemberJson:
         label, is_labelled, address = value.rpartition("=")
         if not is_labelled:
             self.fail(f"{value} is not LABEL=ADDRESS, such as bank-a=0x…", param, ctx)
@@ -38,11 +38,11 @@ class LabelledAddress(ValueType[Listed]):
 
 
 class _Approver(LabelledAddress):
-    """A member's label, and an address unless it is to have no approver."""
+    """LABEL=ADDRESS for a member's approver, or LABEL=none to remove the approver."""
 
     def convert(
         self, value: Any, param: click.Parameter | None, ctx: click.Context | None
-    ) -> Listed:
+    ) -> MemberJson:
         label, _, address = value.rpartition("=")
         if label and address.strip().lower() == "none":
             return {"label": label.strip()}
@@ -50,7 +50,7 @@ class _Approver(LabelledAddress):
 
 
 def approver_option(command: Callable[..., None]) -> Callable[..., None]:
-    """The option `--approver`."""
+    """Add the option `--approver` to `command`."""
     return key_option(
         "--approver",
         type=_Approver(),
@@ -61,7 +61,7 @@ def approver_option(command: Callable[..., None]) -> Callable[..., None]:
 
 
 def threshold_option(usual: str) -> Callable[[Callable[..., None]], Callable[..., None]]:
-    """The option `--threshold`."""
+    """Return the decorator for the option `--threshold`, whose help shows `usual` as the default."""
     return key_option(
         "--threshold",
         type=click.IntRange(1, 2**31),
@@ -71,7 +71,7 @@ def threshold_option(usual: str) -> Callable[[Callable[..., None]], Callable[...
 
 
 def member_edits(command: Callable[..., None]) -> Callable[..., None]:
-    """The options `--add-member`, `--remove-member`, `--approver` and `--threshold`."""
+    """Add the options `--add-member`, `--remove-member`, `--approver` and `--threshold` to `command`."""
     add = key_option(
         "--add-member",
         type=LabelledAddress(),
@@ -82,48 +82,67 @@ def member_edits(command: Callable[..., None]) -> Callable[..., None]:
         "--remove-member",
         metavar="LABEL|ADDRESS",
         multiple=True,
-        help="A member that leaves. To give it a new key, also add it again; it keeps its approver. Can be repeated.",
+        help="A member to remove. To give it a new key, also add it again; it keeps its approver. Can be repeated.",
     )
     threshold = threshold_option("the present one if it fits, else just above half")
     return add(remove(approver_option(threshold(command))))
 
 
 def edited_members(rules: Mapping[str, Any], options: Mapping[str, Any]) -> dict[str, Any]:
-    """The `members` and the `threshold` after those options; nothing without them. Raises InvalidInput."""
-    added: Sequence[Listed] = options["add_member"]
+    """Apply the options of `member_edits` to `rules`, and return the new `members` and `threshold`.
+
+    The result is empty if none of those options was given. Raises InvalidInput.
+    """
+    added: Sequence[MemberJson] = options["add_member"]
     if not (added or options["remove_member"] or options["approver"] or options["threshold"]):
         return {}
-    members: list[Listed] = [*rules.get("members", ())]
+    members: list[MemberJson] = [*rules.get("members", ())]
     for name in options["remove_member"]:
-        kept = [each for each in members if name.lower() not in map(str.lower, each.values())]
+        kept = [
+            member for member in members if name.lower() not in map(str.lower, member.values())
+        ]
         if len(kept) == len(members):
-            raise InvalidInput(f"{name} can't be removed, because it is no member")
+            raise InvalidInput(f"{name} can't be removed, because it is not a member")
         members = kept
-    removed = [each for each in rules.get("members", ()) if each not in members]
-    members += [{**(same_member(each, removed) or {}), **each} for each in added]
+    removed = [member for member in rules.get("members", ()) if member not in members]
+    members += [{**(find_member(member, removed) or {}), **member} for member in added]
     members = with_approvers(members, options["approver"])
     present, least = int(rules.get("threshold", "0x0"), 16), usual_threshold(len(members))
     threshold = options["threshold"] or (present if least <= present <= len(members) else least)
-    return {"members": sorted(members, key=lambda each: each["address"]), "threshold": threshold}
+    return {
+        "members": sorted(members, key=lambda member: member["address"]),
+        "threshold": threshold,
+    }
 
 
-def same_member(member: Listed, others: Sequence[Listed]) -> Listed | None:
-    """The one among others that has a member's label, or else its address."""
+def find_member(member: MemberJson, others: Sequence[MemberJson]) -> MemberJson | None:
+    """Find `member` among `others` by its label, or else by its address."""
     fields = ("label", "address")
-    found = (it for name in fields for it in others if it[name].lower() == member[name].lower())
+    found = (
+        other for name in fields for other in others if other[name].lower() == member[name].lower()
+    )
     return next(found, None)
 
 
-def with_approvers(members: Sequence[Listed], approvers: Sequence[Listed]) -> list[Listed]:
-    """The members after the options `--approver`. Raises InvalidInput."""
-    edited = [dict(each) for each in members]
-    if len({each["label"].lower() for each in approvers}) < len(approvers):
+def with_approvers(
+    members: Sequence[MemberJson], approvers: Sequence[MemberJson]
+) -> list[MemberJson]:
+    """Return `members` with the `approvers` of the option `--approver` set or removed. Raises InvalidInput."""
+    edited = [dict(member) for member in members]
+    if len({approver["label"].lower() for approver in approvers}) < len(approvers):
         raise InvalidInput("--approver names a member twice, but each can have only one")
-    for each in approvers:
-        member = next((it for it in edited if it["label"].lower() == each["label"].lower()), None)
+    for approver in approvers:
+        member = next(
+            (
+                candidate
+                for candidate in edited
+                if candidate["label"].lower() == approver["label"].lower()
+            ),
+            None,
+        )
         if member is None:
-            raise InvalidInput(f"--approver: no member has the label {each['label']}")
+            raise InvalidInput(f"--approver: no member has the label {approver['label']}")
         member.pop("approver", None)
-        if "address" in each:
-            member["approver"] = each["address"]
+        if "address" in approver:
+            member["approver"] = approver["address"]
     return [*edited]

@@ -1,4 +1,4 @@
-"""`quarkparsec autopilot`: shows what the master does by itself, and changes what it may do."""
+"""`quarkparsec autopilot`: shows the autopilot's settings and last steps, and changes the settings."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import click
 
 from cluster.command_line.command import Command, Option
 from cluster.command_line.options import data_dir_option
-from cluster.commands.operating.diagnosis import since
+from cluster.commands.operating.diagnosis import format_age
 from cluster.hosts.progress import with_addresses
 from cluster.local.directory.admin_port import ask_admin, ask_status
 from cluster.local.options.flags import flags
@@ -27,7 +27,8 @@ from quarkparsec.wire.autopilot import (
 )
 
 
-def _seconds(_: click.Context, __: click.Parameter, text: str | None) -> int | None:
+def _parse_replace_after(_: click.Context, __: click.Parameter, text: str | None) -> int | None:
+    """Convert the duration `text` of `--replace-after` to seconds. Raises click.BadParameter."""
     if text is None:
         return None
     try:
@@ -47,8 +48,8 @@ def _seconds(_: click.Context, __: click.Parameter, text: str | None) -> int | N
     "--replace-after",
     "replace_after_s",
     metavar="TIME",
-    callback=_seconds,
-    help="Replace what a host runs once it has been away for so long, such as 90s or 1h.",
+    callback=_parse_replace_after,
+    help="Replace a host's processes once it has been unreachable for this long, such as 90s or 1h.",
     show_default="5m",
     cls=Option,
     lasts=Lasts.REMEMBERED,
@@ -58,7 +59,7 @@ def _seconds(_: click.Context, __: click.Parameter, text: str | None) -> int | N
     "copy_mb_per_s",
     metavar="MB",
     type=click.IntRange(*COPY_RATE_RANGE_MB_PER_S),
-    help="Limit the megabytes that a slave fetches in each second for copies of shards.",
+    help="Limit the rate at which a slave downloads copies of shards, in MB/s.",
     show_default=str(COPY_MB_PER_S),
     cls=Option,
     lasts=Lasts.REMEMBERED,
@@ -73,9 +74,9 @@ def main(
 ) -> None:
     """Let a running cluster place and replace its replicas by itself, or pause that for maintenance.
 
-    The autopilot replaces the replicas, the master and the etcd member of a host that stays away. It fills a new
-    host, and evens out leaders, replicas and disks. Its settings hold for the whole cluster, also after a restart.
-    Without arguments, this command shows them, and the last steps with their reasons.
+    The autopilot replaces the replicas, the master and the etcd member of a host that stays unreachable. It moves
+    replicas to a new host, and balances leaders, replicas and disk usage. Its settings apply to the whole cluster,
+    and survive a restart. Without arguments, this command shows them, and the last steps with their reasons.
     """
     status = ask_status(data_dir)
     if (view := status.autopilot) is None:
@@ -90,19 +91,19 @@ def main(
     if rate := view.copy_megabytes_per_second:
         click.echo(f"A slave fetches copies with at most {rate:,} MB/s.")
     if max_shards and max_shards <= (count := len(status.shards)):
-        click.echo(f"The chain has {count} shards already, and they never become fewer.")
+        click.echo(f"The chain has {count} shards already, and their number can't be reduced.")
     if not view.on:
         click.echo("Turn it on with: quarkparsec autopilot on")
 
 
 def autopilot_lines(view: Autopilot, now_s: float, steps_max: int = 0) -> Iterator[str]:
-    """The settings, the last steps, and what the autopilot waits for. With 0, all known steps are shown."""
+    """Yield lines with the autopilot's settings, its last `steps_max` steps (0 for all), and what it waits for."""
     replace_after_ms = 1_000 * view.replace_after_seconds
     yield AutopilotSettings(view.on, view.max_shards, replace_after_ms).text
     for step in view.steps[-steps_max:]:
         failure = f". Not done: {step.error}" if step.error else ""
-        yield f"{since(step.time, now_s)} ago: {step.action}, because {step.reason}{failure}"
+        yield f"{format_age(step.time, now_s)} ago: {step.action}, because {step.reason}{failure}"
     if leaving := view.leaving:
-        yield f"retiring: {', '.join(leaving)}, with all else on the same hosts"
+        yield f"retiring: {', '.join(leaving)}, and all other processes on the same hosts"
     if view.waiting:
         yield f"waiting: {view.waiting}"

@@ -1,4 +1,4 @@
-"""What `status` says of the continuous backup."""
+"""The row and the warnings that `status` shows for the continuous backup."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import Final
 from quarkparsec.jsonrpc.answers.cluster import Backup
 
 LAG_S_MAX: Final = 10
-"""A backup that is further behind is warned of."""
+"""A backup that lags more than this gets a warning."""
 
 
 def backup_rows(backup: Backup | None) -> Iterator[tuple[str, str]]:
@@ -16,7 +16,7 @@ def backup_rows(backup: Backup | None) -> Iterator[tuple[str, str]]:
     if backup is None:
         return
     if backup.timeline is None:
-        yield "backup", "its place hasn't been reached yet"
+        yield "backup", "not connected to its folder or bucket yet"
         return
     progress = (
         f"block {backup.block:,}, {backup.lag_seconds:,} s behind, timeline {backup.timeline}"
@@ -30,7 +30,7 @@ def backup_rows(backup: Backup | None) -> Iterator[tuple[str, str]]:
 
 
 def backup_warnings(backup: Backup | None) -> Iterator[str]:
-    """What is wrong with the continuous backup. None of it stops the chain."""
+    """Yield a warning if the continuous `backup` lags, fails or has a gap. None of these stops the chain."""
     if backup is None:
         return
     lag_s = backup.lag_seconds

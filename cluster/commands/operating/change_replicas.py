@@ -1,4 +1,4 @@
-"""`quarkparsec change-replicas`: records the wish for five replicas, and shows how the planner grants it."""
+"""`quarkparsec change-replicas`: requests five replicas in the roster, and shows the planner's progress."""
 
 from __future__ import annotations
 
@@ -13,8 +13,15 @@ import click
 from cluster.access.rpc_client import RpcClient
 from cluster.command_line.command import Command
 from cluster.command_line.options import data_dir_option
-from cluster.commands.operating import wishing
-from cluster.commands.operating.wishing import Proposal
+from cluster.commands.operating.wishing import (
+    Proposal,
+    dry_run_option,
+    is_ready,
+    propose,
+    read_cluster,
+    watch_change,
+    yes_option,
+)
 from cluster.configuration.cluster_file import ClusterConfig, load_config
 from cluster.hosts.outlook import ATTACHED, cluster_of
 from cluster.hosts.presence import check_all_upgraded, check_master_is_heard, check_runs
@@ -32,18 +39,18 @@ FIVE: Final = 5
 
 @click.command(cls=Command, examples=["change-replicas 5"])
 @click.argument("count", type=click.IntRange(1), metavar="5")
-@wishing.yes_option
-@wishing.dry_run_option
+@yes_option
+@dry_run_option
 @data_dir_option
 def main(count: int, yes: bool, dry_run: bool, data_dir: Path) -> None:
-    """Take a running cluster on several hosts from three replicas to five, so that it survives two losses.
+    """Grow a running cluster on several hosts from three replicas to five, so that it survives the loss of two.
 
     Each shard gets two further replicas, and two hosts get a master and an etcd member, even while the autopilot is
     paused. That needs five running hosts, and can't be undone. Run this on any host. If it is interrupted, the
-    cluster goes on; run it again to watch.
+    cluster continues with the change; run it again to watch.
     """
     if count != FIVE:
-        raise click.UsageError("running hosts can only go from 3 replicas to 5")
+        raise click.UsageError("a running cluster can only change from 3 replicas to 5")
     directory = DataDirectory(data_dir)
     directory.check_is_there()
     config = load_config(directory.config)
@@ -58,25 +65,27 @@ def main(count: int, yes: bool, dry_run: bool, data_dir: Path) -> None:
 
 
 async def _grow(directory: DataDirectory, *, yes: bool, dry_run: bool) -> None:
+    """Request five replicas if the operator agrees, and show the progress until the cluster has them."""
     follower = RosterFollower(directory)
 
-    async def is_granted(view: AdminStatus) -> bool:
-        return _has_five(follower.config, view)
+    async def is_complete(view: AdminStatus) -> bool:
+        return _has_five_replicas(follower.config, view)
 
     async with admin_client(directory.path) as admin:
         make = partial(_make_proposal, admin, follower)
-        wish = await wishing.propose(follower, make, "Go on?", yes=yes, dry_run=dry_run)
-        if wish is not None and dry_run:
+        request = await propose(follower, make, "Continue?", yes=yes, dry_run=dry_run)
+        if request is not None and dry_run:
             click.echo("Nothing was changed.")
             return
-        await wishing.watch_wish(admin, is_granted, "Run the command again to watch")
+        await watch_change(admin, is_complete, "Run the command again to watch")
     click.echo("The cluster has five replicas.")
 
 
 async def _make_proposal(admin: RpcClient, follower: RosterFollower) -> Proposal | None:
-    view = await wishing.read_cluster(admin, follower)
+    """Read the cluster's state, and build the request for five replicas; None if it has five. Raises Rejected."""
+    view = await read_cluster(admin, follower)
     check_master_is_heard(view)
-    if _has_five(follower.config, view):
+    if _has_five_replicas(follower.config, view):
         return None
     check_all_upgraded(view, follower.roster.launchers)
     if leaving := follower.roster.wishes.leaving:
@@ -87,7 +96,10 @@ async def _make_proposal(admin: RpcClient, follower: RosterFollower) -> Proposal
 def proposal(
     config: ClusterConfig, roster: Roster, view: AdminStatus, loads: Sequence[ShardUsage]
 ) -> Proposal:
-    """The wish for five replicas, given the answers to `admin_status` and `admin_getLoad`. Raises Rejected."""
+    """Build the request for five replicas, with a forecast of its effects.
+
+    `view` and `loads` are the answers to `admin_status` and `admin_getLoad`. Raises Rejected.
+    """
     if not any(change.replicas == FIVE for change in roster.changes):
         roster = roster.changed(config, {}, Change(replicas=FIVE))
     forecast = of_growth(cluster_of(roster.applied_to(config), roster, view, loads), FIVE)
@@ -99,9 +111,12 @@ def proposal(
     return Proposal(headlines, forecast, roster)
 
 
-def _has_five(config: ClusterConfig, view: AdminStatus) -> bool:
-    """Whether five replicas of each shard work, five masters, and five members unless etcd is the operator's own."""
-    kinds = [process.kind for process in view.processes if wishing.is_ready(process)]
+def _has_five_replicas(config: ClusterConfig, view: AdminStatus) -> bool:
+    """Return whether five masters, five replicas of each shard and five etcd members work.
+
+    The etcd members don't count if the operator runs etcd separately.
+    """
+    kinds = [process.kind for process in view.processes if is_ready(process)]
     counts = [kinds.count("master"), *[kinds.count("etcd")] * is_placed_by_planner(config)]
     for shard in view.shards:
         counts.append(sum(replica.state in ATTACHED for replica in shard.replicas))

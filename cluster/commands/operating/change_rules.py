@@ -1,4 +1,4 @@
-"""The command `quarkparsec change-rules`."""
+"""`quarkparsec change-rules`: previews a change of the chain's rules, and records it or writes a proposal."""
 
 from __future__ import annotations
 
@@ -16,10 +16,10 @@ from cluster.commands.allow_lists import (
     NOBODY,
     Accounts,
     deployer_notes,
-    edited,
-    edited_denials,
-    how_many,
-    later_edits,
+    describe_accounts,
+    edit_allow_list,
+    edit_deny_list,
+    scheduled_list_notes,
 )
 from cluster.commands.members.approving import (
     expires_option,
@@ -37,10 +37,10 @@ from cluster.commands.members.options import edited_members, member_edits
 from cluster.commands.rule_options import (
     FEE_RULES,
     Number,
+    format_fee_rule,
     key_option,
     permission_option,
     rule_options,
-    shown_fee_rule,
 )
 from cluster.disk import bounded
 from cluster.local.directory.admin_port import ask_admin
@@ -84,7 +84,8 @@ _NAMES: Final = {
     "liveSpreading": "existing contracts",
     "revision": "revision",
 }
-_LATER: Final = {
+"""The label of each rule in the preview, by the rule's name in JSON-RPC."""
+_NEWER_FIELDS: Final = {
     **FEE_RULES,
     "senderRoles": "sender_roles",
     "deployerRoles": "deployer_roles",
@@ -96,7 +97,7 @@ _LATER: Final = {
     "revision": "revision",
     "expires": "expires",
 }
-"""The fields of later releases whose options are their values."""
+"""The option of each field that older gateways don't know, and that is therefore only sent if it is given."""
 
 _FLAG_WORDS: Final = {
     "spreadContracts": ("not allowed", "allowed"),
@@ -104,6 +105,7 @@ _FLAG_WORDS: Final = {
     "childrenAtHome": ("get its key", "get their own keys"),
     "liveSpreading": ("stay as they are", "may be spread"),
 }
+"""How the preview shows false and true for each boolean rule."""
 
 _LISTS: Final = ("senders", "deployers", "deniedSenders")
 
@@ -124,7 +126,7 @@ _LISTS: Final = ("senders", "deployers", "deniedSenders")
     "--undeny-sender",
     type=Accounts(),
     multiple=True,
-    help=f"Accounts that leave the deny-list. `{EVERYBODY}` empties it.",
+    help=f"Accounts to remove from the deny-list. `{EVERYBODY}` empties it.",
 )
 @permission_option(
     "--revoke-deployer", type=Accounts(), multiple=True, help="Accounts that may no longer deploy."
@@ -183,7 +185,7 @@ _LISTS: Final = ("senders", "deployers", "deniedSenders")
 @click.option(
     "--proposal",
     type=UserPath(),
-    help="Make the change in this file. Without signatures, only show it, on any cluster of the chain.",
+    help="Submit the proposal in this file. Without signatures, only show it; any cluster of the chain can.",
 )
 @click.option(
     "--signature",
@@ -203,37 +205,39 @@ def main(
 ) -> None:
     """Change the fork, the limits, the fees, the coinbase, the permissions or the keys of a running chain.
 
-    A block records the change, and it holds from a later one. Earlier blocks keep their rules, and the genesis file
-    stays as it is. To withdraw a change that is still to come, ask for the old values at its block.
+    A block records the change, which takes effect at a later block. Earlier blocks keep their rules, and the genesis
+    file stays as it is. To cancel a scheduled change, set the old values with the same --at-block.
 
-    On a chain with members, the command writes a proposal. Once enough of them have signed it, name it again with
-    their signatures.
+    On a chain with members, the command writes a proposal. Once enough members have signed it, submit it with
+    --proposal and their signatures.
     """
     named = {name for name, value in options.items() if value not in (None, ())}
     if proposal is not None and named:
-        raise click.UsageError("--proposal says what changes, so it takes no other rules")
+        raise click.UsageError("--proposal can't be combined with options that change rules")
     if proposal is not None:
-        _submit(data_dir, proposal, list(map(read_signature, signature)), dry_run=dry_run, yes=yes)
+        _submit_proposal(
+            data_dir, proposal, list(map(read_signature, signature)), dry_run=dry_run, yes=yes
+        )
         return
     if signature:
-        raise click.UsageError("--signature belongs to --proposal")
+        raise click.UsageError("--signature requires --proposal")
     if named <= {"at_block", "expires", "output"}:
         raise click.UsageError(
-            "name a new --gas-limit, --transaction-gas-limit, --fork, --coinbase, --code-size-limit, "
-            "--producer, --owner, --approver, --threshold, --revision or --spread-contracts, "
+            "nothing to change; give a new --gas-limit, --transaction-gas-limit, --fork, --coinbase, "
+            "--code-size-limit, --producer, --owner, --approver, --threshold, --revision or --spread-contracts, "
             "members to add or remove, --sender-roles, --deployer-roles, --role-admins, --reserve-refills, "
             "--direct-mints, --children-at-home or --live-spreading, "
             "a --base-fee-doubling, --min-base-fee or --fixed-base-fee, or accounts to allow, revoke or deny"
         )
     with Rollback() as rollback:
         if options["producer"] is not None:
-            options["producer"] = _producer(
+            options["producer"] = _resolve_producer(
                 data_dir, options["producer"], rollback, is_dry_run=dry_run
             )
-        _change(data_dir, options["at_block"], options, rollback, dry_run=dry_run, yes=yes)
+        _change_rules(data_dir, options["at_block"], options, rollback, dry_run=dry_run, yes=yes)
 
 
-def _change(
+def _change_rules(
     data_dir: Path,
     at_block: int | None,
     options: Mapping[str, Any],
@@ -242,18 +246,21 @@ def _change(
     dry_run: bool,
     yes: bool,
 ) -> None:
-    """Show the change, and record it. Raises Rejected, Unavailable."""
-    status = _status(data_dir)
-    seen = scheduled_for(status, at_block)
-    wanted = _wanted(seen, at_block, options)
-    plan, answer = _preview(data_dir, wanted, status)
+    """Preview the change in `options`, and record it; with members, write a proposal instead.
+
+    Raises Rejected, Unavailable.
+    """
+    status = _read_status(data_dir)
+    base_rules = scheduled_for(status, at_block)
+    request = _build_request(base_rules, at_block, options)
+    plan, answer = _preview(data_dir, request, status)
     click.echo(f"{_heading(at_block)}\n{plan}")
-    _say_conditions(options["expires"], threshold_warning(status, wanted, at_block))
+    _print_conditions(options["expires"], threshold_warning(status, request, at_block))
     if dry_run:
         click.echo("Nothing was changed.")
         return
     if answer.proposal:
-        rules = next_rules(_status(data_dir))
+        rules = next_rules(_read_status(data_dir))
         threshold, revision = (int(rules[name], 16) for name in ("threshold", "revision"))
         revision = revision or LATEST_REVISION  # block 0 names none
         write_proposal(
@@ -268,35 +275,38 @@ def _change(
     if sys.stdin.isatty() and not yes:
         if not click.confirm("Make this change?"):
             raise click.ClickException("nothing was changed")
-        status = _status(data_dir)
-        seen = scheduled_for(status, at_block)
-        wanted = _wanted(seen, at_block, options)
-        if _preview(data_dir, wanted, status)[0] != plan:
+        status = _read_status(data_dir)
+        base_rules = scheduled_for(status, at_block)
+        request = _build_request(base_rules, at_block, options)
+        if _preview(data_dir, request, status)[0] != plan:
             raise Rejected("somebody else has changed the rules meanwhile; run the command again")
     rollback.commit()  # whatever the answer is, the chain may need a new key from now on
-    made = _record(data_dir, wanted)
-    if missed := _missed_edits(seen, made):
-        made = _record(data_dir, missed | {"atBlock": at_block})
-    _say_recorded(made)
+    recorded = _record_change(data_dir, request)
+    if missed := _overwritten_edits(base_rules, recorded):
+        recorded = _record_change(data_dir, missed | {"atBlock": at_block})
+    _print_recorded(recorded)
 
 
-def _submit(
+def _submit_proposal(
     data_dir: Path, path: Path, signatures: list[str], *, dry_run: bool, yes: bool
 ) -> None:
-    """Show a proposal, and record it if it has signatures. Raises InvalidInput, Rejected, Unavailable."""
-    status = _status(data_dir)
+    """Show the proposal in `path`, and record it if there are `signatures`.
+
+    Raises InvalidInput, Rejected, Unavailable.
+    """
+    status = _read_status(data_dir)
     change = read_proposal(path, status).change
     values, before = values_view(change), scheduled_for(status, change.block)
     lines = *_differences(before, before | values), *notes(status, values, change.block)
     click.echo("\n".join((_heading(change.block), *lines)))
     warning = threshold_warning(status, values, change.block)
-    _say_conditions(change.expires, warning)
-    wanted = values | {"atBlock": change.block or None, "signatures": signatures}
+    _print_conditions(change.expires, warning)
+    request = values | {"atBlock": change.block or None, "signatures": signatures}
     if change.expires:
-        wanted["expires"] = change.expires
+        request["expires"] = change.expires
     try:
         if signatures:
-            _ask_running(data_dir, "admin_changeRules", wanted | {"dryRun": True})
+            _call_admin(data_dir, "admin_changeRules", request | {"dryRun": True})
     except Rejected as error:
         may_read = "another text" in str(error) and path.is_file()  # a pipe can't be read again
         if not (may_read and b"\r" in bounded.read_file(path, bounded.PROPOSAL)):
@@ -309,21 +319,22 @@ def _submit(
         click.echo("Nothing was changed.")
     else:
         confirm(yes=yes or not warning)
-        _say_recorded(_record(data_dir, wanted))
+        _print_recorded(_record_change(data_dir, request))
 
 
-def _say_conditions(expires: int | None, warning: str) -> None:
+def _print_conditions(expires: int | None, warning: str | None) -> None:
     if expires:
         click.echo(f"The proposal expires at {time_text(expires)}.")
     if warning:
         click.echo(warning)
 
 
-def _record(data_dir: Path, wanted: Mapping[str, Any]) -> ChangedRules:
+def _record_change(data_dir: Path, request: Mapping[str, Any]) -> ChangedRules:
+    """Send `request` to `admin_changeRules`, which records it in a block. Raises Rejected, Unavailable."""
     try:
-        return ChangedRules.read(ask_admin(data_dir, "admin_changeRules", wanted))
+        return ChangedRules.read(ask_admin(data_dir, "admin_changeRules", request))
     except Unavailable as error:
-        text = "the change may have been recorded all the same, which `quarkparsec status` shows"
+        text = "the change may have been recorded anyway; check with `quarkparsec status`"
         raise Unavailable(f"{error}; {text}") from error
 
 
@@ -331,51 +342,70 @@ def _heading(at_block: int | None) -> str:
     return f"From {f'block {at_block:,}' if at_block else 'the next block'} on:"
 
 
-def _say_recorded(made: ChangedRules) -> None:
-    click.echo(f"Recorded: the new rules hold from block {made.at_block:,} on.")
+def _print_recorded(recorded: ChangedRules) -> None:
+    click.echo(f"Recorded: the new rules hold from block {recorded.at_block:,} on.")
 
 
-def _missed_edits(seen: Mapping[str, Any], made: ChangedRules) -> dict[str, Any]:
-    """The lists with the edits that a change has undone, because they took effect after the command had looked."""
+def _overwritten_edits(base_rules: Mapping[str, Any], recorded: ChangedRules) -> dict[str, Any]:
+    """Return corrected account lists if the `recorded` change has overwritten concurrent edits.
+
+    The command computes whole lists from `base_rules`. An edit that took effect between that read and the change is
+    lost, and must be applied again.
+    """
     missed = {}
     for name in _LISTS:
-        read, before, after = ({*each.get(name, ())} for each in (seen, made.before, made.after))
+        read, before, after = (
+            {*rules.get(name, ())} for rules in (base_rules, recorded.before, recorded.after)
+        )
         due = (after | (before - read)) - (read - before)
-        # An allow-list without accounts stands for everybody, so no account can be told to be added or removed.
+        # An allow-list without accounts allows everybody, so additions and removals can't be derived from it.
         is_comparable = name == "deniedSenders" or (before and after and due)
         if before != after and due != after and is_comparable:
             missed[name] = sorted(due)
     return missed
 
 
-def _producer(data_dir: Path, wanted: str, rollback: Rollback, *, is_dry_run: bool) -> Recipient:
-    """The address that `--producer` names. A new key that an earlier attempt has left unused is taken again."""
-    if wanted != "new":
-        return read_checked_address(wanted)
-    status, path = _status(data_dir), data_dir / KEY_FILE
+def _resolve_producer(
+    data_dir: Path, choice: str, rollback: Rollback, *, is_dry_run: bool
+) -> Recipient:
+    """Return the address for the value `choice` of `--producer`.
+
+    For "new", create a key, or reuse the last one in the key file if the chain has never named a producer.
+    """
+    if choice != "new":
+        return read_checked_address(choice)
+    status, path = _read_status(data_dir), data_dir / KEY_FILE
     rules = status.rules
-    named = {each.get("producer") for each in (rules, *rules["upcoming"])}
+    named = {scheduled.get("producer") for scheduled in (rules, *rules["upcoming"])}
     unused = [
-        each for each in list(read_keys(path))[-1:] if named == {None} and data(each) not in named
+        stored_address
+        for stored_address in list(read_keys(path))[-1:]
+        if named == {None} and data(stored_address) not in named
     ]
     if is_dry_run and not unused:
-        raise click.UsageError("--producer new makes a key, so it has no --dry-run")
+        raise click.UsageError(
+            "--producer new creates a key, so it can't be combined with --dry-run"
+        )
     address = unused[0] if unused else _new_key(path, rollback)
     click.echo(f"The key of {data(address)} is in {path}. Keep it secret; backups don't have it.")
     return address
 
 
 def _new_key(path: Path, rollback: Rollback) -> Recipient:
+    """Add a new key to the key file at `path`, and return its address. `rollback` removes it after a failure."""
     rollback.on_failure(lambda: click.echo("The new key isn't needed, and was deleted.", err=True))
     rollback.watch(path)
     return add_key(path)
 
 
-def _wanted(
+def _build_request(
     rules: Mapping[str, Any], at_block: int | None, options: Mapping[str, Any]
 ) -> dict[str, Any]:
-    """The argument of admin_changeRules, for a block that would have these rules. Raises InvalidInput."""
-    wanted = {
+    """Build the argument of `admin_changeRules` from `options`.
+
+    Lists are edited starting from `rules`, which are those scheduled for `at_block`. Raises InvalidInput.
+    """
+    request = {
         "fork": options["fork"],
         "gasLimit": options["gas_limit"],
         "transactionGasLimit": options["transaction_gas_limit"],
@@ -387,31 +417,37 @@ def _wanted(
         "atBlock": at_block,
     }
     # A gateway refuses a name that is newer than its release, even without a value.
-    wanted |= {name: options[one] for name, one in _LATER.items() if options[one] is not None}
+    request |= {
+        name: options[option]
+        for name, option in _NEWER_FIELDS.items()
+        if options[option] is not None
+    }
     if options["reserve_refills"]:  # a JSON number has at most 64 bits
-        wanted["reserveRefills"] = hex(options["reserve_refills"])
-    wanted |= edited_members(rules, options)
+        request["reserveRefills"] = hex(options["reserve_refills"])
+    request |= edited_members(rules, options)
     if options["deny_sender"] or options["undeny_sender"]:
         listed = rules.get("deniedSenders", ())
-        wanted["deniedSenders"] = edited_denials(
+        request["deniedSenders"] = edit_deny_list(
             listed, options["deny_sender"], options["undeny_sender"]
         )
     for role in ("sender", "deployer"):
         allowed, revoked = options[f"allow_{role}"], options[f"revoke_{role}"]
         if allowed or revoked:
             listed = rules.get(f"{role}s", ())
-            wanted[f"{role}s"] = edited(listed, allowed, revoked)
-    return wanted
+            request[f"{role}s"] = edit_allow_list(listed, allowed, revoked)
+    return request
 
 
 def _preview(
     data_dir: Path, change: Mapping[str, Any], status: AdminStatus
 ) -> tuple[str, ChangedRules]:
-    """What a change would do, in a line for each rule, and the answer to its dry run. Raises Rejected,
-    Unavailable."""
+    """Dry-run `change`, and return a description with a line for each changed rule, and the gateway's answer.
+
+    Raises Rejected, Unavailable.
+    """
     try:
         plan = ChangedRules.read(
-            _ask_running(data_dir, "admin_changeRules", {**change, "dryRun": True})
+            _call_admin(data_dir, "admin_changeRules", {**change, "dryRun": True})
         )
     except Rejected as error:
         if "transaction_gas_limit must be" in str(error) and not change["transactionGasLimit"]:
@@ -428,16 +464,17 @@ def _preview(
         lines.append(f"  the rules get revision {change['revision']}")
     if "senders" in change or "deployers" in change:
         lines += deployer_notes(after["senders"], after["deployers"])
-    lines += later_edits(plan, status.rules["upcoming"])
+    lines += scheduled_list_notes(plan, status.rules["upcoming"])
     lines += notes(status, change, change["atBlock"])
     return "\n".join(lines), plan
 
 
-def _status(data_dir: Path) -> AdminStatus:
-    return AdminStatus.read(_ask_running(data_dir, "admin_status"))
+def _read_status(data_dir: Path) -> AdminStatus:
+    return AdminStatus.read(_call_admin(data_dir, "admin_status"))
 
 
-def _ask_running(data_dir: Path, method: str, *params: object) -> Any:
+def _call_admin(data_dir: Path, method: str, *params: object) -> Any:
+    """Call `method` on the admin port. Raises Unavailable with a hint if the cluster isn't running."""
     try:
         return ask_admin(data_dir, method, *params)
     except Unavailable as error:
@@ -445,35 +482,40 @@ def _ask_running(data_dir: Path, method: str, *params: object) -> Any:
 
 
 def _differences(before: Mapping[str, Any], after: Mapping[str, Any]) -> Iterator[str]:
+    """Yield a line for each rule that differs between `before` and `after`, and for each changed list entry."""
     width = max(map(len, _NAMES.values()))
     for name, text in _NAMES.items():
         new = after.get(name, "none")
         old = before.get(name, [] if isinstance(new, list) else "none")
         if old != new:
-            yield f"  {text:{width}}  {_shown(name, old)} → {_shown(name, new)}"
+            yield f"  {text:{width}}  {_format_value(name, old)} → {_format_value(name, new)}"
         if isinstance(new, list) and (new or name not in ("senders", "deployers")):
-            yield from (f"    + {_listed(each)}" for each in new if each not in old)
-            yield from (f"    - {_listed(each)}" for each in old if each not in new)
+            yield from (f"    + {_format_entry(entry)}" for entry in new if entry not in old)
+            yield from (f"    - {_format_entry(entry)}" for entry in old if entry not in new)
 
 
-def _listed(entry: str | Mapping[str, str]) -> str:
+def _format_entry(entry: str | Mapping[str, str]) -> str:
+    """Format `entry` of a list in the rules: an address, or a member with its label and approver."""
     if isinstance(entry, str):
-        return _address(entry)
-    approver = f" (approver {_address(entry['approver'])})" if "approver" in entry else ""
-    return f"{_address(entry['address'])} {entry['label']}{approver}"
+        return _checksummed(entry)
+    approver = f" (approver {_checksummed(entry['approver'])})" if "approver" in entry else ""
+    return f"{_checksummed(entry['address'])} {entry['label']}{approver}"
 
 
-def _shown(name: str, value: str | bool | list[Any]) -> str:
+def _format_value(name: str, value: str | bool | list[Any]) -> str:
+    """Format the JSON `value` of the rule `name` for the preview."""
     if isinstance(value, bool):
         return _FLAG_WORDS.get(name, ("not needed", "needed"))[value]
     if isinstance(value, list):
-        return how_many(value, EVERYBODY if name in ("senders", "deployers") else NOBODY)
+        return describe_accounts(value, EVERYBODY if name in ("senders", "deployers") else NOBODY)
     if name in FEE_RULES:
-        return shown_fee_rule(name, int(value, 16))
+        return format_fee_rule(name, int(value, 16))
     if name == "fork" or value == "none":
         return value
-    return _address(value) if name in ("coinbase", "producer", "owner") else f"{int(value, 16):,}"
+    return (
+        _checksummed(value) if name in ("coinbase", "producer", "owner") else f"{int(value, 16):,}"
+    )
 
 
-def _address(text: str) -> str:
+def _checksummed(text: str) -> str:
     return f"0x{with_checksum(text[2:])}"

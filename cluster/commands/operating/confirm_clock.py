@@ -1,4 +1,4 @@
-"""The command line of `quarkparsec confirm-clock`."""
+"""`quarkparsec confirm-clock`: shows the master's clock beside the chain's time, and lets the operator confirm it."""
 
 from __future__ import annotations
 
@@ -22,25 +22,25 @@ _SHOWN_S_MAX: Final = 2**37
 @click.option("--yes", "-y", is_flag=True, help="Don't ask, even in a terminal.")
 @data_dir_option
 def main(dry_run: bool, yes: bool, data_dir: Path) -> None:
-    """Tell a running cluster that its master's clock is right, after a warning about it.
+    """Confirm that the clock of a running cluster's master is correct, after a warning about it.
 
     A producer's next block then has that time, unless the chain's is later already. A follower that waits for a block
-    from the future accepts it. The chain's time can never go back, so look at the clock first. No block is pruned
+    from the future accepts it. The chain's time can never go back, so check the clock first. No block is pruned
     because of this.
     """
-    found = Clock.read(ask_admin(data_dir, "admin_getClock"))
-    click.echo(f"the master's clock  {_moment(found.clock)}")
-    click.echo(f"the chain's time    {_moment(found.chain_time)}")
-    if not found.warning:
+    clock = Clock.read(ask_admin(data_dir, "admin_getClock"))
+    click.echo(f"the master's clock  {_format_utc(clock.clock)}")
+    click.echo(f"the chain's time    {_format_utc(clock.chain_time)}")
+    if not clock.warning:
         click.echo("There is nothing to confirm.")
         return
-    click.echo(f"Warning: {found.warning}.")
+    click.echo(f"Warning: {clock.warning}.")
     if dry_run:
         return
     confirm("Is the master's clock right?", yes=yes)
-    done = Clock.read(ask_admin(data_dir, "admin_confirmClock", found.clock))
-    click.echo(f"Confirmed. The chain's time is {_moment(done.chain_time)}.")
+    confirmed = Clock.read(ask_admin(data_dir, "admin_confirmClock", clock.clock))
+    click.echo(f"Confirmed. The chain's time is {_format_utc(confirmed.chain_time)}.")
 
 
-def _moment(seconds: int) -> str:
+def _format_utc(seconds: int) -> str:
     return time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(min(seconds, _SHOWN_S_MAX)))

@@ -1,4 +1,7 @@
-"""What is wrong in a cluster, and what to do about it, from its gateways' answers to `qp_getCluster`."""
+"""Health checks for `status`: turns the gateways' answers to `qp_getCluster` into problems and warnings.
+
+Each check yields texts that say what is wrong and what to do. A problem makes `status` fail; a warning doesn't.
+"""
 
 from __future__ import annotations
 
@@ -19,118 +22,122 @@ from quarkparsec.replication.placement.survey import Survey
 from quarkparsec.root.survival import REOPENING_S, majority
 
 LAG_MIN: Final = 20
-"""Blocks that a replica lacks before that is worth a line: about a second's worth."""
+"""The smallest lag, in blocks, that is reported as a problem: about one second of blocks."""
 
 WORKING: Final = ("leading", "following", None)
-"""States of a replica that is well. None is one that the master hasn't heard of yet."""
+"""The states of a healthy replica. None means that the master has no report of the replica yet."""
 
 DISK_FULL_BYTES: Final = DISK_RESERVE_BYTES * 3 // 2
-"""A disk with less room is a problem, and no mere warning: its processes are about to refuse new work."""
+"""Less free space than this is a problem, not a warning: the disk's processes will soon refuse new work."""
 
 CERTIFICATE_NOTICE_S: Final = 14 * 86_400
-"""How long before its end a certificate is warned of. Automatic renewals usually come earlier."""
+"""How long before its expiry a certificate gets a warning. Automatic renewals usually come earlier."""
 
 BACKUP_AGE_S: Final = 2 * 86_400
-"""An older backup is warned of: a daily job has failed."""
+"""A last backup older than this gets a warning, because a daily job must have failed."""
 
 _RENEW: Final = "Replace the files of the certificate and its key; that needs no restart."
-_MAKE_ROOM: Final = "Make room there, enlarge the disk, or prune with --keep-blocks."
+_FREE_SPACE: Final = "Free up space, enlarge the disk, or prune with --keep-blocks."
 
 _UNITS: Final = ((86_400, "d"), (3_600, "h"), (60, "min"))
 
 
 class CutOff(Answer):
-    """A gateway that lacks what another one reaches."""
+    """A gateway that can't reach some processes that another gateway reaches."""
 
     url: str
     lacks: list[str]
+    """The names of the processes that the gateway can't reach."""
 
 
 class Findings(ClusterState):
-    """The cluster as the gateway that knows most sees it, and what `status` finds out besides."""
+    """The cluster's state according to the best-informed gateway, and the further data that `status` collects."""
 
     cut_off: list[CutOff] = field(default_factory=list)
     index: IndexStatus | None = None
     load: Load | None = None
 
 
-def weigh(views: Mapping[str, ClusterState]) -> tuple[str, list[CutOff]]:
-    """Choose the URL of the gateway that knows most among `views`, and list those that lack what it reaches."""
+def choose_best_view(views: Mapping[str, ClusterState]) -> tuple[str, list[CutOff]]:
+    """Return the URL of the best-informed gateway in `views`, and the gateways that reach less than it does."""
 
-    def knowledge(url: str) -> tuple[bool, int, int]:
+    def freshness(url: str) -> tuple[bool, int, int]:
+        """Rank the gateway at `url`: by a running chain, then reachable shard leaders, then the latest block."""
         view = views[url]
-        return not view.trouble, -len(_unreached_leaders(view)), view.epoch
+        return not view.trouble, -len(_unreachable_leaders(view)), view.epoch
 
-    url = max(views, key=knowledge)
+    url = max(views, key=freshness)
     best, cut_off = views[url], []
     for other, view in views.items():
         lacks = ["the leading master"] if view.trouble and not best.trouble else []
-        lacks += sorted(_unreached_leaders(view) - _unreached(best))
+        lacks += sorted(_unreachable_leaders(view) - _unreachable_slaves(best))
         if lacks:
             cut_off.append(CutOff(shown_url(other), lacks))
     return url, cut_off
 
 
 def diagnose(view: Findings, now_s: float) -> list[str]:
-    """One sentence or two for each problem, the worst first. Empty if everything works."""
-    if isolation := _isolation(view):
+    """Return a description of each problem in `view`, the worst first; empty if everything works."""
+    if isolation := _find_isolation_problem(view):
         return [*_full_disks(view), isolation]
     return [
-        *_standstills(view),
+        *_outages(view),
         *_stalled_processes(view),
         *_full_disks(view),
         *_expired_certificates(view, now_s),
-        *_signing(view),
-        *_following(view),
-        *_members(view),
-        *_clock(view),
+        *_signing_problems(view),
+        *_follower_problems(view),
+        *_member_problems(view),
+        *_clock_problems(view),
         *_cut_off_gateways(view),
         *_bad_links(view),
-        *_absences(view, now_s),
+        *_unreachable_processes(view, now_s),
         *_starvation(view),
         *_missing_replicas(view),
-        *_idle_replicas(view, now_s),
-        *_late_masters(view),
-        *_risks(view, now_s),
-        *_shared_hosts(view),
+        *_unhealthy_replicas(view, now_s),
+        *_lagging_standbys(view),
+        *_shards_at_risk(view, now_s),
+        *_colocated_replicas(view),
     ]
 
 
 def warnings(view: Findings, now_s: float) -> list[str]:
-    """What works now, but needs an operator soon."""
+    """Return a description of everything in `view` that still works, but needs an operator soon."""
     found = [
-        f"The TLS certificate of {joined(names)} expires in {_duration(until_s - int(now_s))}. {_RENEW}"
-        for until_s, names in _certificate_ends(view).items()
+        f"The TLS certificate of {join_with_and(names)} expires in {_format_duration(until_s - int(now_s))}. {_RENEW}"
+        for until_s, names in _certificate_expiries(view).items()
         if 0 < until_s - now_s < CERTIFICATE_NOTICE_S
     ]
     found += _expiring_issuers(view, now_s)
-    if low := {it: free for it, free in _low_disks(view).items() if free >= DISK_FULL_BYTES}:
-        found.append(f"{_room_left(low)}. {_MAKE_ROOM}")
+    if low := {name: free for name, free in _low_disks(view).items() if free >= DISK_FULL_BYTES}:
+        found.append(f"{_describe_free_space(low)}. {_FREE_SPACE}")
     if (backup := view.last_backup) and now_s - backup > BACKUP_AGE_S:
-        found.append(f"The last backup is {since(backup, now_s)} old. Run quarkparsec backup.")
+        found.append(
+            f"The last backup is {format_age(backup, now_s)} old. Run quarkparsec backup."
+        )
     found += backup_warnings(view.backup)
-    return [*_unsigned(view, is_awaited=False), *found, *_unwritten_logs(view)]
+    return [*_unsigned_blocks(view, is_awaited=False), *found, *_unwritten_logs(view)]
 
 
-def since(moment: int | None, now_s: float) -> str:
-    """How long ago a moment was, in one unit."""
-    return _duration(max(0, int(now_s) - (moment or 0)))
+def format_age(moment: int | None, now_s: float) -> str:
+    """Format the time from the Unix time `moment` to `now_s` in its largest unit, such as "2 min"."""
+    return _format_duration(max(0, int(now_s) - (moment or 0)))
 
 
-def _duration(seconds: int) -> str:
+def _format_duration(seconds: int) -> str:
     for size, unit in _UNITS:
         if seconds >= size:
             return f"{seconds // size} {unit}"
     return f"{seconds} s"
 
 
-def joined(items: Iterable[Any]) -> str:
-    """A list in a sentence: "1, 2 and 3"."""
+def join_with_and(items: Iterable[Any]) -> str:
+    """Join `items` for a sentence, as in "1, 2 and 3"."""
     *first, last = map(str, items)
     return f"{', '.join(first)} and {last}" if first else last
 
 
-def _certificate_ends(view: Findings) -> dict[int, list[str]]:
+def _certificate_expiries(view: Findings) -> dict[int, list[str]]:
     """Group the names of the processes in `view` by the moment at which their certificates expire."""
     found: dict[int, list[str]] = {}
     for process in view.processes:
@@ -140,6 +147,7 @@ def _certificate_ends(view: Findings) -> dict[int, list[str]]:
 
 
 def _low_disks(view: Findings) -> dict[str, int]:
+    """Return the free bytes of each process that reports low disk space, by its name."""
     return {
         process.name: process.low_disk_bytes
         for process in view.processes
@@ -147,46 +155,50 @@ def _low_disks(view: Findings) -> dict[str, int]:
     }
 
 
-def _without_room(view: Findings) -> dict[str, int]:
-    return {it: free for it, free in _low_disks(view).items() if free < DISK_FULL_BYTES}
+def _nearly_full_disks(view: Findings) -> dict[str, int]:
+    """Return the free bytes of each process whose disk is full or nearly so, by its name."""
+    return {name: free for name, free in _low_disks(view).items() if free < DISK_FULL_BYTES}
 
 
-def _room_left(free_bytes: Mapping[str, int]) -> str:
-    return f"The disk of {joined(free_bytes)} has {min(free_bytes.values()) // 2**20:,} MB left"
+def _describe_free_space(free_bytes: Mapping[str, int]) -> str:
+    """Describe the least free space in `free_bytes`, which maps process names to bytes."""
+    return f"The disk of {join_with_and(free_bytes)} has {min(free_bytes.values()) // 2**20:,} MB left"
 
 
 def _full_disks(view: Findings) -> Iterator[str]:
-    if full := _without_room(view):
+    if full := _nearly_full_disks(view):
         yield (
-            f"{_room_left(full)}. Under {DISK_RESERVE_BYTES // 2**20} MB it counts as full, "
-            f"and its processes take no new work. {_MAKE_ROOM}"
+            f"{_describe_free_space(full)}. Under {DISK_RESERVE_BYTES // 2**20} MB it counts as full, "
+            f"and its processes take no new work. {_FREE_SPACE}"
         )
 
 
-def _faults(view: Findings) -> dict[str, str]:
-    """Return why processes make no progress, by their names. A gateway of release 0.10.0 tells none."""
+def _stall_reasons(view: Findings) -> dict[str, str]:
+    """Return the error of each stalled process, by its name. A gateway of release 0.10.0 reports none."""
     return {process.name: process.fault for process in view.processes if process.fault}
 
 
 def _stalled_processes(view: Findings) -> Iterator[str]:
-    for name, fault in _faults(view).items():
-        yield f"{name} doesn't work: {fault}. Once that is mended, it goes on by itself."
+    for name, fault in _stall_reasons(view).items():
+        yield f"{name} is stalled: {fault}. It resumes by itself once that is fixed."
 
 
 def _unwritten_logs(view: Findings) -> Iterator[str]:
+    """Warn about connected processes that can't write their logs, grouped by the error."""
     found: dict[str, list[str]] = {}
     for process in view.processes:
         if process.log_fault and not process.away_since:
             found.setdefault(process.log_fault, []).append(process.name)
     for fault, names in found.items():
-        yield f"The log of {joined(names)} isn't being written: {fault}. Check the log's disk."
+        yield f"The log of {join_with_and(names)} isn't being written: {fault}. Check the log's disk."
 
 
 def _expiring_issuers(view: Findings, now_s: float) -> Iterator[str]:
+    """Warn about each CA certificate in a process's TLS chain that has expired or soon will."""
     for process in view.processes:
         issuer = process.expiring_issuer
         if issuer and (left_s := issuer.expires - int(now_s)) < CERTIFICATE_NOTICE_S:
-            end = f"expires in {_duration(left_s)}" if left_s > 0 else "has expired"
+            end = f"expires in {_format_duration(left_s)}" if left_s > 0 else "has expired"
             yield (
                 f"In the TLS chain of {process.name}, the certificate of {issuer.subject} {end}. "
                 "Some wallets may need it: get a new chain from your authority."
@@ -194,63 +206,66 @@ def _expiring_issuers(view: Findings, now_s: float) -> Iterator[str]:
 
 
 def _expired_certificates(view: Findings, now_s: float) -> Iterator[str]:
-    for until_s, names in _certificate_ends(view).items():
+    for until_s, names in _certificate_expiries(view).items():
         if until_s <= now_s:
             yield (
-                f"The TLS certificate of {joined(names)} expired {since(until_s, now_s)} ago, "
+                f"The TLS certificate of {join_with_and(names)} expired {format_age(until_s, now_s)} ago, "
                 f"so wallets can't connect. {_RENEW}"
             )
 
 
-def _unsigned(view: Findings, *, is_awaited: bool) -> Iterator[str]:
-    """A producer that doesn't sign. That harms nobody until followers or members await its blocks."""
+def _unsigned_blocks(view: Findings, *, is_awaited: bool) -> Iterator[str]:
+    """Report a producer that signs no blocks, if `is_awaited` equals whether it has followers or members.
+
+    With followers or members this is a problem. Without them it harms nobody, and is only a warning.
+    """
     network = view.network
     has_others = bool(network.followers or network.certification)
     if network.role == "producer" and network.trouble and has_others == is_awaited:
         yield f"This producer signs no blocks, so no follower gets them: {network.trouble}"
 
 
-def _signing(view: Findings) -> Iterator[str]:
-    """A producer that doesn't sign, or wouldn't with another leading master."""
-    yield from _unsigned(view, is_awaited=True)
-    if names := [each.name for each in view.processes if each.lacks_producer_key]:
+def _signing_problems(view: Findings) -> Iterator[str]:
+    """Report a producer that doesn't sign for its followers, and masters that lack the producer's key."""
+    yield from _unsigned_blocks(view, is_awaited=True)
+    if names := [process.name for process in view.processes if process.lacks_producer_key]:
         yield (
-            f"The producer's key is missing at {joined(names)}. Each master needs it, and no backup has it. "
+            f"The producer's key is missing at {join_with_and(names)}. Each master needs it, and no backup has it. "
             f"Copy producer.key into the data directory there, or run quarkparsec add-key producer."
         )
 
 
 def _missing_replicas(view: Findings) -> Iterator[str]:
-    """Shards with too few replicas: they get more, one after the other."""
+    """Report the shards that have fewer replicas than configured."""
     counts = {shard.shard_id: len(shard.replicas) for shard in view.shards}
     fewer = [shard_id for shard_id, count in counts.items() if count < view.replica_count]
     if fewer:
         yield (
-            f"{_shards(fewer)} should have {view.replica_count} replicas. "
-            f"The missing ones are being copied, if enough slaves are there."
+            f"{_name_shards(fewer)} should have {view.replica_count} replicas. "
+            f"The missing replicas are being copied, provided that there are enough slaves."
         )
 
 
-def _late_masters(view: Findings) -> Iterator[str]:
-    """Standbys that couldn't take over yet."""
+def _lagging_standbys(view: Findings) -> Iterator[str]:
+    """Report the standby masters that lag too far to take over."""
     for process in view.processes:
         if process.kind == "master" and not process.away_since and process.lag >= LAG_MIN:
-            yield f"{process.name} is copying the root chain, and lacks {process.lag:,} blocks."
+            yield f"{process.name} is syncing the root chain, and is {process.lag:,} blocks behind."
 
 
-def _following(view: Findings) -> Iterator[str]:
-    """A follower that doesn't keep up."""
+def _follower_problems(view: Findings) -> Iterator[str]:
+    """Report if this cluster is a follower that has stalled or is still syncing."""
     network = view.network
     if network.role != "follower":
         return
     if network.trouble:
-        yield f"This follower stands still: {network.trouble}"
+        yield f"This follower has stalled: {network.trouble}"
     elif network.syncing:
-        yield f"This follower is catching up, and lacks {network.lag:,} blocks. There is nothing to do."
+        yield f"This follower is catching up, and is {network.lag:,} blocks behind. There is nothing to do."
 
 
-def _members(view: Findings) -> Iterator[str]:
-    """Members that lie or don't sign, and what that means for the certificates."""
+def _member_problems(view: Findings) -> Iterator[str]:
+    """Report members that sign conflicting blocks or don't sign, and the effect on finality."""
     if not (certification := view.network.certification):
         return
     members = certification.members
@@ -258,20 +273,18 @@ def _members(view: Findings) -> Iterator[str]:
         if member.evidence:
             yield (
                 f"The member {member.label} has signed two histories. The proof is in "
-                f"evidence/member-{member.address}.json. Tell the other members, and replace its key."
+                f"evidence/member-{member.address}.json. Notify the other members, and replace its key."
             )
         elif member.other_history:
             yield f"The member {member.label} has signed another history than this cluster's."
-    if missing := [each.label for each in members if each.missing]:
+    if missing := [member.label for member in members if member.missing]:
         who = (
             f"The member {missing[0]} doesn't"
             if len(missing) == 1
-            else f"The members {joined(missing)} don't"
+            else f"The members {join_with_and(missing)} don't"
         )
         if len(members) - len(missing) < certification.threshold:
-            effect = (
-                f"Blocks go on, but finalized stands still at block {certification.finalized:,}"
-            )
+            effect = f"Blocks are still produced, but finality has stalled at block {certification.finalized:,}"
         else:
             effect = "The others still certify the blocks"
         yield f"{who} sign. {effect}. Run quarkparsec status there; a cluster that lacks its key needs add-key."
@@ -279,81 +292,94 @@ def _members(view: Findings) -> Iterator[str]:
         yield f"This cluster's member doesn't sign: {certification.trouble}"
 
 
-def _clock(view: Findings) -> Iterator[str]:
-    """A clock in doubt, unless a follower stands still for that reason."""
+def _clock_problems(view: Findings) -> Iterator[str]:
+    """Report a warning about the master's clock, unless it is already given as the reason for a stalled follower."""
     reason = view.clock_warning
     if reason and reason != view.network.trouble:
         yield f"Check the time: {reason}."
 
 
-def _standstills(view: Findings) -> Iterator[str]:
-    """What doesn't work at all."""
+def _outages(view: Findings) -> Iterator[str]:
+    """Report a stopped chain, and shards that produce no blocks.
+
+    A shard whose only replica is on an unreachable slave is left to `_unreachable_processes`.
+    """
     if view.trouble:
         yield f"The chain has stopped: {view.trouble}"
-    away = [each.name for each in view.processes if each.away_since]
+    unreachable = [process.name for process in view.processes if process.away_since]
     shards: dict[str, list[int]] = {}
     for shard in view.shards:
-        is_explained = [each.name for each in shard.replicas] == [shard.slave] and (
-            shard.slave in away
+        is_explained = [replica.name for replica in shard.replicas] == [shard.slave] and (
+            shard.slave in unreachable
         )
         if shard.trouble and not is_explained:
             shards.setdefault(shard.trouble, []).append(shard.shard_id)
     for reason, numbers in shards.items():
-        yield f"No new blocks in {_shards(numbers).lower()}: {reason}"
+        yield f"No new blocks in {_name_shards(numbers).lower()}: {reason}"
 
 
 def _starvation(view: Findings) -> Iterator[str]:
-    """Shards in which a transaction starves, and the worst case."""
+    """Report the shards in which a runnable transaction has waited too long, and name the longest wait."""
     found = {shard.shard_id: shard.starving for shard in view.shards if shard.starving}
     if found:
-        seconds, name = max((each.seconds, each.transaction_hash) for each in found.values())
-        advice = "" if _faults(view) else " Unless a shard is away, check the load of the hosts."
+        seconds, name = max(
+            (starving.seconds, starving.transaction_hash) for starving in found.values()
+        )
+        advice = (
+            ""
+            if _stall_reasons(view)
+            else " If all shards are reachable, check the load of the hosts."
+        )
         yield (
-            f"Transactions starve in {_shards(list(found)).lower()}: {name} could run, "
-            f"but has waited for {_duration(seconds)}.{advice}"
+            f"Transactions are starved in {_name_shards(list(found)).lower()}: {name} could run, "
+            f"but has waited for {_format_duration(seconds)}.{advice}"
         )
 
 
-def _has_hosts(view: Findings) -> bool:
-    """Whether the cluster runs on several machines."""
+def _is_multi_host(view: Findings) -> bool:
+    """Return whether the cluster runs on several machines."""
     return view.host_count > 1
 
 
-def _unreached(view: ClusterState) -> set[str]:
-    """The slaves that a gateway isn't connected to."""
-    return {each.name for each in view.slaves if not each.connected}
+def _unreachable_slaves(view: ClusterState) -> set[str]:
+    """Return the names of the slaves that the gateway of `view` isn't connected to."""
+    return {slave.name for slave in view.slaves if not slave.connected}
 
 
-def _unreached_leaders(view: ClusterState) -> set[str]:
-    return _unreached(view) & {shard.slave for shard in view.shards}
+def _unreachable_leaders(view: ClusterState) -> set[str]:
+    """Return the names of the slaves that lead a shard, and that the gateway of `view` isn't connected to."""
+    return _unreachable_slaves(view) & {shard.slave for shard in view.shards}
 
 
-def _isolation(view: Findings) -> str:
-    """A gateway that reaches a minority of the hosts can't tell whether the chain goes on, and its view is old."""
-    unreached = _unreached(view)
-    if not (_has_hosts(view) and view.trouble):
-        return ""
+def _find_isolation_problem(view: Findings) -> str | None:
+    """Describe the problem if the gateway has no running chain and can't reach most hosts; otherwise return None.
+
+    Such a gateway can't tell a network partition from a stopped chain, and the rest of its view is out of date.
+    """
+    unreached = _unreachable_slaves(view)
+    if not (_is_multi_host(view) and view.trouble):
+        return None
     if 2 * sum(unreached.issuperset(host.slaves) for host in view.hosts) <= len(view.hosts):
-        return ""
+        return None
     return (
-        f"The gateway that answers reaches no leading master, and not {joined(sorted(unreached))}. "
-        f"If its network is cut, the other hosts go on: run quarkparsec status on one of them. "
+        f"The responding gateway can't reach a leading master, or {join_with_and(sorted(unreached))}. "
+        f"If its host is cut off from the network, the other hosts continue: run quarkparsec status on one of them. "
         f"If they are down, the chain has stopped: start them with quarkparsec run-host. "
         f"If they are lost for good, quarkparsec backup --salvage saves what this host has."
     )
 
 
 def _cut_off_gateways(view: Findings) -> Iterator[str]:
-    for each in view.cut_off:
+    for gateway in view.cut_off:
         yield (
-            f"The gateway at {each.url} runs, but can't reach {joined(each.lacks)}. "
-            f"Its wallets need another gateway. Check its network and firewall."
+            f"The gateway at {gateway.url} runs, but can't reach {join_with_and(gateway.lacks)}. "
+            f"Its clients need another gateway. Check its network and firewall."
         )
 
 
 def _bad_links(view: Findings) -> Iterator[str]:
-    """Broken and lossy links. Those of one process stand together, because its host is the likely cause."""
-    members = {process.name for process in view.processes if process.kind == "etcd"}
+    """Report broken and lossy network links, grouped by the process with the most, whose host is the likely cause."""
+    etcd_members = {process.name for process in view.processes if process.kind == "etcd"}
     broken = {
         frozenset((process.name, other))
         for process in view.processes
@@ -362,47 +388,54 @@ def _bad_links(view: Findings) -> Iterator[str]:
     lossy = {
         frozenset((process.name, other)) for process in view.processes for other in process.lossy
     }
-    for found, words in ((broken, "has no link to"), (lossy, "loses packets on its link to")):
+    for found, symptom in ((broken, "has no link to"), (lossy, "loses packets on its link to")):
         links = found
         while links:
             names = sorted(name for link in links for name in link)
             worst = max(names, key=names.count)
             others = sorted(name for link in links if worst in link for name in link - {worst})
             links = {link for link in links if worst not in link}
-            is_slave = worst not in members
+            is_slave = worst not in etcd_members
             effect = (
                 "fewer slaves lead the shards that have replicas"
                 if is_slave
-                else "fewer hosts may be lost"
+                else "the cluster tolerates fewer host failures"
             )
             yield (
-                f"{worst} {words} {joined(others)}. Check the network and the firewalls there. "
+                f"{worst} {symptom} {join_with_and(others)}. Check the network and the firewalls there. "
                 f"Until then, {effect}."
             )
 
 
-def _absences(view: Findings, now_s: float) -> Iterator[str]:
-    """Who is away, what that means, and what to do. A lost host has several processes, and gets one advice."""
-    away = [each for each in view.processes if each.away_since]
-    full, faults = _without_room(view), _faults(view)
-    for process in away:
+def _unreachable_processes(view: Findings, now_s: float) -> Iterator[str]:
+    """Report each unreachable process, with the effect and the remedy.
+
+    On several hosts the remedy is given only once, because a failed host takes several processes with it.
+    """
+    unreachable = [process for process in view.processes if process.away_since]
+    full, faults = _nearly_full_disks(view), _stall_reasons(view)
+    for process in unreachable:
         if process.name in full:
-            yield f"{_absence(view, process, now_s)} Its disk is full."
+            yield f"{_describe_unreachable(view, process, now_s)} Its disk is full."
         elif process.name in faults:
-            yield _absence(view, process, now_s)
-    away = [process for process in away if process.name not in {*full, *faults}]
-    for process in [process for process in away if _is_lone_etcd(view, process)]:
-        away.remove(process)
+            yield _describe_unreachable(view, process, now_s)
+    unreachable = [process for process in unreachable if process.name not in {*full, *faults}]
+    for process in [process for process in unreachable if _is_only_etcd_down(view, process)]:
+        unreachable.remove(process)
         yield (
-            f"{_absence(view, process, now_s)} Its host answers, so read logs/{process.name}.log there, and check "
-            "that ports 2379 and 2380 are open. If its data is outdated or damaged, run-host rebuilds it."
+            f"{_describe_unreachable(view, process, now_s)} Its host is reachable, "
+            f"so read logs/{process.name}.log there, and check that ports 2379 and 2380 are open. "
+            "If its data is outdated or damaged, run-host rebuilds it."
         )
-    for process in away:
-        remedy = "" if _has_hosts(view) else " Start it again, unless the launcher does."
+    for process in unreachable:
+        remedy = "" if _is_multi_host(view) else " Start it again, unless the launcher does."
         if remedy and process.kind == "etcd":
-            remedy += f" Check its disk. If its data is damaged, delete the folder {process.name}: it gets a copy."
-        yield _absence(view, process, now_s) + remedy
-    if away and _has_hosts(view) and not view.cut_off:
+            remedy += (
+                f" Check its disk. If its data is damaged, delete the folder {process.name}: "
+                "it then resyncs from the other members."
+            )
+        yield _describe_unreachable(view, process, now_s) + remedy
+    if unreachable and _is_multi_host(view) and not view.cut_off:
         yield (
             "Check the network of that host, and that quarkparsec run-host and any etcd of your own run there. "
             "If it is lost for good, start a new machine with quarkparsec run-host --replace, "
@@ -411,38 +444,39 @@ def _absences(view: Findings, now_s: float) -> Iterator[str]:
         )
 
 
-def _is_lone_etcd(view: Findings, process: Process) -> bool:
-    """Whether a process that is away is an etcd member on one of several hosts, and others there are heard."""
-    return process.kind == "etcd" and _has_hosts(view) and process.host_answers
+def _is_only_etcd_down(view: Findings, process: Process) -> bool:
+    """Return whether the unreachable `process` is an etcd member whose host, one of several, is still reachable."""
+    return process.kind == "etcd" and _is_multi_host(view) and process.host_answers
 
 
-def _absence(view: Findings, process: Process, now_s: float) -> str:
-    name, away = process.name, since(process.away_since, now_s)
-    meaning = "The chain may need it." if view.trouble else "The others continue."
+def _describe_unreachable(view: Findings, process: Process, now_s: float) -> str:
+    """Describe how long `process` has been unreachable, and what that means for the cluster."""
+    name, duration = process.name, format_age(process.away_since, now_s)
+    effect = "The chain may need it." if view.trouble else "The others continue."
     if process.kind == "gateway":
-        meaning = "Its clients need another gateway, unless other processes serve its port."
-    elif process.kind == "slave" and (alone := _only_here(view, name)):
-        meaning = f"{_shards(alone)} can't work without it."
-    return f"{name} has been away for {away}. {meaning}"
+        effect = "Its clients need another gateway, unless other processes serve its port."
+    elif process.kind == "slave" and (stranded_shards := _shards_only_on(view, name)):
+        effect = f"{_name_shards(stranded_shards)} can't work without it."
+    return f"{name} has been unreachable for {duration}. {effect}"
 
 
-def _only_here(view: Findings, slave: str) -> list[int]:
-    """The shards whose only replica is on a slave."""
+def _shards_only_on(view: Findings, slave: str) -> list[int]:
+    """Return the shards whose only replica is on `slave`."""
     return [
         shard.shard_id
         for shard in view.shards
-        if [each.name for each in shard.replicas] == [slave]
+        if [replica.name for replica in shard.replicas] == [slave]
     ]
 
 
 def _is_reopening(replica: Replica, now_s: float) -> bool:
-    """Whether a replica has only just closed its database. Each move causes that, so it must alarm no monitor."""
+    """Return whether `replica` has only just closed its database. Every move causes that, so it is no problem."""
     is_recent = int(now_s) - (replica.since or 0) <= REOPENING_S
     return replica.state == "opening" and is_recent and not replica.reason
 
 
-def _idle_replicas(view: Findings, now_s: float) -> Iterator[str]:
-    """Replicas that don't work, although their slave is there."""
+def _unhealthy_replicas(view: Findings, now_s: float) -> Iterator[str]:
+    """Report replicas that are stopped, opening, copying or lagging, although their slave is connected."""
     found: dict[tuple[str, str, str], list[int]] = {}
     for shard in view.shards:
         for replica in shard.replicas:
@@ -459,32 +493,34 @@ def _idle_replicas(view: Findings, now_s: float) -> Iterator[str]:
                 key = replica.name, state, reason
                 found.setdefault(key, []).append(shard.shard_id)
     for (slave, state, reason), numbers in found.items():
-        if slave in _faults(view):
+        if slave in _stall_reasons(view):
             continue
-        shards = _shards(numbers).lower()
+        shards = _name_shards(numbers).lower()
         doing = f"{state} with" if state == "catching up" else state
         if state == "stopped":
             yield f"The replica of {shards} on {slave} has stopped: {reason}"
         elif reason:
-            yield f"{slave} is {doing} {shards}, and tries again: {reason}"
+            yield f"{slave} is {doing} {shards}, and is retrying after an error: {reason}"
         else:
             yield f"{slave} is {doing} {shards}. There is nothing to do."
 
 
-def _risks(view: Findings, now_s: float) -> Iterator[str]:
-    """Shards that work, and wouldn't after one more loss."""
+def _shards_at_risk(view: Findings, now_s: float) -> Iterator[str]:
+    """Report the shards that have lost replicas, and are down to a bare majority."""
     numbers = []
     for shard in view.shards:
         replicas = shard.replicas
-        working = sum(each.state in WORKING or _is_reopening(each, now_s) for each in replicas)
+        working = sum(
+            replica.state in WORKING or _is_reopening(replica, now_s) for replica in replicas
+        )
         if working < len(replicas) and working == majority(len(replicas)) and not shard.trouble:
             numbers.append(shard.shard_id)
     if numbers:
-        yield f"Until then, {_shards(numbers).lower()} can't lose another replica."
+        yield f"{_name_shards(numbers)} can't lose another replica without stopping."
 
 
-def _shared_hosts(view: Findings) -> Iterator[str]:
-    """Shards with several replicas on one host or in one zone, although they could be further apart."""
+def _colocated_replicas(view: Findings) -> Iterator[str]:
+    """Report shards with several replicas on one host or in one zone, if the replicas could be further apart."""
     if not view.hosts:
         return
     survey = Survey(topology_of(view))
@@ -502,10 +538,11 @@ def _shared_hosts(view: Findings) -> Iterator[str]:
     otherwise = ", or wait for the autopilot" if view.autopilot and view.autopilot.on else ""
     for (place, remedy), numbers in found.items():
         yield (
-            f"Replicas of {_shards(numbers).lower()} share a {place}, whose loss can lose receipts. "
+            f"Replicas of {_name_shards(numbers).lower()} share a {place}, so its failure can lose receipts. "
             f"{remedy} quarkparsec rebalance{otherwise}."
         )
 
 
-def _shards(numbers: Sequence[int]) -> str:
-    return f"Shard{'s' if len(numbers) > 1 else ''} {joined(numbers)}"
+def _name_shards(numbers: Sequence[int]) -> str:
+    """Name the shards with these `numbers`, as in "Shards 0 and 1"."""
+    return f"Shard{'s' if len(numbers) > 1 else ''} {join_with_and(numbers)}"

@@ -1,4 +1,4 @@
-"""Moves shards, one after the other, and shows the progress of each."""
+"""Moves shards between slaves through the admin port, one at a time, with a progress bar for each."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from rich.console import Console
 from rich.progress import BarColumn, DownloadColumn, Progress, TextColumn, TimeElapsedColumn
 
 from cluster.access.rpc_client import RpcClient
-from cluster.commands.operating.surveying import Surveyed
+from cluster.commands.operating.surveying import ClusterSnapshot
 from cluster.hosts.progress import OVER
 from cluster.hosts.survey import topology_of
 from cluster.local.directory.admin_port import read_status
@@ -21,17 +21,19 @@ from quarkparsec.wire.moves import MoveStage
 
 POLL_S: Final = 0.1
 SETTLING_S: Final = 5.0
-"""A leader transfer takes less, unless its slave is unable to lead."""
+"""How long to wait for leader transfers. They take less, unless the new leader is unable to lead."""
 
 
-async def level(admin: RpcClient, surveyed: Surveyed, console: Console) -> None:
-    """Make the planner's moves. Raises Rejected at the first one that fails.
+async def balance_shards(admin: RpcClient, snapshot: ClusterSnapshot, console: Console) -> None:
+    """Carry out the planner's moves until the load in `snapshot` is balanced.
 
-    Each is planned from where the replicas are by then, because the autopilot may have moved one.
+    Raises Rejected at the first failure.
+
+    Each move is planned from the current topology, because the autopilot may have moved a replica meanwhile.
     """
-    survey = surveyed.survey.with_topology(await settled_topology(admin))
-    with _progress(console) as progress:
-        while step := next_step(survey, surveyed.rules):
+    survey = snapshot.survey.with_topology(await settled_topology(admin))
+    with _new_progress_bar(console) as progress:
+        while step := next_step(survey, snapshot.rules):
             try:
                 await _move(admin, step.move, progress)
             except Rejected:
@@ -42,7 +44,7 @@ async def level(admin: RpcClient, surveyed: Surveyed, console: Console) -> None:
 
 
 async def settled_topology(admin: RpcClient) -> Topology:
-    """The topology once each shard has the leader that it should have, or after a wait for that."""
+    """Wait up to `SETTLING_S` until each shard is led by its first replica, and return the topology."""
     for _ in range(round(SETTLING_S / POLL_S)):
         topology = topology_of(await read_status(admin))
         if all(group.leader == group.replicas[0] for group in topology.groups):
@@ -52,6 +54,7 @@ async def settled_topology(admin: RpcClient) -> Topology:
 
 
 async def _move(admin: RpcClient, move: Move, progress: Progress) -> None:
+    """Start `move`, and wait until it is complete, with its leader transfer if it has one. Raises Rejected."""
     slaves = filter(None, (move.slave, move.instead_of))
     begun = LastMoves.read(await admin.call("admin_moveShard", move.shard_id, *slaves))
     for latest in begun.moves[-1:]:
@@ -63,14 +66,14 @@ async def _move(admin: RpcClient, move: Move, progress: Progress) -> None:
 
 
 async def drain(admin: RpcClient, name: str, console: Console) -> None:
-    """Remove a slave from the cluster, after its shards. Raises Rejected if that fails."""
+    """Move all replicas off the slave `name`, and remove it from the cluster. Raises Rejected if that fails."""
     await admin.call("admin_removeSlave", name)
-    with _progress(console) as progress:
+    with _new_progress_bar(console) as progress:
         while True:
             status = await read_status(admin)
             if status.leaving is None:
                 raise Rejected(
-                    f"the master has restarted and forgotten that {name} leaves; run this again"
+                    f"the master has restarted, which cancelled the removal of {name}; run this again"
                 )
             if status.leaving.stage == "failed":
                 raise Rejected(f"cannot remove {name}: {status.leaving.error}")
@@ -83,25 +86,25 @@ async def drain(admin: RpcClient, name: str, console: Console) -> None:
 
 
 async def _await_leader(admin: RpcClient, move: Move, progress: Progress) -> None:
-    """The slave has a replica. Wait until it leads the shard. Raises Rejected if it is lost meanwhile."""
+    """Wait until the target of `move`, which has a replica, leads the shard. Raises Rejected if it disconnects."""
 
-    async def leads() -> bool:
+    async def is_leader() -> bool:
         shard = (await read_status(admin)).shards[move.shard_id]
-        if any(it.name == move.slave and not it.connected for it in shard.replicas):
+        if any(replica.name == move.slave and not replica.connected for replica in shard.replicas):
             raise Rejected(f"{move.slave} can't lead shard {move.shard_id}: it isn't connected")
         return shard.slave == move.slave
 
-    if await leads():
+    if await is_leader():
         return
     task = progress.add_task(f"shard {move.shard_id} to {move.slave}: handing over", total=None)
-    while not await leads():  # noqa: ASYNC110 - another process decides
+    while not await is_leader():  # noqa: ASYNC110 - another process decides
         await asyncio.sleep(POLL_S)
     done = f"shard {move.shard_id} to {move.slave}: {MoveStage.DONE.value}"
     progress.update(task, description=done, completed=1, total=1)
 
 
 async def _watch(admin: RpcClient, move: ShardMove, progress: Progress) -> None:
-    """Show the progress of a move until it is over. Raises Rejected if it fails."""
+    """Show the progress of `move` until it ends. Raises Rejected if it fails."""
     shard_id = move.shard_id
     name = f"shard {shard_id} to {move.target}"
     task = progress.add_task(name, total=None)
@@ -114,28 +117,28 @@ async def _watch(admin: RpcClient, move: ShardMove, progress: Progress) -> None:
             total=total,
         )
         await asyncio.sleep(POLL_S)
-        move = await _latest(admin, move)
+        move = await _refresh_move(admin, move)
     size = move.total_bytes
     progress.update(task, description=f"{name}: {move.stage}", completed=size, total=size)
     if move.stage == MoveStage.FAILED.value:
         raise Rejected(f"cannot move {name}: {move.error}")
 
 
-async def _latest(admin: RpcClient, move: ShardMove) -> ShardMove:
-    """The latest state of a move."""
+async def _refresh_move(admin: RpcClient, move: ShardMove) -> ShardMove:
+    """Fetch the current state of `move`. Raises Rejected if the master no longer knows it."""
     status = await read_status(admin)
     same = [
-        each
-        for each in status.moves
-        if (each.shard_id, each.target) == (move.shard_id, move.target)
+        candidate
+        for candidate in status.moves
+        if (candidate.shard_id, candidate.target) == (move.shard_id, move.target)
     ]
     if not same:
         raise Rejected(
-            "the master has restarted and forgotten the move; check where the shard is, then run this again"
+            "the master has restarted and lost track of the move; check where the shard is, then run this again"
         )
     return same[-1]
 
 
-def _progress(console: Console) -> Progress:
+def _new_progress_bar(console: Console) -> Progress:
     columns = TextColumn("{task.description}"), BarColumn(), DownloadColumn(), TimeElapsedColumn()
     return Progress(*columns, console=console)

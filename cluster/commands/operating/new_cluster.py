@@ -1,4 +1,4 @@
-"""`quarkparsec new-cluster`: the files that all hosts of a new cluster begin with."""
+"""`quarkparsec new-cluster`: writes the data directory and the bundle that all hosts of a new cluster start from."""
 
 from __future__ import annotations
 
@@ -72,7 +72,7 @@ from quarkparsec.root.topology import first_topology
     type=click.Choice(["1", "3", "5"]),
     default="3",
     callback=lambda _, __, value: int(value),
-    help="How many hosts have each piece of data. Three can lose one of them, five can lose two.",
+    help="Number of hosts that store each piece of data. Three survive the loss of one host, five of two.",
 )
 @click.option(
     "--slaves",
@@ -96,7 +96,7 @@ from quarkparsec.root.topology import first_topology
     "--admin-port",
     type=click.IntRange(1, 65_535),
     default=8546,
-    help="Port of the admin JSON-RPC servers, which ask for a token.",
+    help="Port of the admin JSON-RPC servers, which require a token.",
 )
 @password_option
 @flags(
@@ -124,13 +124,13 @@ def main(
         raise InvalidInput(f"{bundle} already exists; choose another --bundle")
     urls, trusted = options["follow"], options["trust"]
     options |= {"max_shards": options["max_shards"] or None, "trust": trusted if urls else None}
-    config = with_changes(_shape(hosts, options), changes_of(options), directory.path)
+    config = with_changes(_build_config(hosts, options), changes_of(options), directory.path)
     with progress_bars() as track:
         text, chain = begun_chain(genesis, None, track)
     if urls:
         check_followable(chain, trusted)
     elif options["anchor"]:
-        raise InvalidInput("--anchor belongs to --follow")
+        raise InvalidInput("--anchor requires --follow")
     check_config(config)
     check_recipients(config)
     keys = {} if urls else first_keys(chain, genesis, options["password"])
@@ -156,9 +156,12 @@ def main(
         click.echo(f"Start each host with: quarkparsec run-host --bundle {bundle.name}")
 
 
-def _shape(words: Sequence[str], options: dict[str, Any]) -> ClusterConfig:
-    """The processes of the hosts on the command line. Raises InvalidInput."""
-    parts = [each.partition("=") for each in words]
+def _build_config(host_arguments: Sequence[str], options: dict[str, Any]) -> ClusterConfig:
+    """Build the configuration for the `host_arguments`, each of which is ADDRESS or ADDRESS=ZONE.
+
+    Raises InvalidInput.
+    """
+    parts = [word.partition("=") for word in host_arguments]
     try:
         zones = {host: zone_name(zone) for host, has_zone, zone in parts if has_zone}
     except ValueError as error:
@@ -170,9 +173,10 @@ def _shape(words: Sequence[str], options: dict[str, Any]) -> ClusterConfig:
 
 
 def _survival_line(config: ClusterConfig, shards: int) -> str:
+    """Describe how many host and zone failures `config` survives, and whether more replicas would help."""
     survey = Survey(first_topology(config.places(), shards, config.replicas))
     survives = Cluster(survey, Roster().control_plane(config)).survival
-    most = max(each for each in get_args(ReplicaCount) if each <= len(config.hosts))
+    most = max(count for count in get_args(ReplicaCount) if count <= len(config.hosts))
     advice = f" With --replicas {most}, these hosts would survive the loss of {most // 2}."
     return f"{survival_text(survives.hosts, survives.zones)}.{advice * (most > config.replicas)}"
 

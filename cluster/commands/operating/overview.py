@@ -1,4 +1,4 @@
-"""Draws the answer of `qp_getCluster` for a terminal of 80 columns."""
+"""Renders the output of `status`, the answers to `qp_getCluster` and `qp_getLoad`, for a terminal of 80 columns."""
 
 from __future__ import annotations
 
@@ -12,13 +12,13 @@ from rich.table import Table
 from rich.text import Text
 
 from cluster.command_line.tables import LabelledRows
-from cluster.commands.allow_lists import EVERYBODY, NOBODY, how_many
+from cluster.commands.allow_lists import EVERYBODY, NOBODY, describe_accounts
 from cluster.commands.members.consequences import unapproved
 from cluster.commands.operating.autopilot import autopilot_lines
 from cluster.commands.operating.backup_status import backup_rows
-from cluster.commands.operating.diagnosis import Findings, since, warnings
+from cluster.commands.operating.diagnosis import Findings, format_age, warnings
 from cluster.commands.operating.spread import spreading_lines
-from cluster.commands.rule_options import FEE_RULES, shown_fee_rule
+from cluster.commands.rule_options import FEE_RULES, format_fee_rule
 from quarkparsec.chain.rules import (
     LATEST_REVISION,
     USUAL_DOUBLING_S,
@@ -36,7 +36,7 @@ from quarkparsec.wire.load import Limit
 KINDS: Final = {"master": "masters", "etcd": "etcd", "slave": "slaves", "gateway": "gateways"}
 
 STEPS_SHOWN: Final = 3
-"""The autopilot's last steps. `quarkparsec autopilot` shows more."""
+"""How many of the autopilot's last steps are shown. `quarkparsec autopilot` shows more."""
 
 _RULES: Final = {
     "fork": "{}",
@@ -64,15 +64,16 @@ _RULES: Final = {
     "liveSpreading": "{} live spreading",
     "revision": "revision {:,}",
 }
+"""The format string of each rule, by its name in JSON-RPC."""
 
 ROWS_MAX: Final = 3
-"""The rows that fit beside the rest of the status. `--json` has all."""
+"""How many of the busiest addresses are shown. `--json` has all."""
 
 _SHARDS_WIDTH: Final = 18
 
 
 def overview(view: Findings, problems: Sequence[str], now_s: float) -> RenderableType:
-    """The shards, the processes, the busiest contracts, and what is wrong."""
+    """Render the shards, the processes, the busiest contracts, the `problems` and the warnings."""
     replicas = max(len(shard.replicas) for shard in view.shards)
     title = Text.assemble(
         ("block ", "dim"),
@@ -82,18 +83,21 @@ def overview(view: Findings, problems: Sequence[str], now_s: float) -> Renderabl
     verdict = [Text("Everything works.", "green")] if not problems else []
     return Group(
         title,
-        *_survival(view),
-        Padding(_shards(view, now_s), (1, 0)),
-        Padding(_processes(view, now_s), (0, 0, 1, 0)),
-        *busiest(view.load),
+        *_survival_lines(view),
+        Padding(_shard_table(view, now_s), (1, 0)),
+        Padding(_process_table(view, now_s), (0, 0, 1, 0)),
+        *render_load(view.load),
         *verdict,
         *(Text.assemble(("! ", "bold red"), problem) for problem in problems),
-        *(Text.assemble(("Warning: ", "bold yellow"), each) for each in warnings(view, now_s)),
+        *(
+            Text.assemble(("Warning: ", "bold yellow"), warning)
+            for warning in warnings(view, now_s)
+        ),
     )
 
 
-def _survival(view: Findings) -> Iterator[Text]:
-    """How many hosts may be lost. The gateway of a stopped chain doesn't say."""
+def _survival_lines(view: Findings) -> Iterator[Text]:
+    """Yield how many host failures the cluster survives. The gateway of a stopped chain doesn't report that."""
     if not (survives := view.survives):
         if view.trouble:
             yield Text(f"{survival_text(0, None)}.", "red")
@@ -101,15 +105,15 @@ def _survival(view: Findings) -> Iterator[Text]:
         return
     text = survival_text(survives.hosts, survives.zones)
     if view.host_count == 1 and len(view.hosts) == 1:
-        yield Text(f"{text}: everything runs on one.", "dim")
+        yield Text(f"{text}: everything runs on one host.", "dim")
     elif survives.hosts < view.replica_count // 2:
         yield Text(f"{text} now, because of {survives.limit}.", "yellow")
     else:
         yield Text(f"{text}.")
 
 
-def _autopilot(view: Findings, now_s: float) -> Iterator[tuple[str, str]]:
-    """The autopilot, unless a single machine has never used it, and the contracts that are being spread."""
+def _autopilot_rows(view: Findings, now_s: float) -> Iterator[tuple[str, str]]:
+    """Yield the rows for the autopilot, unless a single machine has never used it, and for contracts being spread."""
     autopilot = view.autopilot
     if autopilot and (autopilot.on or autopilot.steps or len(view.hosts) > 1):
         for number, line in enumerate(autopilot_lines(autopilot, now_s, STEPS_SHOWN)):
@@ -118,83 +122,96 @@ def _autopilot(view: Findings, now_s: float) -> Iterator[tuple[str, str]]:
         yield "" if number else "spreading", line
 
 
-def _shards(view: Findings, now_s: float) -> Table:
+def _shard_table(view: Findings, now_s: float) -> Table:
     table = Table(box=None, padding=(0, 2, 0, 0), header_style="dim", pad_edge=False)
     for heading in ("shard", "last block", "term"):
         table.add_column(heading, justify="right")
     table.add_column("leader", overflow="fold")
     table.add_column("secondaries", overflow="fold")
     for shard in view.shards:
-        by_name = {each.name: each for each in shard.replicas}
+        by_name = {replica.name: replica for replica in shard.replicas}
         leader = by_name.pop(shard.slave, None)
         table.add_row(
             f"{shard.shard_id}",
             f"{shard.epoch:,}",
             f"{shard.term}",
-            Text(shard.slave) if leader is None else _replica(leader, now_s),
-            Text(", ").join(_replica(each, now_s) for each in by_name.values()),
+            Text(shard.slave) if leader is None else _render_replica(leader, now_s),
+            Text(", ").join(_render_replica(replica, now_s) for replica in by_name.values()),
             style="red" if shard.trouble else None,
         )
     return table
 
 
-def _replica(replica: Replica, now_s: float) -> Text:
-    """The slave, and what the replica does if that isn't the usual."""
+def _render_replica(replica: Replica, now_s: float) -> Text:
+    """Render the name of the slave with `replica`, and the replica's state or lag if it is unusual."""
     state, name = replica.state, Text(replica.name)
     if state == "away":
-        return name.append(f" (away {since(replica.since, now_s)})", "red")
+        return name.append(f" (down {format_age(replica.since, now_s)})", "red")
     if state not in ("leading", "following", None):
         return name.append(f" ({state})", "yellow")
-    return name + _lag(replica)
+    return name + _render_lag(replica)
 
 
-def _processes(view: Findings, now_s: float) -> LabelledRows:
+def _process_table(view: Findings, now_s: float) -> LabelledRows:
+    """Build the lower table: the processes, their releases, the rules, the network, the autopilot and the backup."""
     table = LabelledRows(label_style="dim")
     for kind, heading in KINDS.items():
-        names = [_process(each, now_s) for each in view.processes if each.kind == kind]
+        names = [
+            _render_process(process, now_s) for process in view.processes if process.kind == kind
+        ]
         if names:
             table.add_row(heading, Text(", ").join(names))
     releases: dict[str, list[str]] = {}
-    for each in view.processes:
-        if each.release:
-            releases.setdefault(each.release, []).append(each.name)
+    for process in view.processes:
+        if process.release:
+            releases.setdefault(process.release, []).append(process.name)
     # By length first, so that 0.9.0 comes before 0.10.0.
-    for release, runners in sorted(releases.items(), key=lambda it: (len(it[0]), it)):
+    for release, process_names in sorted(releases.items(), key=lambda item: (len(item[0]), item)):
         if len(releases) == 1:
             table.add_row("release", Text(release))
         else:
-            table.add_row(Text(f"release {release}"), Text(", ".join(runners)))
-    rows = *_rules(view), *_network(view), *_members(view), *_index(view), *_autopilot(view, now_s)
+            table.add_row(Text(f"release {release}"), Text(", ".join(process_names)))
+    rows = (
+        *_rule_rows(view),
+        *_network_rows(view),
+        *_member_rows(view),
+        *_index_rows(view),
+        *_autopilot_rows(view, now_s),
+    )
     for heading, text in (*rows, *backup_rows(view.backup)):
         table.add_row(heading, Text(text))
     return table
 
 
-def _rules(view: Findings) -> Iterator[tuple[str, str]]:
-    """The present rules, and their upcoming changes."""
+def _rule_rows(view: Findings) -> Iterator[tuple[str, str]]:
+    """Yield the rows for the current rules that differ from the defaults, and for scheduled changes and upgrades."""
     rules = view.rules
     fees = {
         "base_fee_doubling_s": USUAL_DOUBLING_S,
         "min_base_fee": 0,
         "fixed_base_fee": 0,
     }
-    usual = {"revision": rules["revision"]} | values_view(
+    defaults = {"revision": rules["revision"]} | values_view(
         RuleChange(Epoch(0), **USUAL_PERMISSIONS._asdict(), **fees, members=(), threshold=0)
     )
     has_blocks = view.epoch > 0
-    usual |= {"reserveRefills": "0x0", "childrenAtHome": False}
-    usual |= {"reserveRefills": "0x0", "liveSpreading": False}
-    usual["directMints"] = has_blocks  # a new chain gets them with block 1
+    defaults |= {"reserveRefills": "0x0", "childrenAtHome": False, "liveSpreading": False}
+    defaults["directMints"] = has_blocks  # a new chain gets them with block 1
     yield (
         "rules",
-        _values({name: one for name, one in rules.items() if usual.get(name) != one}),
+        _format_rules(
+            {name: value for name, value in rules.items() if defaults.get(name) != value}
+        ),
     )
     for change in rules["upcoming"]:
-        yield "", f"from block {int(change['atBlock'], 16):,}: {_values(change)}"
+        yield "", f"from block {int(change['atBlock'], 16):,}: {_format_rules(change)}"
         if change in unapproved(view):
-            yield "", "Warning: that was scheduled before the members came, without their approval"
-            for each in change.get("members", ()):
-                yield "", f"  {each['label']} {each['address']}"
+            yield (
+                "",
+                "Warning: that was scheduled before the chain had members, without their approval",
+            )
+            for member in change.get("members", ()):
+                yield "", f"  {member['label']} {member['address']}"
     is_outdated = has_blocks and int(rules["revision"], 16) < LATEST_REVISION
     if is_outdated and rules.get("members"):
         yield (
@@ -202,34 +219,37 @@ def _rules(view: Findings) -> Iterator[tuple[str, str]]:
             f"the members can switch to the latest rules with change-rules --revision {LATEST_REVISION}",
         )
     elif is_outdated:
-        news = (
+        upgrade = (
             f"revision {LATEST_REVISION} of the rules begins"
             if rules["trueBlocks"]
-            else "true blocks begin"
+            else "blocks in execution order begin"
         )
         follows = view.network.role == "follower"
-        who = "process of the producer" if follows else "process"
-        yield "", f"{news} with the first block after every {who} is upgraded and connected"
+        processes = "process of the producer" if follows else "process"
+        yield (
+            "",
+            f"{upgrade} with the first block after every {processes} is upgraded and connected",
+        )
 
 
-def _network(view: Findings) -> Iterator[tuple[str, str]]:
-    """The role and the sources, unless the chain has no producer."""
+def _network_rows(view: Findings) -> Iterator[tuple[str, str]]:
+    """Yield the rows for the cluster's role, the tenure and the sources; none without a producer or sources."""
     network = view.network
     if not (network.producer or network.sources):
         return
     role = f"{network.role}, {counted(network.followers, 'follower')} at this gateway"
-    is_mute = network.role == "producer" and network.trouble
-    yield "network", f"{role}; {network.trouble}" if is_mute else role
+    is_not_signing = network.role == "producer" and network.trouble
+    yield "network", f"{role}; {network.trouble}" if is_not_signing else role
     if (tenure := network.tenure) and tenure.number != "0.0":
         yield "tenure", f"{tenure.number}, from block {tenure.since:,} on"
     for source in network.sources:
         state = source.trouble or f"block {source.block:,}{', current' * source.current}"
         is_empty = not (source.trouble or source.block) and view.epoch
-        yield "source", f"{source.url}: {'it gives no blocks' if is_empty else state}"
+        yield "source", f"{source.url}: {'it serves no blocks' if is_empty else state}"
 
 
-def _members(view: Findings) -> Iterator[tuple[str, str]]:
-    """The last certified block, and how far each member has signed."""
+def _member_rows(view: Findings) -> Iterator[tuple[str, str]]:
+    """Yield the rows for the last certified block, and for the last block that each member has signed."""
     if not (certification := view.network.certification):
         return
     threshold, members = certification.threshold, certification.members
@@ -242,7 +262,7 @@ def _members(view: Findings) -> Iterator[tuple[str, str]]:
             "",
             f"later blocks and states can't be pruned, and take about {held_bytes // 10**6:,} MB",
         )
-    for member in sorted(members, key=lambda each: each.label):
+    for member in sorted(members, key=lambda member: member.label):
         state = f"has signed block {member.signed:,}" if member.signed else "no signature yet"
         yield (
             "member",
@@ -253,8 +273,8 @@ def _members(view: Findings) -> Iterator[tuple[str, str]]:
                 yield "", f"approver {listed['approver']}"
 
 
-def _index(view: Findings) -> Iterator[tuple[str, str]]:
-    """The history index, unless it is complete."""
+def _index_rows(view: Findings) -> Iterator[tuple[str, str]]:
+    """Yield a row with the progress of the history index, unless it is complete."""
     index = view.index
     if index is None or index.complete:
         return
@@ -268,42 +288,49 @@ def _index(view: Findings) -> Iterator[tuple[str, str]]:
         yield "index", f"internal calls of old blocks: {untraced:,} left to trace"
 
 
-def _values(rules: Mapping[str, Any]) -> str:
+def _format_rules(rules: Mapping[str, Any]) -> str:
+    """Format all values in `rules` as one comma-separated phrase."""
     return ", ".join(
-        text.format(_value(name, rules[name])) for name, text in _RULES.items() if name in rules
+        text.format(_rule_value(name, rules[name]))
+        for name, text in _RULES.items()
+        if name in rules
     )
 
 
-def _value(name: str, value: str | bool | list[str]) -> str | int:
+def _rule_value(name: str, value: str | bool | list[str]) -> str | int:
+    """Convert the JSON `value` of the rule `name` to what its format string in `_RULES` takes."""
     if isinstance(value, bool):
         return "with" if value else "without"
     if name == "members":
         return counted(len(value), "member")
     if isinstance(value, list):
-        return how_many(value, EVERYBODY if name in ("senders", "deployers") else NOBODY)
+        return describe_accounts(value, EVERYBODY if name in ("senders", "deployers") else NOBODY)
     if name in FEE_RULES:
-        return shown_fee_rule(name, int(value, 16))
+        return format_fee_rule(name, int(value, 16))
     return int(value, 16) if "{:,}" in _RULES[name] else value
 
 
-def _process(process: Process, now_s: float) -> Text:
+def _render_process(process: Process, now_s: float) -> Text:
+    """Render the name of `process`, and whether it is unreachable, stalled, leading or lagging."""
     name = Text(process.name)
     if process.away_since:
-        return name.append(f" (away {since(process.away_since, now_s)})", "red")
+        return name.append(f" (down {format_age(process.away_since, now_s)})", "red")
     if process.fault:
         return name.append(" (stalled)", "red")
-    return name.append(" leads", "green") if process.leads else name + _lag(process)
+    return name.append(" leads", "green") if process.leads else name + _render_lag(process)
 
 
-def _lag(one: Replica | Process) -> Text:
-    return Text(f" ({one.lag:,} behind)" if one.lag > 1 else "", "yellow")
+def _render_lag(replica_or_process: Replica | Process) -> Text:
+    return Text(
+        f" ({replica_or_process.lag:,} behind)" if replica_or_process.lag > 1 else "", "yellow"
+    )
 
 
-# Draws the answer of `qp_getLoad` for a terminal of 80 columns.
+def render_load(load: Load | None) -> list[RenderableType]:
+    """Render the busiest addresses in `load`, and the advice.
 
-
-def busiest(load: Load | None) -> list[RenderableType]:
-    """The busiest contracts and the advice. Without calls, only advice on a limit that payments have reached."""
+    Without calls, render only the advice, and only if payments have reached a limit.
+    """
     if not load or not (load.contracts or load.limit not in (Limit.NOTHING, Limit.UNKNOWN)):
         return []
     # A command gets a line of its own, so that it can be copied.
@@ -312,28 +339,32 @@ def busiest(load: Load | None) -> list[RenderableType]:
         return [advice]
     # Not a table, because a slot's name needs the whole width.
     # Addresses, because a payment with a high gas limit is timed like a call.
-    heading = _line("busiest addresses of the last minute", "time", "calls", "ran in shards")
+    heading = _load_line("busiest addresses of the last minute", "time", "calls", "ran in shards")
     lines: list[RenderableType] = [Text(heading, "dim")]
-    rows = sorted(load.contracts, key=lambda each: -each.microseconds)
+    rows = sorted(load.contracts, key=lambda contract: -contract.microseconds)
     for row in rows[:ROWS_MAX]:
         name, calls = row.address or "other addresses", f"{row.calls:,}"
-        lines.append(Text(_line(name, _percent(row), calls, _ranges(row.shards))))
+        lines.append(Text(_load_line(name, _percent(row), calls, _format_ranges(row.shards))))
         if slot := row.slot:
             words = f"{_percent(slot)} in calls that wait for {slot.name}"
             lines.append(Padding(Text(words), (0, 0, 0, 2)))
     return [*lines, advice]
 
 
-def _line(name: str, time: str, calls: str, shards: str) -> str:
+def _load_line(name: str, time: str, calls: str, shards: str) -> str:
+    """Format one line of the busiest addresses in fixed columns."""
     return f"{name:<42}  {time:>5}  {calls:>9}  {shards}"
 
 
-def _percent(one: ContractLoad | SlotLoad) -> str:
-    return f"{one.percent or '<1'} %"
+def _percent(load: ContractLoad | SlotLoad) -> str:
+    return f"{load.percent or '<1'} %"
 
 
-def _ranges(numbers: Sequence[int]) -> str:
-    """Ascending shards, such as "0-3, 7", or their number if that is too long for the column."""
-    runs = [[it for _, it in run] for _, run in groupby(enumerate(numbers), lambda p: p[1] - p[0])]
+def _format_ranges(numbers: Sequence[int]) -> str:
+    """Format the ascending shard `numbers` as ranges, such as "0-3, 7", or as a count if that is too wide."""
+    runs = [
+        [number for _, number in run]
+        for _, run in groupby(enumerate(numbers), lambda pair: pair[1] - pair[0])
+    ]
     text = ", ".join(f"{run[0]}-{run[-1]}" if len(run) > 1 else f"{run[0]}" for run in runs)
     return text if len(text) <= _SHARDS_WIDTH else f"{len(numbers)} shards"

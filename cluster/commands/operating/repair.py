@@ -1,8 +1,8 @@
 """The command `quarkparsec repair`: builds a new database for a shard that has stopped.
 
-It works on folders, beside the running cluster. It reads copies of the root chain and of the other shards; nothing
-uses the folder of the stopped shard. The new database gets the name of that folder only once it is complete and
-verified. The slave then opens it by itself.
+It works on the data directory while the cluster runs. It reads copies of the root chain and of the other shards;
+nothing uses the folder of the stopped shard. The new database gets the name of that folder only once it is complete
+and verified. The slave then opens it by itself.
 """
 
 from __future__ import annotations
@@ -64,7 +64,7 @@ def main(shard: int, backup: Path | None, data_dir: Path) -> None:
     first_block = load_identity(data_dir / "cluster.json").genesis.first_block
     if aside is not None and first_block and backup is None:
         click.echo(
-            f"Its states before block {first_block}, the chain's migration, can't be made again; a repair "
+            f"Its states before block {first_block}, the chain's migration, can't be rebuilt; a repair "
             f"with --backup keeps them. The damaged database, now in {aside}, may still have them"
         )
     elif aside is not None:
@@ -72,7 +72,9 @@ def main(shard: int, backup: Path | None, data_dir: Path) -> None:
 
 
 def repair(data_dir: Path, shard_id: ShardId, backup: Path | None) -> tuple[Epoch, Path | None]:
-    """Replace a shard's database. Returns its last root block, and the new path of the old database if there was one.
+    """Rebuild the database of `shard_id`, from `backup` if one is given.
+
+    Returns the number of its last root block, and the new path of the damaged database if there was one.
 
     Raises InvalidInput, Unavailable, Corrupt.
     """
@@ -80,26 +82,26 @@ def repair(data_dir: Path, shard_id: ShardId, backup: Path | None) -> tuple[Epoc
     with (
         interruptible(),
         TemporaryDirectory(prefix="repair-", dir=data_dir) as folder,
-        ExitStack() as open_ones,
+        ExitStack() as exit_stack,
     ):
-        track = open_ones.enter_context(progress_bars())
-        repairing = _Repairing(data_dir, Path(folder), open_ones, track)
-        damaged = repairing.folder(shard_id)
-        with _unused(damaged):
-            made = Path(folder) / "made"
-            epoch = repairing.restore(shard_id, made, backup)
-            return epoch, _replace(damaged, made)
+        track = exit_stack.enter_context(progress_bars())
+        shard_repair = _ShardRepair(data_dir, Path(folder), exit_stack, track)
+        damaged = shard_repair.folder(shard_id)
+        with _locked(damaged):
+            rebuilt = Path(folder) / "made"
+            epoch = shard_repair.restore(shard_id, rebuilt, backup)
+            return epoch, _replace(damaged, rebuilt)
 
 
-class _Repairing:
-    """Copies of everything that a repair reads."""
+class _ShardRepair:
+    """One repair, with copies of all databases that it reads."""
 
-    def __init__(self, data_dir: Path, folder: Path, open_ones: ExitStack, track: Track) -> None:
+    def __init__(self, data_dir: Path, folder: Path, exit_stack: ExitStack, track: Track) -> None:
         self._genesis: Final = load_identity(data_dir / "cluster.json", track).genesis
         self._track: Final = track
         self._data_dir: Final = data_dir
         self._folder: Final = folder
-        self._open_ones: Final = open_ones
+        self._exit_stack: Final = exit_stack
         self._chain: Final = max(self._chains(), key=lambda chain: chain.head().number)
         self._topology: Final[Topology] = self._chain.topology()
         self._sources: Final[dict[ShardId, list[LevelDBStore]]] = {}
@@ -107,13 +109,13 @@ class _Repairing:
         """The shard under repair, whose database this process has locked."""
 
     def _chains(self) -> Iterator[RootStore]:
-        """The root chain, as each master on this machine has it."""
+        """Yield a copy of the root chain of each master on this machine."""
         for path in DataDirectory(self._data_dir).chains:
             copy_to_inspect(path, self._folder / path.name, is_locked=False)
             yield RootStore(self._open(self._folder / path.name))
 
     def folder(self, shard_id: ShardId) -> Path:
-        """The folder of a shard's database. Raises InvalidInput."""
+        """Return the folder of the database of `shard_id` at its leader. Raises InvalidInput."""
         if shard_id >= self._topology.shard_count:
             raise InvalidInput(
                 f"there is no shard {shard_id}; the last one is {self._topology.shard_count - 1}"
@@ -123,25 +125,26 @@ class _Repairing:
             raise InvalidInput(f"{slave} does not exist; run this on the machine of that slave")
         return slave / shard_folder(shard_id)
 
-    def restore(self, shard_id: ShardId, made: Path, backup: Path | None) -> Epoch:
-        """Create a database at `made`, and bring it to the root chain's head. Raises Corrupt, Rejected."""
+    def restore(self, shard_id: ShardId, rebuilt: Path, backup: Path | None) -> Epoch:
+        """Create the database of `shard_id` at `rebuilt`, up to the root chain's head. Raises Corrupt, Rejected."""
         self._damaged = shard_id
         with suppress(Corrupt):
             self._blocks_of(shard_id)  # refuses another release's database, which isn't damaged
         if backup is not None:
-            unpack_shard(backup, shard_id, self._chain, made, self._track)
-        with closing(LevelDBStore(made)) as store:
+            unpack_shard(backup, shard_id, self._chain, rebuilt, self._track)
+        with closing(LevelDBStore(rebuilt)) as store:
             start_engine()
             restoration = Restoration(self._genesis, self._chain, shard_id, store, self._blocks_of)
             return restoration.run(self._track)
 
     def _blocks_of(self, shard_id: ShardId) -> Sequence[LevelDBStore]:
-        """What can still be read of a shard's database."""
+        """Return the readable part of the database of `shard_id`: one store, or none if it is missing. Cached."""
         if shard_id not in self._sources:
-            self._sources[shard_id] = list(self._read(shard_id))
+            self._sources[shard_id] = list(self._open_readable_copy(shard_id))
         return self._sources[shard_id]
 
-    def _read(self, shard_id: ShardId) -> Iterator[LevelDBStore]:
+    def _open_readable_copy(self, shard_id: ShardId) -> Iterator[LevelDBStore]:
+        """Yield a copy of the database of `shard_id` after LevelDB's own repair, if the database exists."""
         original = self.folder(shard_id)
         if is_database(original):
             copy = self._folder / shard_folder(shard_id)
@@ -150,25 +153,25 @@ class _Repairing:
             yield self._open(copy)
 
     def _open(self, path: Path) -> LevelDBStore:
-        return self._open_ones.enter_context(closing(LevelDBStore(path)))
+        return self._exit_stack.enter_context(closing(LevelDBStore(path)))
 
 
 @contextmanager
-def _unused(database: Path) -> Iterator[None]:
-    """Keep other processes from opening a shard's damaged database. Raises InvalidInput if one has it open."""
+def _locked(database: Path) -> Iterator[None]:
+    """Lock the damaged `database` against other processes. Raises InvalidInput if one has it open."""
     if not is_database(database):
         yield
         return
-    with still(database) as is_still:
-        if not is_still:
+    with still(database) as is_locked:
+        if not is_locked:
             raise InvalidInput(
                 f"{database} is in use, so the shard is working and needs no repair"
             )
         yield
 
 
-def _replace(damaged: Path, made: Path) -> Path | None:
-    """Replace the damaged folder with the new one. Returns the new path of the damaged one."""
+def _replace(damaged: Path, rebuilt: Path) -> Path | None:
+    """Rename `rebuilt` to `damaged`, after moving that aside. Returns the old folder's new path, if it existed."""
     aside = None
     with Rollback() as rollback:
         if damaged.exists():
@@ -176,5 +179,5 @@ def _replace(damaged: Path, made: Path) -> Path | None:
             aside = next(path for path in paths if not os.path.lexists(path))
             rename(damaged, aside)
             rollback.on_failure(partial(rename, aside, damaged))
-        rename(made, damaged)
+        rename(rebuilt, damaged)
     return aside

@@ -1,4 +1,4 @@
-"""The command `quarkparsec reshard`."""
+"""`quarkparsec reshard`: doubles the shards until a given count, and waits for the garbage collection after each."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ from rich.progress import BarColumn, Progress, TaskProgressColumn, TextColumn, T
 from cluster.access.rpc_client import RpcClient
 from cluster.command_line.command import Command
 from cluster.command_line.options import data_dir_option
-from cluster.commands.operating.moving import level
-from cluster.commands.operating.surveying import look
+from cluster.commands.operating.moving import balance_shards
+from cluster.commands.operating.surveying import read_snapshot
 from cluster.local.directory.admin_port import admin_client, read_status
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.jsonrpc.answers.admin import AdminStatus, Resharded
@@ -23,10 +23,10 @@ from quarkparsec.limits import SHARDS_MAX
 from quarkparsec.types import is_shard_count
 
 POLL_S: Final = 0.2
-PATIENCE_S: Final = 60.0
-"""How long to wait for a master that does not answer."""
+RETRY_TIMEOUT_S: Final = 60.0
+"""How long to retry while the master doesn't answer."""
 
-SWEPT: Final = 100
+COMPLETE_PERCENT: Final = 100
 
 
 @click.command(cls=Command, examples=["reshard --shards 8"])
@@ -39,7 +39,7 @@ def main(shards: int, data_dir: Path) -> None:
 
     After each doubling, every shard deletes the entries that now belong to its other half, a few with each block.
     Meanwhile the cluster works as usual, but the next doubling has to wait. At the end, slaves without shards get
-    some. Ctrl-C stops this script but not the cluster; you can run the script again.
+    some. Ctrl-C stops this command but not the cluster; you can run the command again.
     """
     asyncio.run(_reshard(shards, data_dir, Console()))
 
@@ -55,38 +55,39 @@ async def _reshard(wanted: int, data_dir: Path, console: Console) -> None:
             raise Rejected(f"the cluster has {count} shards; their number can only grow")
         columns = TextColumn("{task.description}"), BarColumn(), TaskProgressColumn()
         with Progress(*columns, TimeElapsedColumn(), console=console) as progress:
-            await _wait_until_swept(admin, progress)
+            await _wait_for_garbage_collection(admin, progress)
             while count < wanted:
                 count = Resharded.read(await admin.call("admin_reshard", 2 * count)).shard_count
-                await _wait_until_swept(admin, progress)
+                await _wait_for_garbage_collection(admin, progress)
         console.print(f"The cluster has {count} shards")
-        await _spread(admin, console)
+        await _fill_empty_slaves(admin, console)
 
 
-async def _spread(admin: RpcClient, console: Console) -> None:
-    """Move shards to slaves that hold none. A slave that only has secondaries will lead some of them by
-    itself."""
-    status = await patient_status(admin)
+async def _fill_empty_slaves(admin: RpcClient, console: Console) -> None:
+    """Rebalance if some slave holds no replica. A slave with only secondaries gets to lead some by itself."""
+    status = await read_status_with_retries(admin)
     holders = {replica.name for shard in status.shards for replica in shard.replicas}
     if all(slave.name in holders for slave in status.slaves):
         return
-    await level(admin, await look(admin), console)
+    await balance_shards(admin, await read_snapshot(admin), console)
 
 
-async def _wait_until_swept(admin: RpcClient, progress: Progress) -> None:
-    """Show the progress of the sweep until all shards are done."""
+async def _wait_for_garbage_collection(admin: RpcClient, progress: Progress) -> None:
+    """Show the progress of the garbage collection after a split, until all shards have finished it."""
     status = await read_status(admin)
-    task = progress.add_task(f"{status.shard_count} shards, sweeping", total=SWEPT)
-    while (percent := status.swept_percent) < SWEPT:
+    task = progress.add_task(f"{status.shard_count} shards, cleaning up", total=COMPLETE_PERCENT)
+    while (percent := status.swept_percent) < COMPLETE_PERCENT:
         progress.update(task, completed=percent)
         await asyncio.sleep(POLL_S)
-        status = await patient_status(admin)
-    progress.update(task, completed=SWEPT, description=f"{status.shard_count} shards, swept")
+        status = await read_status_with_retries(admin)
+    progress.update(
+        task, completed=COMPLETE_PERCENT, description=f"{status.shard_count} shards, cleaned up"
+    )
 
 
-async def patient_status(admin: RpcClient) -> AdminStatus:
-    """The status of the cluster. Waits for a master that is restarting."""
-    deadline = time.monotonic() + PATIENCE_S
+async def read_status_with_retries(admin: RpcClient) -> AdminStatus:
+    """Return the answer to `admin_status`. Retries for `RETRY_TIMEOUT_S`, because the master may be restarting."""
+    deadline = time.monotonic() + RETRY_TIMEOUT_S
     while True:
         try:
             return await read_status(admin)

@@ -1,4 +1,4 @@
-"""`quarkparsec run-host`: the launcher of one host of a cluster on several."""
+"""`quarkparsec run-host`: the launcher for one host of a cluster that runs on several hosts."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected
     "--bundle",
     type=UserPath(),
     help="File from quarkparsec new-cluster --bundle. The first start unpacks it into the data directory. "
-    "When hosts or secrets change, the file gets the new ones. A later start writes it if it is missing.",
+    "It is updated when hosts or secrets change. A later start writes it if it is missing.",
 )
 @click.option(
     "--etcd/--no-etcd",
@@ -66,9 +66,9 @@ from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected
 )
 @click.option(
     "--replace",
-    "lost",
+    "replaced_host",
     metavar="ADDRESS",
-    help="Take the place of the host with this address, which is lost for good. The others keep running.",
+    help="Replace the permanently failed host with this address. The other hosts keep running.",
 )
 @click.option(
     "--host",
@@ -95,7 +95,7 @@ from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected
 def main(
     bundle: Path | None,
     runs_etcd: bool | None,
-    lost: str | None,
+    replaced_host: str | None,
     joins: bool,
     data_dir: Path,
     logs: LogOptions,
@@ -104,9 +104,12 @@ def main(
     """Run this machine's part of a cluster on several hosts, until Ctrl-C.
 
     That is every master, slave and gateway in cluster.json whose address belongs to this machine, and with --etcd its
-    etcd member. Those that crash are started again.
+    etcd member. Processes that crash are restarted.
     """
-    new, is_new = _new_host(options, lost, joins=joins), joins or lost is not None
+    new, is_new = (
+        _new_host(options, replaced_host, joins=joins),
+        joins or replaced_host is not None,
+    )
     directory, console = DataDirectory(data_dir), open_console(logs)
     if bundle is None:
         if joins and not directory.config.exists():
@@ -124,14 +127,19 @@ def main(
         runs_etcd = own_etcd.supervises(directory, config, runs_etcd, is_usual=is_usual)
         if is_new and runs_etcd:
             check_installed()
-        if lost is not None:
-            take_over(console, directory, follower, lost, new)
+        if replaced_host is not None:
+            take_over(console, directory, follower, replaced_host, new)
         elif joins:
             join(directory, follower, new)
-        etcd_runs = _refresh(follower) or is_new or bool(config.host_changes)
+        etcd_runs = _try_refresh_roster(follower) or is_new or bool(config.host_changes)
         config = follower.config
         host = running.Host(
-            directory, config, _own_names(directory, follower), runs_etcd, follower, bundle
+            directory,
+            config,
+            _local_process_names(directory, follower),
+            runs_etcd,
+            follower,
+            bundle,
         )
         running.put_aside_what_has_moved(host)
         if is_new and not (runs_etcd or config.learner):
@@ -152,29 +160,36 @@ def main(
         asyncio.run(running.run(console, host, logs))
 
 
-def _new_host(options: dict[str, Any], lost: str | None, *, joins: bool) -> NewHost:
-    if joins and lost is not None:
-        raise click.UsageError("name either --join or --replace")
+def _new_host(options: dict[str, Any], replaced_host: str | None, *, joins: bool) -> NewHost:
+    """Return the options that describe a joining or replacing host. Raises click.UsageError if they conflict."""
+    if joins and replaced_host is not None:
+        raise click.UsageError("use either --join or --replace")
     if options["slaves"] and not joins:
-        raise click.UsageError("--slaves belongs to --join")
+        raise click.UsageError("--slaves requires --join")
     for name in ("host", "zone"):
-        if options[name] is not None and lost is None and not joins:
-            raise click.UsageError(f"--{name} belongs to --replace or --join")
+        if options[name] is not None and replaced_host is None and not joins:
+            raise click.UsageError(f"--{name} requires --replace or --join")
     return NewHost(
         options["host"], options["zone"], options["slaves"], options["cores"] or usable_cores()
     )
 
 
-def _refresh(follower: RosterFollower) -> bool:
-    """Learn of changes before anything starts: this host may be gone. Returns whether etcd answers."""
+def _try_refresh_roster(follower: RosterFollower) -> bool:
+    """Read the roster from etcd, and return whether that worked.
+
+    This comes before any process starts, because this host may have been retired or replaced.
+    """
     with suppress(QuarkparsecError):
         follower.refresh()
         return True
     return False
 
 
-def _own_names(directory: DataDirectory, follower: RosterFollower) -> set[str]:
-    """The masters, slaves and gateways of this machine. Raises InvalidInput or Rejected if it has none."""
+def _local_process_names(directory: DataDirectory, follower: RosterFollower) -> set[str]:
+    """Return the names of this machine's masters, slaves and gateways.
+
+    Raises InvalidInput or Rejected if it has none.
+    """
     if running.is_retired(follower):
         raise Rejected(
             f"this host was retired; to add it again, delete {directory.path}, and use --join"

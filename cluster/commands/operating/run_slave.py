@@ -82,6 +82,7 @@ def main(
 
 
 def _delete_unless_used(folder: Path) -> None:
+    """Delete a slave's `folder`, unless it holds a shard."""
     if not any(folder.glob("shard-*")):
         shutil.rmtree(folder)
 
@@ -94,6 +95,7 @@ async def _run(
     start_timeout_s: float,
     rollback: Rollback,
 ) -> None:
+    """Start `slave` under a watchdog, add it to the cluster, and wait until it exits or a stop signal arrives."""
     stop = stop_signal()
     child = Child(slave.name, ("slave", "--name", slave.name))
     async with Watchdog(console, directory, [child], logs) as watchdog:
@@ -111,7 +113,7 @@ async def _run(
 
 
 async def _follow_addresses(console: Console, directory: DataDirectory) -> None:
-    """Keep cluster.json up to date, so that the slave finds a master on a host that has replaced a lost one."""
+    """Keep cluster.json in step with the roster, so that the slave finds a master that has moved to a new host."""
     follower = await asyncio.to_thread(RosterFollower, directory)
     async for _ in follower.follow(console, follower.config):
         with suppress(QuarkparsecError, OSError):  # it is tried again
@@ -126,7 +128,7 @@ async def _join(
     progress: StartProgress,
     rollback: Rollback,
 ) -> None:
-    """Ask the cluster to add the slave until it has done so. Raises Rejected, Unavailable."""
+    """Request that the cluster adds `slave`, and retry until it has. Raises Rejected, Unavailable."""
     async with admin_client(directory.path) as admin:
         await add_slave(admin, slave, timeout_s, lambda: progress.advanced_s, rollback.commit)
     rollback.commit()

@@ -11,7 +11,7 @@ import click
 
 from cluster.command_line.command import Command, confirm
 from cluster.command_line.options import Account, data_dir_option
-from cluster.commands.operating.reshard import POLL_S, patient_status
+from cluster.commands.operating.reshard import POLL_S, read_status_with_retries
 from cluster.local.directory.admin_port import admin_client, ask_admin, ask_status
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected, Unavailable
@@ -21,10 +21,10 @@ from quarkparsec.types import Recipient
 from quarkparsec.wire.autopilot import NO_SPREADING
 
 SHOWN_PERCENT: Final = 10
-"""The command prints a line whenever a stage has advanced by so much."""
+"""The command prints a line whenever a stage has advanced by this many percent."""
 
 NAMED_MAX: Final = 2
-"""The contracts that a line of `status` names."""
+"""The most contracts that one line of `status` names."""
 
 
 @click.command(
@@ -39,7 +39,7 @@ NAMED_MAX: Final = 2
 @click.option("--yes", "-y", is_flag=True, help="Don't ask, even in a terminal.")
 @data_dir_option
 def main(contract: Recipient | None, exempt: bool | None, yes: bool, data_dir: Path) -> None:
-    """Spread the storage of a contract over all shards while its calls go on. This can't be undone.
+    """Spread the storage of a contract over all shards while it stays in use. This can't be undone.
 
     The node does the same by itself when a contract's storage has limited the chain for a minute. Behind a proxy,
     name the proxy, because it has the storage. Ctrl-C stops this command but not the spreading. Without a contract,
@@ -57,12 +57,12 @@ def main(contract: Recipient | None, exempt: bool | None, yes: bool, data_dir: P
         for address in spreading.exempt:
             click.echo(f"{address} is exempt while this cluster produces the blocks")
     elif exempt is None:
-        confirm(f"Spreading {data(contract)} can't be undone. Go on?", yes=yes)
+        confirm(f"Spreading {data(contract)} can't be undone. Continue?", yes=yes)
         try:
             asyncio.run(_spread(data(contract), data_dir))
         except KeyboardInterrupt:
             click.echo(
-                "A spreading that has begun goes on. `quarkparsec spread` shows how far it is.",
+                "If the spreading has started, it continues. `quarkparsec spread` shows its progress.",
                 err=True,
             )
             raise
@@ -73,41 +73,43 @@ def main(contract: Recipient | None, exempt: bool | None, yes: bool, data_dir: P
 
 
 async def _spread(contract: str, data_dir: Path) -> None:
+    """Start spreading `contract`, and print its progress until it is done."""
     async with admin_client(data_dir) as admin:
-        now = Spreadings.read(await admin.call("admin_spreadContract", contract)).current
+        current = Spreadings.read(await admin.call("admin_spreadContract", contract)).current
         shown = None
-        while now and now.contract == contract:
-            milestone = now.stage, now.percent // SHOWN_PERCENT, now.waits_for
+        while current and current.contract == contract:
+            milestone = current.stage, current.percent // SHOWN_PERCENT, current.waits_for
             if milestone != shown:
-                click.echo(_progress_line(now))
+                click.echo(_progress_line(current))
             await asyncio.sleep(POLL_S)
-            now, shown = _spreadings(await patient_status(admin)).current, milestone
+            current, shown = _spreadings(await read_status_with_retries(admin)).current, milestone
     click.echo(f"{contract} is spread over all shards.")
 
 
 def _spreadings(status: AdminStatus) -> Spreadings:
-    """Return the spreadings in `status`. Raises Rejected if its gateway knows none."""
+    """Return the spreadings in `status`. Raises Rejected if the gateway doesn't report them."""
     if status.spreading is None:
         raise Rejected(NO_SPREADING)
     return status.spreading
 
 
 def spreading_lines(spreading: Spreadings) -> Iterator[str]:
-    """The contract that is being spread, and those that may follow."""
-    if now := spreading.current:
-        yield _progress_line(now)
-        if now.reason:
-            yield f"it was chosen because {now.reason}"
+    """Yield lines for the contract that is being spread, and for the candidates to be spread next."""
+    if current := spreading.current:
+        yield _progress_line(current)
+        if current.reason:
+            yield f"it was chosen because {current.reason}"
     if watched := spreading.candidates:
-        when = "next" if now else "if this load lasts for a minute"
-        yield f"{_named(watched)} will be spread {when}"
+        when = "next" if current else "if this load lasts for a minute"
+        yield f"{_abbreviated_list(watched)} will be spread {when}"
 
 
-def _progress_line(now: CurrentSpreading) -> str:
-    waits = f"; this waits for {now.waits_for}" if now.waits_for else ""
-    return f"{now.contract} {now.text}{waits}"
+def _progress_line(current: CurrentSpreading) -> str:
+    waits = f"; this waits for {current.waits_for}" if current.waits_for else ""
+    return f"{current.contract} {current.text}{waits}"
 
 
-def _named(contracts: Sequence[str]) -> str:
+def _abbreviated_list(contracts: Sequence[str]) -> str:
+    """List the first `NAMED_MAX` of `contracts`, and count the rest."""
     further = len(contracts) - NAMED_MAX
     return ", ".join(contracts[:NAMED_MAX]) + (f" and {further} more" if further > 0 else "")

@@ -1,4 +1,4 @@
-"""`quarkparsec status`: asks every gateway, and shows what they say together."""
+"""`quarkparsec status`: queries all gateways at once, and shows the best-informed view with a diagnosis."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from rich.text import Text
 from cluster.access.rpc_client import RpcClient
 from cluster.command_line.command import Command
 from cluster.command_line.options import DATA_DIR, Url, data_dir_option
-from cluster.commands.operating.diagnosis import Findings, diagnose, warnings, weigh
+from cluster.commands.operating.diagnosis import Findings, choose_best_view, diagnose, warnings
 from cluster.commands.operating.overview import overview
 from cluster.configuration.cluster_file import load_config
 from cluster.disk.faults import refusal_of, shortage
@@ -35,28 +35,28 @@ from quarkparsec.jsonrpc.answers.cluster import ClusterState
 from quarkparsec.jsonrpc.policy import is_loopback
 from quarkparsec.network.urls import shown_url
 
-PATIENCE_S: Final = MASTER_RESTART_MS / 1000 + 3
-"""A gateway first waits for a master that was lost, and then says that there is none."""
+TIMEOUT_S: Final = MASTER_RESTART_MS / 1000 + 3
+"""The timeout for `qp_getCluster`. A gateway first waits for a disconnected master, and only then reports it."""
 
-INDEX_PATIENCE_S: Final = 2.0
-"""A slave that is stuck must not keep the rest from being shown."""
+INDEX_TIMEOUT_S: Final = 2.0
+"""The timeout for `qp_getIndexStatus`, so that a stuck slave doesn't hold up the rest of the output."""
 
-LOAD_PATIENCE_S: Final = 2.0
-"""A gateway waits less than this for the master's report on the load."""
+LOAD_TIMEOUT_S: Final = 2.0
+"""The timeout for `qp_getLoad`. A gateway waits less than this for the master's report."""
 
-OTHERS_PATIENCE_S: Final = 1.0
-"""The time for the other gateways, once one has shown a chain that goes on. A lost host never answers."""
+OTHERS_TIMEOUT_S: Final = 1.0
+"""The timeout for the other gateways, once one has reported a running chain. A failed host never answers."""
 
 REFRESH_S: Final = 1.0
 
-_IF_SILENT: Final = "If the cluster should run on this machine, start it with quarkparsec run"
+_IF_LOCAL: Final = "If the cluster should run on this machine, start it with quarkparsec run"
 _IF_REMOTE: Final = (
     "Check this machine's network. If the cluster is down, start it with quarkparsec run, "
     "or with quarkparsec run-host on each of several hosts"
 )
 _IF_HANGING: Final = "If it runs, check whether the disk of its data directory hangs"
 _IF_REFUSED: Final = "If the cluster runs with --http.api, qp must be among its namespaces"
-_IF_UNAUTHORIZED: Final = "Name the cluster by --data-dir, or put a token with qp:* into --url"
+_IF_UNAUTHORIZED: Final = "Select the cluster with --data-dir, or put a token with qp:* into --url"
 
 
 @click.command(cls=Command, examples=["status", "status --data-dir my-chain --watch"])
@@ -72,13 +72,14 @@ _IF_UNAUTHORIZED: Final = "Name the cluster by --data-dir, or put a token with q
 def main(data_dir: Path, url: str | None, watch: bool, is_json: bool) -> None:
     """Show the state of a running cluster, and what to do if something is wrong.
 
-    For each shard: its leader, the replicas that follow, and those that lag or are away. Then all processes, and the
-    progress of the history index while it is being built. All gateways are asked, so one that is cut off is named.
+    For each shard: its leader, the replicas that follow, and those that lag or are unreachable. Then all processes,
+    and the progress of the history index while it is being built. All gateways are asked, so one that is cut off is
+    named.
 
     If there were calls in the last minute, it shows the busiest addresses, and says whether more slaves
     would help. If full blocks hold the chain back, it gives the command that raises the gas limit.
 
-    Exits with status 1 if something is wrong. Warnings of what will be, such as an old backup, don't count.
+    Exits with status 1 if something is wrong. Warnings, such as about an old backup, don't count.
     """
     urls, directory = ([url], None) if url else (_gateways(data_dir), data_dir)
     if watch:
@@ -93,18 +94,18 @@ def main(data_dir: Path, url: str | None, watch: bool, is_json: bool) -> None:
         click.echo(orjson.dumps(view | found, option=orjson.OPT_INDENT_2))
     else:
         Console(highlight=False).print(overview(findings, problems, now_s))
-        if note := _data_dir_note(_advice(findings, problems, now_s), directory):
+        if note := _data_dir_note(_texts_with_commands(findings, problems, now_s), directory):
             click.echo(note)
     if problems:
         sys.exit(exit_status.FAILED)
 
 
 def _gateways(data_dir: Path) -> list[str]:
-    """The URLs of the cluster's gateways. Raises Unavailable if the directory has no cluster."""
+    """Return the URLs of the gateways of the cluster in `data_dir`. Raises Unavailable if it has no cluster."""
     directory = DataDirectory(data_dir)
     directory.check_is_there()
     config = load_config(directory.config)
-    return [public_url(directory.path, config, one) for one in config.gateways]
+    return [public_url(directory.path, config, gateway) for gateway in config.gateways]
 
 
 async def _read_once(urls: Sequence[str], data_dir: Path | None) -> dict[str, Any]:
@@ -125,65 +126,68 @@ async def _watch(urls: Sequence[str], data_dir: Path | None) -> None:
 async def _draw(
     session: aiohttp.ClientSession, urls: Sequence[str], data_dir: Path | None
 ) -> RenderableType:
+    """Query the gateways at `urls`, and render one screen for `--watch`, or the error if none answers."""
     try:
         findings, now_s = Findings.read(await _read(session, urls, data_dir)), time.time()
     except Unavailable as error:
         return Text(str(error), "red")
     problems = diagnose(findings, now_s)
-    note = _data_dir_note(_advice(findings, problems, now_s), data_dir)
-    return Group(overview(findings, problems, now_s), Text(note))
+    note = _data_dir_note(_texts_with_commands(findings, problems, now_s), data_dir)
+    return Group(overview(findings, problems, now_s), Text(note or ""))
 
 
-def _advice(findings: Findings, problems: Sequence[str], now_s: float) -> list[str]:
+def _texts_with_commands(findings: Findings, problems: Sequence[str], now_s: float) -> list[str]:
     """List the texts that may name a command: the `problems`, and the warnings and the advice in `findings`."""
     return [*problems, *warnings(findings, now_s), findings.load.advice if findings.load else ""]
 
 
-def _data_dir_note(texts: Sequence[str], data_dir: Path | None) -> str:
-    """Name an unusual `data_dir` if the `texts` have a command. Typed as shown, it would go to another cluster."""
+def _data_dir_note(texts: Sequence[str], data_dir: Path | None) -> str | None:
+    """Return a reminder to add `--data-dir`, if one of `texts` has a command and `data_dir` isn't the default.
+
+    Typed as shown, the command would go to another cluster. Returns None if no reminder is needed.
+    """
     if data_dir in (None, DATA_DIR) or not any("quarkparsec " in text for text in texts):
-        return ""
+        return None
     return f"Commands for this cluster need --data-dir {shlex.quote(str(data_dir))}"
 
 
 async def _read_index(gateway: RpcClient, state: ClusterState) -> Any:
-    """The progress of the index; None unless all shards tell it at once."""
+    """Return the answer to `qp_getIndexStatus`; None if a shard is unavailable, or the call fails or times out."""
     if all(shard.available for shard in state.shards):
         with contextlib.suppress(QuarkparsecError, TimeoutError):
-            async with asyncio.timeout(INDEX_PATIENCE_S):
+            async with asyncio.timeout(INDEX_TIMEOUT_S):
                 return await gateway.call("qp_getIndexStatus")
     return None
 
 
 async def _read_load(gateway: RpcClient) -> Any:
-    """The load of the last minute; None if the gateway refuses this user, or is late."""
+    """Return the answer to `qp_getLoad`; None if the call is refused, fails or times out."""
     with contextlib.suppress(QuarkparsecError, TimeoutError):
-        async with asyncio.timeout(LOAD_PATIENCE_S):
+        async with asyncio.timeout(LOAD_TIMEOUT_S):
             return await gateway.call("qp_getLoad")
     return None
 
 
-def _if_silent(urls: Sequence[str], data_dir: Path | None) -> str:
-    """What to do if no gateway answers."""
+def _advice_if_unreachable(urls: Sequence[str], data_dir: Path | None) -> str:
+    """Return the advice for the case that no gateway at `urls` answers."""
     if data_dir and data_dir.exists() and shortage(data_dir):
-        return f"The disk of {data_dir} is full: make room, and start the cluster again unless it still runs"
+        return f"The disk of {data_dir} is full: free up space, and start the cluster again unless it still runs"
     if data_dir and (refusal := refusal_of(data_dir)):
-        return f"The disk of {data_dir} refuses writes: {refusal}. Mend that first"
+        return f"The disk of {data_dir} refuses writes: {refusal}. Fix that first"
     is_local = all(is_loopback(urlsplit(url).hostname or "") for url in urls)
-    return _IF_SILENT if is_local else _IF_REMOTE
+    return _IF_LOCAL if is_local else _IF_REMOTE
 
 
 async def _read(
     session: aiohttp.ClientSession, urls: Sequence[str], data_dir: Path | None = None
 ) -> dict[str, Any]:
-    """Gather the JSON of `Findings` from the gateways at `urls`, as they give it. Raises Unavailable if none
-    answers."""
+    """Query the gateways at `urls`, and return the JSON of `Findings`. Raises Unavailable if none answers."""
     views: dict[str, Any] = {}
     states: dict[str, ClusterState] = {}
-    reason = f"it didn't answer within {PATIENCE_S:g} s"
-    advice = _if_silent(urls, data_dir)
+    reason = f"it didn't answer within {TIMEOUT_S:g} s"
+    advice = _advice_if_unreachable(urls, data_dir)
 
-    async def ask(url: str, patience: asyncio.Timeout) -> None:
+    async def query(url: str, deadline: asyncio.Timeout) -> None:
         nonlocal reason, advice
         try:
             views[url] = await RpcClient(session, url).call("qp_getCluster")
@@ -194,20 +198,20 @@ async def _read(
         except QuarkparsecError as error:
             reason = str(error)
         else:
-            if not states[url].trouble and not patience.expired():
-                soon_s = asyncio.get_running_loop().time() + OTHERS_PATIENCE_S
-                patience.reschedule(min(soon_s, patience.when() or soon_s))
+            if not states[url].trouble and not deadline.expired():
+                soon_s = asyncio.get_running_loop().time() + OTHERS_TIMEOUT_S
+                deadline.reschedule(min(soon_s, deadline.when() or soon_s))
 
     with contextlib.suppress(TimeoutError):
-        async with asyncio.timeout(PATIENCE_S) as patience:
-            await asyncio.gather(*(ask(url, patience) for url in urls))
+        async with asyncio.timeout(TIMEOUT_S) as deadline:
+            await asyncio.gather(*(query(url, deadline) for url in urls))
     if not states:
-        advice += f". {_IF_HANGING}" if patience.expired() else ""
+        advice += f". {_IF_HANGING}" if deadline.expired() else ""
         advice += f". {note}" if (note := _data_dir_note([advice], data_dir)) else ""
         raise Unavailable(
             f"no gateway answers at {', '.join(map(shown_url, urls))}: {reason}. {advice}"
         )
-    url, cut_off = weigh({url: states[url] for url in urls if url in states})
+    url, cut_off = choose_best_view({url: states[url] for url in urls if url in states})
     gateway = RpcClient(session, url)
     index, load = await asyncio.gather(_read_index(gateway, states[url]), _read_load(gateway))
     return {

@@ -1,4 +1,4 @@
-"""A running cluster as the planner sees it, from the answers of its gateway."""
+"""Builds the placement planner's snapshot of a running cluster from `admin_status` and `admin_getLoad`."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ from quarkparsec.replication.placement.planner import RULES, Rule, level_leaders
 from quarkparsec.replication.placement.survey import Survey
 
 
-class Surveyed(NamedTuple):
-    """What the slaves hold, and what they have to do."""
+class ClusterSnapshot(NamedTuple):
+    """The planner's inputs: where the replicas are, how busy they are, and which rules apply."""
 
     survey: Survey
     transactions: list[int]
@@ -24,23 +24,25 @@ class Surveyed(NamedTuple):
     """The planner's rules whose moves this cluster's master can make."""
 
 
-async def look(admin: RpcClient, leaving: str | None = None) -> Surveyed:
-    """Read the load of all slaves. Raises Rejected if one with replicas is not connected: it may be back soon.
+async def read_snapshot(admin: RpcClient, leaving: str | None = None) -> ClusterSnapshot:
+    """Read the topology and the load of all slaves.
 
-    While a slave is `leaving`, any may be away, as all those of a lost host are. The master then chooses the moves.
+    Raises Rejected if a slave with replicas is disconnected, because it may reconnect soon.
+
+    If a slave is `leaving`, any slave may be disconnected, as all slaves of a failed host are. The master then
+    chooses the moves.
     """
     status, loads = await read_status(admin), await read_loads(admin)
     topology, autopilot = topology_of(status), status.autopilot
-    away = [slave.name for slave in status.slaves if not slave.connected]
-    if leaving is None and (awaited := list(filter(topology.held_by, away))):
+    disconnected = [slave.name for slave in status.slaves if not slave.connected]
+    if leaving is None and (awaited := list(filter(topology.held_by, disconnected))):
         raise Rejected(f"cannot move shards while {' and '.join(awaited)} is not connected")
     transactions = [load.transactions for load in loads]
+    # With other loads than the autopilot's, it would undo the moves.
     survey = replace(
-        survey_of(status, loads, topology, frozenset(away)),
-        loads=autopilot.loads
-        if autopilot and autopilot.on
-        else transactions,  # or it would undo the moves
+        survey_of(status, loads, topology, frozenset(disconnected)),
+        loads=autopilot.loads if autopilot and autopilot.on else transactions,
         unfit={process.name for process in status.processes if process.unreachable},
         leaving={*autopilot.leaving} if autopilot else set(),
     )
-    return Surveyed(survey, transactions, RULES if autopilot else [level_leaders])
+    return ClusterSnapshot(survey, transactions, RULES if autopilot else [level_leaders])

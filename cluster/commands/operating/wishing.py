@@ -1,4 +1,7 @@
-"""What the commands share that record a wish for the planner: the forecast, the operator's consent, and the write."""
+"""Requests a change of the cluster's desired state: shows a forecast, asks the operator, and writes the roster.
+
+The leading master's planner then carries the change out, whether or not the command keeps running.
+"""
 
 from __future__ import annotations
 
@@ -30,22 +33,26 @@ yes_option = click.option(
     "--yes",
     "-y",
     is_flag=True,
-    help="Don't ask. Without a terminal, it is needed if the cluster would survive less, or a disk would fill up.",
+    help="Don't ask. Required without a terminal if the cluster would survive fewer failures, "
+    "or a disk would fill up.",
 )
-dry_run_option = click.option("--dry-run", is_flag=True, help="Only say what would happen.")
+dry_run_option = click.option("--dry-run", is_flag=True, help="Only show what would happen.")
 
 
 class Proposal(NamedTuple):
-    """A wish, before it is recorded."""
+    """A requested change with its forecast, before it is written to the roster."""
 
     headlines: Sequence[str]
     forecast: Forecast
     roster: Roster
-    """The roster with the wish."""
+    """The roster that includes the change."""
 
     @property
-    def price(self) -> tuple[object, ...]:
-        """What the operator accepts. Free space changes all the time, so only the disks' names count."""
+    def risks(self) -> tuple[object, ...]:
+        """The risks that the operator agrees to: lower fault tolerance, and disks that would fill up.
+
+        Free space changes all the time, so only the names of the disks count.
+        """
         forecast = self.forecast
         after = forecast.after.survival
         survives = (after.hosts, after.zones) if forecast.lowers_survival else None
@@ -60,9 +67,11 @@ async def propose(
     yes: bool,
     dry_run: bool,
 ) -> Proposal | None:
-    """Show a proposal, and record it if the operator agrees. Returns None if `make` finds nothing left to wish for.
+    """Show the proposal that `make` builds, and write it to the roster if the operator agrees to `question`.
 
-    The write fails if another wish has come since the forecast, so that no two commands count on the same host.
+    Returns the proposal, or None if `make` finds nothing left to do. If the risks have changed since the operator
+    agreed, the question is asked again. The write fails if the roster has changed since the forecast, so that no two
+    commands count on the same host.
     """
     agreed: Proposal | None = None
     shown: Sequence[str] = ()
@@ -71,7 +80,7 @@ async def propose(
         nonlocal agreed, shown
         while (proposal := await make()) is not None:
             lines = [*proposal.headlines, *described(proposal.forecast)]
-            is_agreed = agreed is not None and proposal.price == agreed.price
+            is_agreed = agreed is not None and proposal.risks == agreed.risks
             if not is_agreed or proposal.headlines != shown:
                 click.echo("\n".join(["The cluster has changed meanwhile."] * bool(shown) + lines))
                 shown = proposal.headlines
@@ -85,22 +94,22 @@ async def propose(
             agreed = proposal
         return None
 
-    return await patiently(attempt)
+    return await retry_while_unavailable(attempt)
 
 
-async def watch_wish(
-    admin: RpcClient, is_granted: Callable[[AdminStatus], Awaitable[bool]], advice: str
+async def watch_change(
+    admin: RpcClient, is_complete: Callable[[AdminStatus], Awaitable[bool]], advice: str
 ) -> None:
-    """Show the progress until the wish is granted. Raises Rejected after a standstill.
+    """Show the planner's progress until `is_complete` returns true. Raises Rejected if the progress stalls.
 
-    The wish outlasts this command, so a standstill and Ctrl-C both end with the `advice`.
+    The request outlasts this command, so a stall and Ctrl-C both end with `advice`.
     """
     try:
-        await watch(admin, Progress(click.echo), is_granted)
+        await watch(admin, Progress(click.echo), is_complete)
     except Rejected as error:
-        raise Rejected(f"{error}. The cluster goes on when it can. {advice}") from error
+        raise Rejected(f"{error}. The cluster continues when it can. {advice}") from error
     except asyncio.CancelledError:
-        click.echo(f"\nThe cluster goes on. {advice}.", err=True)
+        click.echo(f"\nThe cluster continues with the change. {advice}.", err=True)
         raise
 
 
@@ -111,13 +120,16 @@ async def read_cluster(admin: RpcClient, follower: RosterFollower) -> AdminStatu
 
 
 def is_ready(process: Process) -> bool:
-    """Whether a process in the answer to `admin_status` counts for what the cluster survives."""
+    """Return whether `process` is connected, healthy and caught up, and so adds to the cluster's fault tolerance."""
     is_behind = process.lag > STANDBY_LAG_MAX
     return not (process.away_since or process.fault or is_behind)
 
 
-async def patiently(step: Callable[[], Awaitable[Result]]) -> Result:
-    """Repeat a step for a while after its first Unavailable. Leaders may be changing."""
+async def retry_while_unavailable(step: Callable[[], Awaitable[Result]]) -> Result:
+    """Return the result of `step`, retrying for `HOST_CHANGE_MS` after the first Unavailable.
+
+    Leaders may be changing.
+    """
     deadline_ms = None
     while True:
         try:

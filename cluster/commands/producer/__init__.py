@@ -1,2 +1,1 @@
-"""The commands that change who produces a chain, or stop and rewind the producer: `handover`, `pause` and
-`rewind`."""
+"""The commands that change a chain's producer, or stop or rewind a cluster: `handover`, `pause` and `rewind`."""

@@ -1,4 +1,4 @@
-"""The command `quarkparsec handover`."""
+"""`quarkparsec handover`: changes the producer by a planned handover or an appointment, or resumes a producer."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ _POLL_S: Final = 0.1
 @click.option(
     "--appoint",
     is_flag=True,
-    help="On a follower whose producer is lost: take over, as the owner or the members allow.",
+    help="On a follower whose producer has failed: take over, with the approval of the owner or the members.",
 )
 @click.option(
     "--owner-key",
@@ -86,7 +86,7 @@ _POLL_S: Final = 0.1
     "--force",
     is_flag=True,
     help="With --appoint: even if other clusters have later blocks, whose receipts are lost. "
-    "If more may come, this cluster is paused.",
+    "If more blocks could arrive, this cluster is paused first.",
 )
 @click.option(
     "--resume",
@@ -100,19 +100,19 @@ def main(
 ) -> None:
     """Change which cluster produces the chain's blocks.
 
-    On the producer, name the URL of a follower. That one takes over at a block, and this one follows it. No receipt
-    is lost. On a chain with members, the command first writes a proposal for them to sign.
+    On the producer, name the URL of a follower. The follower takes over at a block, and this cluster then follows it.
+    No receipt is lost. On a chain with members, the command first writes a proposal for them to sign.
     """
     appoint |= bool(options["owner_key"] or (options["signature"] and not url))
     if [bool(url), appoint, resume].count(True) != 1:
-        raise click.UsageError("name either the URL of a follower, --appoint or --resume")
+        raise click.UsageError("give exactly one of the URL of a follower, --appoint and --resume")
     if not url and (options["address"] or options["at_block"]):
-        raise click.UsageError("--address and --at-block belong to the URL of a follower")
+        raise click.UsageError("--address and --at-block require the URL of a follower")
     if options["expires"] and not url:
-        raise click.UsageError("--expires belongs to the URL of a follower")
+        raise click.UsageError("--expires requires the URL of a follower")
     for name in ("force", "add_member", "remove_member", "approver", "threshold"):
         if options[name] and not appoint:
-            raise click.UsageError(f"--{name.replace('_', '-')} belongs to --appoint")
+            raise click.UsageError(f"--{name.replace('_', '-')} requires --appoint")
     DataDirectory(data_dir).check_is_there()
     if url:
         check_url(url)
@@ -126,7 +126,10 @@ def main(
 
 
 def _risk_of_resuming(status: ClusterState) -> str:
-    """A producer that signs nothing has still made blocks. So its head isn't where two histories would part."""
+    """Describe when resuming the cluster with `status` would fork the chain.
+
+    A producer that signs nothing has still made blocks. So for a producer, the fork needn't be at its head.
+    """
     network, outcome = status.network, "there will be two histories, and followers stop."
     if network.role == "follower":
         return f"If a block after {status.epoch:,} has been signed, {outcome}"
@@ -136,41 +139,44 @@ def _risk_of_resuming(status: ClusterState) -> str:
 
 
 def _hand_over(data_dir: Path, url: str, options: Mapping[str, Any], *, yes: bool) -> None:
+    """Hand the production over to the follower at `url`, or write the proposal that the members must sign first."""
     address, block, expires = options["address"], options["at_block"] or 0, options["expires"]
     signed = list(map(read_signature, options["signature"]))
     approval = signed or None, expires
     name, (_, view) = shown_url(url), asyncio.run(ask_network(url))
     if view.genesis_hash != data(load_identity(DataDirectory(data_dir).config).genesis.hash):
-        raise Rejected(f"{name} has another chain")
+        raise Rejected(f"{name} is on a different chain")
     if view.role != "follower" or view.candidate is None:
-        raise Rejected(f"{name} is no follower, or has no key to produce with")
+        raise Rejected(f"{name} is not a follower, or has no key to produce with")
     if view.trouble or view.syncing:
         raise Rejected(f"{name} isn't ready: {view.trouble or 'it is catching up'}")
     candidate = data(parse_data(view.candidate, size=20))
     if address is not None and data(address) != candidate:
         raise Rejected(f"{name} would produce as {candidate}, not as {data(address)}")
-    plan = _plan(data_dir, (candidate, url, block, True, *approval))
+    plan = _dry_run_handover(data_dir, (candidate, url, block, True, *approval))
     if expires and not plan.proposal:
         raise Rejected("only a proposal can expire, and a chain without members has none")
     if plan.proposal and not signed:
         click.echo(f"{name} would produce as {candidate}.")
-        then = f"handover URL --at-block {block}" if block else "handover URL"
-        then += f" --expires {time_text(expires)}" if expires else ""
-        write_proposal(plan.proposal, options["output"], int(plan.before["threshold"], 16), then)
+        next_command = f"handover URL --at-block {block}" if block else "handover URL"
+        next_command += f" --expires {time_text(expires)}" if expires else ""
+        write_proposal(
+            plan.proposal, options["output"], int(plan.before["threshold"], 16), next_command
+        )
         return
     final = "" if signed else ", and only it can give the chain back"
     _confirm(f"{name} will produce as {candidate}{final}.", yes=yes)
     answer = ask_admin(data_dir, "admin_handOver", candidate, url, block, False, *approval)
     first = ChangedRules.read(answer).at_block
     click.echo(f"Recorded: {name} produces from block {first:,} on, and this cluster follows it.")
-    if not block and not asyncio.run(_has_taken_over(url)):
+    if not block and not asyncio.run(_wait_for_takeover(url)):
         raise Unavailable(
-            f"{name} hasn't taken over yet, so the chain stands still; `quarkparsec status` there says why"
+            f"{name} hasn't taken over yet, so the chain is stalled; `quarkparsec status` there says why"
         )
 
 
-def _plan(data_dir: Path, params: tuple[object, ...]) -> ChangedRules:
-    """The answer to a dry run. Raises Rejected."""
+def _dry_run_handover(data_dir: Path, params: tuple[object, ...]) -> ChangedRules:
+    """Call `admin_handOver` with the `params` of a dry run, and return its answer. Raises Rejected."""
     try:
         return ChangedRules.read(ask_admin(data_dir, "admin_handOver", *params))
     except Rejected as error:
@@ -181,7 +187,8 @@ def _plan(data_dir: Path, params: tuple[object, ...]) -> ChangedRules:
         ) from error
 
 
-async def _has_taken_over(url: str) -> bool:
+async def _wait_for_takeover(url: str) -> bool:
+    """Wait up to `TAKEOVER_WAIT_S` for the cluster at `url` to become the producer, and return whether it has."""
     deadline_s = time.monotonic() + TAKEOVER_WAIT_S
     while time.monotonic() < deadline_s:
         with contextlib.suppress(Unavailable):
@@ -192,7 +199,11 @@ async def _has_taken_over(url: str) -> bool:
 
 
 def _appoint(data_dir: Path, options: Mapping[str, Any], *, yes: bool) -> None:
-    """The message names this cluster's last block. So that must stand still, even if a thief makes more."""
+    """Appoint this follower as the producer, with `--force` after pausing it.
+
+    The signed message names this cluster's last block. So that must not change, even if a stolen key produces more
+    blocks.
+    """
     with contextlib.ExitStack() as undo:
         if options["force"] and _may_import(ask_status(data_dir).network):
             undo.callback(set_paused, data_dir, False)
@@ -202,23 +213,27 @@ def _appoint(data_dir: Path, options: Mapping[str, Any], *, yes: bool) -> None:
 
 
 def _may_import(network: Network) -> bool:
-    """Whether a follower that can be paused may get more blocks. With members, a silent source may be a thief."""
-    has_source = network.certification or any(not it.trouble for it in network.sources)
+    """Return whether this is an unpaused follower that could still import blocks.
+
+    With members, even a failing source counts, because an attacker may control it.
+    """
+    has_source = network.certification or any(not source.trouble for source in network.sources)
     return bool(has_source) and network.role == "follower" and not network.paused
 
 
 def _appoint_at_head(data_dir: Path, options: Mapping[str, Any], *, yes: bool) -> None:
+    """Submit the appointment at the current head, or print the message to sign if there are no signatures yet."""
     status = ask_status(data_dir)
     rules = next_rules(status)  # the head may still name a key that the next block removes
-    rest = options["force"], edited_members(rules, options) or None
-    text: str = ask_admin(data_dir, "admin_appoint", "0x", *rest)
+    other_params = options["force"], edited_members(rules, options) or None
+    text: str = ask_admin(data_dir, "admin_appoint", "0x", *other_params)
     signatures = list(map(read_signature, options["signature"]))
     if options["owner_key"] is not None:
         signatures.append(
             data(sign_text(text, read_key(options["owner_key"], options["password"])))
         )
     if not signatures:
-        who = (
+        signers = (
             counted(int(rules["threshold"], 16), "member") if rules.get("members") else "The owner"
         )
         state = "Nothing was changed."
@@ -227,9 +242,9 @@ def _appoint_at_head(data_dir: Path, options: Mapping[str, Any], *, yes: bool) -
             if rules.get("members"):
                 state += "Each member must run `quarkparsec pause`, too, "
                 state += "and sign only if it has signed no later block. "
-            state += f"To give up, run `{resume_command(data_dir)}`."
+            state += f"To abort, run `{resume_command(data_dir)}`."
         click.echo(
-            f"{who} must sign this message, for example with `cast wallet sign`:\n\n{text}\n\n"
+            f"{signers} must sign this message, for example with `cast wallet sign`:\n\n{text}\n\n"
             f"Then run this command again, with the same options and --signature. {state}"
         )
         if summary := appointment_summary(text, int(rules["revision"], 16)):
@@ -237,15 +252,17 @@ def _appoint_at_head(data_dir: Path, options: Mapping[str, Any], *, yes: bool) -
         return
     head = status.epoch
     if scheduled := status.rules["upcoming"]:
-        blocks = ", ".join(f"{int(each['atBlock'], 16):,}" for each in scheduled)
+        blocks = ", ".join(f"{int(change['atBlock'], 16):,}" for change in scheduled)
         click.echo(f"The changes of rules that are scheduled are withdrawn: for block {blocks}.")
     _confirm(_risk_of_appointing(status), yes=yes)
-    ask_admin(data_dir, "admin_appoint", signatures if signatures[1:] else signatures[0], *rest)
+    ask_admin(
+        data_dir, "admin_appoint", signatures if signatures[1:] else signatures[0], *other_params
+    )
     click.echo(f"This cluster produces from block {head + 1:,} on. The others must follow it.")
 
 
 def _risk_of_appointing(status: ClusterState) -> str:
-    """Say which receipts are lost if the follower with this `status` takes over at its head."""
+    """Describe which receipts are lost if the follower with this `status` takes over at its head."""
     head, network = status.epoch, status.network
     highest = max([head + network.lag, *(source.block for source in network.sources)])
     if highest > head:

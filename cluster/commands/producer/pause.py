@@ -1,4 +1,4 @@
-"""The command line of `quarkparsec pause`."""
+"""`quarkparsec pause`: pauses or resumes a follower."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.answers.admin import NamedBlock, Pause
 
 SETTLE_WAIT_S: Final = 120
-"""How long the command waits for the block ranges that are being imported. They may need a shard that is away."""
+"""How long the command waits for imports in progress, which may need an unreachable shard."""
 
 
 @click.command(
@@ -30,31 +30,34 @@ def main(resume: bool, data_dir: Path) -> None:
     It first finishes the blocks that it has fetched. The command then prints its last block, and the last one that
     its member has signed. The follower still answers reads, and stays paused after a restart.
     """
-    done = set_paused(data_dir, not resume)
+    answer = set_paused(data_dir, not resume)
     if resume:
         click.echo(f"The cluster in {data_dir} isn't paused now.")
         return
-    click.echo(f"Paused at {_block(done.head)}")
-    for each in done.signed:
-        click.echo(f"{each.address} has last signed {_block(each)}")
+    click.echo(f"Paused at {_format_block(answer.head)}")
+    for signed in answer.signed:
+        click.echo(f"{signed.address} has last signed {_format_block(signed)}")
     click.echo(f"Nothing more is imported or signed until `{resume_command(data_dir)}`.")
 
 
 def resume_command(data_dir: Path) -> str:
-    """What to type to let this cluster go on."""
+    """Return the command line that resumes the cluster in `data_dir`."""
     return f"quarkparsec pause --resume --data-dir {shlex.quote(str(data_dir))}"
 
 
 def set_paused(data_dir: Path, is_paused: bool) -> Pause:
-    """The answer of `admin_pause`, once it has taken effect. Raises Rejected, Unavailable."""
+    """Pause or resume the cluster, and return the answer to `admin_pause` once it has taken effect.
+
+    Raises Rejected, Unavailable.
+    """
     deadline_s = time.monotonic() + SETTLE_WAIT_S
-    while not (done := Pause.read(ask_admin(data_dir, "admin_pause", is_paused))).settled:
+    while not (answer := Pause.read(ask_admin(data_dir, "admin_pause", is_paused))).settled:
         if time.monotonic() > deadline_s:
             raise Unavailable(
-                "this cluster hasn't finished what was under way; see `quarkparsec status`, and repeat the command"
+                "this cluster hasn't finished its work in progress; see `quarkparsec status`, and repeat the command"
             )
-    return done
+    return answer
 
 
-def _block(block: NamedBlock) -> str:
+def _format_block(block: NamedBlock) -> str:
     return f"block {block.number:,}, {block.hash}"

@@ -1,4 +1,4 @@
-"""The command line of `quarkparsec rewind`. quarkparsec/maintenance/audit/rewinding.py decides."""
+"""`quarkparsec rewind`: takes a stopped cluster back. The logic is in quarkparsec/maintenance/audit/rewinding.py."""
 
 from __future__ import annotations
 
@@ -31,24 +31,23 @@ from quarkparsec.types import ShardId
 
 @click.command(cls=Command, examples=["rewind 1200 --data-dir follower --dry-run"])
 @click.argument("block", type=click.IntRange(0, 2**61), required=False)
-@click.option("--dry-run", is_flag=True, help="Only show which receipts would go.")
+@click.option("--dry-run", is_flag=True, help="Only show which receipts would be removed.")
 @click.option("--yes", "-y", is_flag=True, help="Don't ask, even in a terminal.")
 @data_dir_option
 def main(block: int | None, dry_run: bool, yes: bool, data_dir: Path) -> None:
     """Take a stopped cluster back to an earlier block.
 
-    BLOCK is the last one to keep; by default the one from which an appointed producer has gone on, or else the
-    last certified one. The command shows
-    the receipts that go, and saves their transactions in the data directory. The chain's present producer can't go
-    back, because its key would sign two histories.
+    BLOCK is the last one to keep; by default the one from which an appointed producer has continued, or else the
+    last certified one. The command shows the receipts that are removed, and saves their transactions in the data
+    directory. The chain's current producer can't be rewound, because its key would sign two histories.
     """
     directory = DataDirectory(data_dir)
     marker = directory.unfinished_rewind
     if not (is_interrupted := marker.exists()):
         directory.check_is_there()
     identity = load_identity(directory.config)
-    with ExitStack() as opened:
-        root, shards = _open(directory, identity, opened)
+    with ExitStack() as exit_stack:
+        root, shards = _open(directory, identity, exit_stack)
         if is_interrupted:
             block = int(bounded.read_file(marker, bounded.NOTE).decode())
             click.echo(f"An interrupted rewind to block {block:,} has to be completed.")
@@ -58,7 +57,7 @@ def main(block: int | None, dry_run: bool, yes: bool, data_dir: Path) -> None:
             rewind = Rewind(identity.genesis, root, shards, settings, block)
             block = rewind.block.number
             if not is_interrupted:
-                _show(rewind)
+                _print_effects(rewind)
             if not (dry_run or is_interrupted):
                 _prepare(rewind, directory, yes=yes)
             if not dry_run:
@@ -72,13 +71,13 @@ def main(block: int | None, dry_run: bool, yes: bool, data_dir: Path) -> None:
 
 
 def _open(
-    directory: DataDirectory, identity: Identity, opened: ExitStack
+    directory: DataDirectory, identity: Identity, exit_stack: ExitStack
 ) -> tuple[LevelDBStore, dict[ShardId, LevelDBStore]]:
-    """The root chain and all shards, while no process can start. Raises Rejected."""
+    """Lock the data directory against all processes, and open the root chain and all shards. Raises Rejected."""
     config = identity.config
-    opened.enter_context(directory.lock()).take_alone()
+    exit_stack.enter_context(directory.lock()).take_alone()
     for slave in config.slaves:
-        opened.enter_context(DataLock(directory.path, slave_lock(slave.name))).take_alone()
+        exit_stack.enter_context(DataLock(directory.path, slave_lock(slave.name))).take_alone()
 
     def database(path: Path) -> LevelDBStore:
         if config.replicas > 1 or len(config.masters) > 1 or not is_database(path):
@@ -86,7 +85,7 @@ def _open(
                 "a rewind needs a cluster without replicas whose databases are all in its data directory; "
                 "restore a backup of this cluster on one machine, and rewind that"
             )
-        return opened.enter_context(closing(LevelDBStore(path)))
+        return exit_stack.enter_context(closing(LevelDBStore(path)))
 
     root = database(directory.path / config.masters[0].name)
     topology = RootStore(root).topology()
@@ -96,7 +95,8 @@ def _open(
     }
 
 
-def _show(rewind: Rewind) -> None:
+def _print_effects(rewind: Rewind) -> None:
+    """Check that `rewind` is possible, and print the transactions and blocks that it removes."""
     rewind.complete_commits()
     rewind.check_has_states()
     receipts = 0
@@ -104,33 +104,37 @@ def _show(rewind: Rewind) -> None:
         click.echo(f"block {number}  {data(keccak(raw))}")
         receipts += 1
     first, last = rewind.block.number + 1, rewind.head.number
-    blocks = f"Block {last:,} goes" if first == last else f"Blocks {first:,} to {last:,} go"
-    click.echo(f"{blocks}, with {receipts:,} receipt{'' if receipts == 1 else 's'}.")
-    if lost := rewind.keeps_lost_from:
+    blocks = f"Block {last:,}" if first == last else f"Blocks {first:,} to {last:,}"
+    click.echo(
+        f"{blocks} will be removed, with {receipts:,} receipt{'' if receipts == 1 else 's'}."
+    )
+    if first_orphaned := rewind.keeps_lost_from:
         click.echo(
-            f"Warning: that keeps lost blocks, from {lost:,} on; leave out BLOCK to drop them, too."
+            f"Warning: that keeps orphaned blocks, from {first_orphaned:,} on; leave out BLOCK to drop them, too."
         )
     if rewind.needs_new_key:
-        click.echo("Its key has signed such blocks, so it needs a new one.")
+        click.echo("This cluster's producer key has signed removed blocks, so it needs a new key.")
     if rewind.block.rules and rewind.block.rules.members:
-        click.echo("A member's key that has signed one of them signs no other history.")
+        click.echo(
+            "A member's key that has signed a removed block will refuse to sign another history."
+        )
 
 
 def _prepare(rewind: Rewind, directory: DataDirectory, *, yes: bool) -> None:
-    """Do all that must be durable before the first block goes."""
+    """Ask for confirmation, then durably write the removed transactions, any new key, and the rewind's marker."""
     confirm(yes=yes)
     lines = []
     with Rollback() as rollback:
         if any(rewind.dropped()):
             paths = (directory.path / f"rewound-{number}.txt" for number in count(1))
-            path = next(each for each in paths if not each.exists())
+            path = next(candidate for candidate in paths if not candidate.exists())
             rollback.watch(path)
-            write_file(path, (f"{data(each.raw)}\n".encode() for each in rewind.dropped()))
+            write_file(path, (f"{data(dropped.raw)}\n".encode() for dropped in rewind.dropped()))
             lines.append(f"Their transactions are in {path}, one in each line, to be sent again.")
         if rewind.needs_new_key:
             rollback.watch(directory.path / KEY_FILE)
             address = add_key(directory.path / KEY_FILE)
-            lines.append(f"From now on, it would produce as {data(address)}.")
+            lines.append(f"From now on, this cluster would produce as {data(address)}.")
         rollback.watch(directory.unfinished_rewind)
         write_file(directory.unfinished_rewind, b"%d\n" % rewind.block.number)
     for line in lines:

@@ -36,27 +36,27 @@ class Amount(ValueType[int]):
     ) -> int:
         if isinstance(value, int):
             return value
-        read = _AMOUNT.fullmatch(str(value))
-        if read is None:
+        match = _AMOUNT.fullmatch(str(value))
+        if match is None:
             self.fail(f"{value} is not an amount such as 5, 2gwei or 1.5ether", param, ctx)
-        wei: Fraction = Fraction(read[1]) * 10 ** _UNITS[read[2] or "wei"]
+        wei: Fraction = Fraction(match[1]) * 10 ** _UNITS[match[2] or "wei"]
         if wei.denominator != 1:
             self.fail(f"{value} is not a whole number of wei", param, ctx)
         return int(wei)
 
 
 class Key(ValueType[ShardKey]):
-    """Up to eight hexadecimal digits → a shard key."""
+    """A shard key of up to eight hexadecimal digits."""
 
     name = "hex"
 
     def convert(
         self, value: object, param: click.Parameter | None, ctx: click.Context | None
     ) -> ShardKey:
-        read = _KEY.fullmatch(str(value))
-        if read is None:
+        match = _KEY.fullmatch(str(value))
+        if match is None:
             self.fail(f"{value} is not a shard key of up to 8 hexadecimal digits", param, ctx)
-        return ShardKey(int(read[1], 16))
+        return ShardKey(int(match[1], 16))
 
 
 class Data(ValueType[bytes]):

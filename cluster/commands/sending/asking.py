@@ -1,4 +1,4 @@
-"""What a sender asks any Ethereum node: the base fee before sending, and the receipt afterwards."""
+"""Queries that a sender makes to any Ethereum node: the base fee before sending, and the receipt afterwards."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from quarkparsec.errors import Rejected, Unavailable
 
 
 async def ask_base_fee(client: RpcClient) -> int:
-    """The base fee of the latest block, in wei per gas; the gas price where there is none."""
+    """Return the base fee of the latest block in wei per gas, or the gas price on a chain without a base fee."""
     try:
         block = await client.call("eth_getBlockByNumber", "latest", False)
         return int(block["baseFeePerGas"], 16)
@@ -23,7 +23,7 @@ async def ask_base_fee(client: RpcClient) -> int:
 async def wait_for_receipt(
     client: RpcClient, transaction_hash: bytes, poll_s: float, timeout_s: float
 ) -> dict[str, Any]:
-    """The receipt, once the transaction has one. Raises Unavailable after `timeout_s`."""
+    """Poll every `poll_s` for the receipt of a transaction, and return it. Raises Unavailable after `timeout_s`."""
     deadline = time.perf_counter() + timeout_s
     while True:
         receipt = await client.call("eth_getTransactionReceipt", data(transaction_hash))

@@ -1,4 +1,4 @@
-"""The command `quarkparsec send`."""
+"""`quarkparsec send`: builds and signs one transaction, sends it, and prints its receipt."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ from quarkparsec.types import Address, Recipient, ShardKey, home_key, shard_of
 
 POLL_S: Final = 0.05
 STATUS_INTERVAL_S: Final = 0.5
-"""Receipts usually take a tenth of this. If there is still none, the cluster is asked for the reason."""
+"""The wait for a receipt before the transaction's status is queried. A receipt usually takes a tenth of it."""
 
 DEVNET_ACCOUNTS: Final = 10
 WEI_PER_ETHER: Final = 10**18
@@ -50,7 +50,7 @@ WEI_PER_ETHER: Final = 10**18
 VARIABLE: Final = "QUARKPARSEC_PRIVATE_KEY"
 
 FEE_CAP_OVER_BASE_FEE: Final = 2
-"""Enough for five full blocks in a row."""
+"""The fee cap as a multiple of the base fee: enough for five full blocks in a row."""
 
 
 @click.command(
@@ -134,35 +134,38 @@ def main(
         to_key = to.shard_key
     if to is None and not payload:
         raise click.UsageError("nothing to send; use --to, or --data to create a contract")
-    order = Order(to, value, payload, from_key, to_key, gas_limit)
+    request = TransactionRequest(to, value, payload, from_key, to_key, gas_limit)
     private_key = read_private_key(key_file, devnet_account, password)
     try:
-        signed, receipt, shard_count = asyncio.run(_send(url, order, private_key, timeout_s))
+        signed, receipt, shard_count = asyncio.run(_send(url, request, private_key, timeout_s))
     except Rejected as refusal:  # unlike a transaction that failed, it costs nothing
         raise NotTried(str(refusal)) from refusal
-    Console().print(_table(signed, receipt, shard_count))
+    Console().print(_receipt_table(signed, receipt, shard_count))
     if receipt["status"] != "0x1":
         sys.exit(exit_status.FAILED)
 
 
 async def _send(
-    url: str, order: Order, private_key: bytes, timeout_s: float
-) -> tuple[SignedOrder, dict[str, Any], int | None]:
-    """The transaction, its receipt, and the number of shards if the node tells it.
+    url: str, request: TransactionRequest, private_key: bytes, timeout_s: float
+) -> tuple[SignedRequest, dict[str, Any], int | None]:
+    """Sign and send `request`. Returns the transaction, its receipt, and the shard count if the node reports it.
 
-    Once the transaction is sent, only its refusal or the timeout ends the wait: a script might send it again.
+    Once the transaction is sent, only its refusal or the timeout ends the wait. After any other error, a script might
+    send it twice.
     """
     async with aiohttp.ClientSession() as session:
         client = RpcClient(session, url)
-        cluster = await ask_cluster(client)
-        signed = await sign_order(client, order, private_key, cluster)
+        cluster = await _fetch_cluster(client)
+        signed = await _sign_request(client, request, private_key, cluster)
         await client.call("eth_sendRawTransaction", data(signed.raw))
-        receipt = await _receipt(client, keccak(signed.raw), timeout_s)
+        receipt = await _await_receipt(client, keccak(signed.raw), timeout_s)
         return signed, receipt, None if cluster is None else cluster.shard_count
 
 
-async def _receipt(client: RpcClient, transaction_hash: bytes, timeout_s: float) -> dict[str, Any]:
-    """The receipt. Raises Rejected if the cluster refuses the transaction, Unavailable after `timeout_s`."""
+async def _await_receipt(
+    client: RpcClient, transaction_hash: bytes, timeout_s: float
+) -> dict[str, Any]:
+    """Wait for a transaction's receipt. Raises Rejected if the cluster refuses it, Unavailable after `timeout_s`."""
     deadline, shown = time.monotonic() + timeout_s, data(transaction_hash)
     while (left_s := deadline - time.monotonic()) > 0:
         with suppress(Rejected, Unavailable):
@@ -179,7 +182,9 @@ async def _receipt(client: RpcClient, transaction_hash: bytes, timeout_s: float)
     raise Unavailable(f"no receipt for {shown} after {timeout_s:g} s; it may still get one")
 
 
-def _table(signed: SignedOrder, receipt: dict[str, Any], shard_count: int | None) -> LabelledRows:
+def _receipt_table(
+    signed: SignedRequest, receipt: dict[str, Any], shard_count: int | None
+) -> LabelledRows:
     gas, price = int(receipt["gasUsed"], 16), int(receipt["effectiveGasPrice"], 16)
     table = LabelledRows()
     table.add_row("hash", receipt["transactionHash"])
@@ -187,21 +192,24 @@ def _table(signed: SignedOrder, receipt: dict[str, Any], shard_count: int | None
     table.add_row("block", str(int(receipt["blockNumber"], 16)))
     table.add_row("gas used", f"{gas:,}, {gas * price / WEI_PER_ETHER:.9f} ether")
     if shard_count is not None and signed.to_key is not None:
-        table.add_row("from", _place(signed.from_key, shard_count))
-        table.add_row("to", _place(signed.to_key, shard_count))
+        table.add_row("from", _format_key(signed.from_key, shard_count))
+        table.add_row("to", _format_key(signed.to_key, shard_count))
     if receipt["contractAddress"] is not None:
         table.add_row("contract", receipt["contractAddress"])
     return table
 
 
-def _place(key: ShardKey, shard_count: int) -> str:
+def _format_key(key: ShardKey, shard_count: int) -> str:
     return f"key {key:08x}, shard {shard_of(key, shard_count)} of {shard_count}"
 
 
 def read_private_key(
     file: Path | None, devnet_account: int | None, password: Password = PROMPT
 ) -> bytes:
-    """The key of a development account, from a file, from the environment or from a prompt. Raises InvalidInput."""
+    """Return the signing key: of `devnet_account`, or else from `file`, the environment or a prompt.
+
+    Raises InvalidInput.
+    """
     if devnet_account is not None:
         return derive_keys(TEST_MNEMONIC, devnet_account + 1)[devnet_account]
     if file is not None:
@@ -213,15 +221,8 @@ def read_private_key(
     )
 
 
-# Turns an order into a signed transaction. Asks the node for everything that the order leaves open.
-#
-# An order that names a shard key, the sender's or the recipient's, becomes a native transaction. If it names only
-# one, the other one is the sender's home key, or the key under which the cluster knows the recipient; a new contract
-# gets the sender's. All other orders become ordinary transactions for the chain id of the URL.
-
-
-class Order(NamedTuple):
-    """What the user asked for; None where the node decides."""
+class TransactionRequest(NamedTuple):
+    """The transaction that the user has requested. Fields that are None are filled in from the node."""
 
     to: Destination | None
     """Where the transaction goes; None creates a contract."""
@@ -232,89 +233,105 @@ class Order(NamedTuple):
     gas_limit: int | None
 
 
-class SignedOrder(NamedTuple):
+class SignedRequest(NamedTuple):
     """A signed transaction, with the shard keys of both sides."""
 
     raw: bytes
     from_key: ShardKey
     to_key: ShardKey | None
-    """The recipient's key; None if the node doesn't tell it."""
+    """The recipient's shard key; None if the node doesn't report it."""
 
 
-async def ask_cluster(client: RpcClient) -> ClusterState | None:
-    """The answer to `qp_getCluster`; None from a node that doesn't serve it. Raises Unavailable."""
+async def _fetch_cluster(client: RpcClient) -> ClusterState | None:
+    """Return the answer to `qp_getCluster`; None if the node doesn't serve it. Raises Unavailable."""
     try:
         return ClusterState.read(await client.call("qp_getCluster"))
     except Rejected:
         return None
 
 
-async def sign_order(
-    client: RpcClient, order: Order, private_key: bytes, cluster: ClusterState | None
-) -> SignedOrder:
-    """Sign the transaction. `cluster` is what `ask_cluster` has returned. Raises Rejected, Unavailable."""
+async def _sign_request(
+    client: RpcClient,
+    request: TransactionRequest,
+    private_key: bytes,
+    cluster: ClusterState | None,
+) -> SignedRequest:
+    """Complete `request` with data from the node, and sign it. Raises Rejected, Unavailable.
+
+    A request with a shard key becomes a native transaction. A missing sender's key is the home key. A missing
+    recipient's key is the one under which the cluster knows the recipient; a new contract gets the sender's. All
+    other requests become ordinary transactions for the chain id of the URL. `cluster` is the result of
+    `_fetch_cluster`.
+    """
     chain_id = int(await client.call("eth_chainId"), 16)
     key = None if cluster is None else _key_of_url(cluster, chain_id)
-    if order.from_key is None and order.to_key is None:
-        return await _ordinary(client, chain_id, key, order, private_key)
+    if request.from_key is None and request.to_key is None:
+        return await _sign_ordinary(client, chain_id, key, request, private_key)
     if key is not None:
         raise Rejected(
             f"{client.name} serves a single shard key; to choose shard keys, use the URL of the whole cluster"
         )
-    return await _native(client, chain_id, order, private_key)
+    return await _sign_native(client, chain_id, request, private_key)
 
 
 def _key_of_url(cluster: ClusterState, chain_id: int) -> ShardKey | None:
-    """The shard key that a URL serves, if any. A cluster's own id may look like that of a key."""
+    """Return the shard key that a URL with `chain_id` serves, if any. A cluster's own id may look like a key's."""
     _, key = split_chain_id(chain_id)
     is_own = key is None or cluster.chain_id == chain_id
     return None if is_own else key
 
 
-async def _ordinary(
-    client: RpcClient, chain_id: int, key: ShardKey | None, order: Order, private_key: bytes
-) -> SignedOrder:
+async def _sign_ordinary(
+    client: RpcClient,
+    chain_id: int,
+    key: ShardKey | None,
+    request: TransactionRequest,
+    private_key: bytes,
+) -> SignedRequest:
+    """Sign `request` as an EIP-1559 transaction. `key` is the shard key that the URL serves, if any."""
     sender = recipient_of(private_key)
     nonce = await client.call("eth_getTransactionCount", data(sender), "pending")
-    call = _call(sender, order, order.value)
-    gas_limit = order.gas_limit or int(await client.call("eth_estimateGas", call), 16)
-    unsigned = await _unsigned(client, chain_id, int(nonce, 16), gas_limit, order)
+    call = _call_object(sender, request, request.value)
+    gas_limit = request.gas_limit or int(await client.call("eth_estimateGas", call), 16)
+    unsigned = await _unsigned(client, chain_id, int(nonce, 16), gas_limit, request)
     from_key = home_key(sender) if key is None else key
     to_key = key
     if key is None:
         with suppress(Rejected):  # the key is only shown, and the node may not serve `qp`
-            to_key = await _shard_key_of(client, order.to, from_key)
-    return SignedOrder(sign_dynamic_fee(unsigned, private_key), from_key, to_key)
+            to_key = await _shard_key_of(client, request.to, from_key)
+    return SignedRequest(sign_dynamic_fee(unsigned, private_key), from_key, to_key)
 
 
-async def _native(
-    client: RpcClient, chain_id: int, order: Order, private_key: bytes
-) -> SignedOrder:
+async def _sign_native(
+    client: RpcClient, chain_id: int, request: TransactionRequest, private_key: bytes
+) -> SignedRequest:
+    """Sign `request` as a native transaction, which names both shard keys."""
     sender = recipient_of(private_key)
-    from_key = home_key(sender) if order.from_key is None else order.from_key
-    to_key = order.to_key
+    from_key = home_key(sender) if request.from_key is None else request.from_key
+    to_key = request.to_key
     if to_key is None:
-        to_key = await _shard_key_of(client, order.to, from_key)
+        to_key = await _shard_key_of(client, request.to, from_key)
     address = data(Address(sender, from_key).encode())
     nonce = await client.call("qp_getTransactionCount", address, "pending")
-    gas_limit = order.gas_limit or await _estimate_at(client, sender, from_key, to_key, order)
-    unsigned = await _unsigned(client, chain_id, int(nonce, 16), gas_limit, order)
-    return SignedOrder(sign_native(unsigned, from_key, to_key, private_key), from_key, to_key)
+    gas_limit = request.gas_limit or await _estimate_at(client, sender, from_key, to_key, request)
+    unsigned = await _unsigned(client, chain_id, int(nonce, 16), gas_limit, request)
+    return SignedRequest(sign_native(unsigned, from_key, to_key, private_key), from_key, to_key)
 
 
 async def _unsigned(
-    client: RpcClient, chain_id: int, nonce: int, gas_limit: int, order: Order
+    client: RpcClient, chain_id: int, nonce: int, gas_limit: int, request: TransactionRequest
 ) -> Unsigned:
+    """Build the unsigned transaction for `request`, with the node's current fees."""
     tip = int(await client.call("eth_maxPriorityFeePerGas"), 16)
     cap = FEE_CAP_OVER_BASE_FEE * await ask_base_fee(client) + tip
-    to = order.to.recipient if order.to else None
-    return Unsigned(chain_id, nonce, tip, cap, gas_limit, to, order.value, order.data)
+    to = request.to.recipient if request.to else None
+    return Unsigned(chain_id, nonce, tip, cap, gas_limit, to, request.value, request.data)
 
 
 async def _shard_key_of(
     client: RpcClient, to: Destination | None, creator_key: ShardKey
 ) -> ShardKey:
-    """The key under which the cluster knows the recipient. A new contract gets the key of its creator."""
+    """Return the shard key under which the cluster knows `to`, or `creator_key` for a new contract."""
     if to is None:
         return creator_key
     found = AddressPlace.read(await client.call("qp_getAddress", data(to.recipient)))
@@ -322,17 +339,22 @@ async def _shard_key_of(
 
 
 async def _estimate_at(
-    client: RpcClient, sender: Recipient, from_key: ShardKey, to_key: ShardKey, order: Order
+    client: RpcClient,
+    sender: Recipient,
+    from_key: ShardKey,
+    to_key: ShardKey,
+    request: TransactionRequest,
 ) -> int:
-    """The gas that the transaction needs under the recipient's key.
+    """Estimate the gas of `request` under the recipient's key `to_key`.
 
     The sender's money under another key cannot be spent there, so such an estimate leaves out the value.
     """
-    value = order.value if from_key == to_key else 0
-    there = client.at(f"/key/{to_key:08x}")
-    return int(await there.call("eth_estimateGas", _call(sender, order, value)), 16)
+    value = request.value if from_key == to_key else 0
+    key_client = client.at(f"/key/{to_key:08x}")
+    return int(await key_client.call("eth_estimateGas", _call_object(sender, request, value)), 16)
 
 
-def _call(sender: Recipient, order: Order, value: int) -> dict[str, Any]:
-    call = {"from": data(sender), "value": quantity(value), "data": data(order.data)}
-    return call | ({"to": data(order.to.recipient)} if order.to else {})
+def _call_object(sender: Recipient, request: TransactionRequest, value: int) -> dict[str, Any]:
+    """Build the call object of `eth_estimateGas` for `request`."""
+    call = {"from": data(sender), "value": quantity(value), "data": data(request.data)}
+    return call | ({"to": data(request.to.recipient)} if request.to else {})

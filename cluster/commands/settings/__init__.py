@@ -1,1 +1,1 @@
-"""`quarkparsec settings`: the settings in force, and where each comes from."""
+"""`quarkparsec settings`: `report` collects the settings in force with their sources, and `command` prints them."""

@@ -9,7 +9,7 @@ import click
 
 from cluster.command_line.command import Command
 from cluster.command_line.options import data_dir_option
-from cluster.commands.settings.report import Report, lines
+from cluster.commands.settings.report import Report, format_settings
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.options.table import SETTINGS
 
@@ -33,10 +33,10 @@ def main(data_dir: Path, as_json: bool) -> None:
         name: report.values[name] for name in SETTINGS if name in report.values
     } | report.values
     if as_json:
-        lasts = {name: it.lasts for name, it in SETTINGS.items()}
+        lasts = {name: setting.lasts for name, setting in SETTINGS.items()}
         rows = {
-            name: {"value": it.value, "source": it.source, "lasts": lasts.get(name)}
-            for name, it in values.items()
+            name: {"value": entry.value, "source": entry.source, "lasts": lasts.get(name)}
+            for name, entry in values.items()
         }
         whole = {"running": report.is_running, "settings": rows, "notes": report.notes}
         click.echo(json.dumps(whole, indent=2))
@@ -45,6 +45,6 @@ def main(data_dir: Path, as_json: bool) -> None:
     if not report.is_running:
         flags = "with only --dev" if values["dev"].value else "without flags"
         state = f"is stopped. A start {flags} has"
-    click.echo("\n".join((f"{directory.path} {state} these settings.", *lines(values))))
+    click.echo("\n".join((f"{directory.path} {state} these settings.", *format_settings(values))))
     for note in report.notes:
         click.echo(f"\nNote: {note}")

@@ -59,23 +59,26 @@ class Report:
     """The settings of a data directory. If nothing runs there, they are those of a start without flags."""
 
     def __init__(self, directory: DataDirectory) -> None:
-        """Raises QuarkparsecError, OSError."""
+        """Collect the settings of `directory` in `values`, and remarks in `notes`.
+
+        Raises QuarkparsecError, OSError.
+        """
         self._directory: Final = directory
         self._start: Final = read_start(record_path(directory))
         self._is_recorded: Final = bool(self._start.command) and is_held(record_path(directory))
         locks = filter(is_held, sorted(directory.path.glob(f"{SLAVE_LOCK_PREFIX}*")))
-        self._slaves: Final = [it.name.removeprefix(SLAVE_LOCK_PREFIX) for it in locks]
+        self._slaves: Final = [lock.name.removeprefix(SLAVE_LOCK_PREFIX) for lock in locks]
         self.is_running: Final = bool(self._slaves) or is_in_use(directory.path)
         self.values: Final[Values] = {}
         self.notes: Final[list[str]] = []
         try:
             config = load_config(directory.config)
             genesis = load_genesis(directory.path / config.genesis)
-        except InvalidInput as mistake:
+        except InvalidInput as error:
             if not self._is_recorded:
                 raise
             self.values.update(self._start.values)
-            self.notes.append(f"{mistake}. These are only the values of the start")
+            self.notes.append(f"{error}. These are only the values of the start")
             return
         self._config: Final = config
         self._genesis: Final = genesis
@@ -83,33 +86,39 @@ class Report:
             not self._start.command and config.masters[0].host != LOOPBACK
         )
         if self._is_recorded:
-            self._take_record()
+            self._add_recorded()
         elif self.is_running:
-            self._take_unrecorded()
+            self._add_unrecorded()
         else:
-            self._take_next_start()
+            self._add_next_start()
         self.values.setdefault("sync", self._start.first_sync(directory))
-        self._take_host()
-        self._take_slaves()
-        self._take_chain()
+        self._add_host()
+        self._add_slaves()
+        self._add_chain()
 
     def _configured(self, config: ClusterConfig) -> Values:
+        """Return the settings in `config`, marking those that came from remembered flags."""
         return self._start.remembered_in(configured(config, self._genesis), config)
 
-    def _take_record(self) -> None:
+    def _add_recorded(self) -> None:
+        """Add the values that the running launcher recorded at its start, and note later edits of cluster.json."""
         self.values.update(self._start.values)
-        for name, now in self._configured(self._config).items():
-            if name != "slaves" and now.value != self.values.get(name, now).value:
+        for name, current in self._configured(self._config).items():
+            if name != "slaves" and current.value != self.values.get(name, current).value:
                 self.notes.append(
-                    f"{name} has been edited to {shown(now.value)}, which a process takes when it starts again"
+                    f"{name} has been edited to {_format_value(current.value)}, "
+                    "which takes effect when a process restarts"
                 )
 
-    def _take_unrecorded(self) -> None:
-        """An earlier release runs here, or another supervisor, or only slaves do."""
+    def _add_unrecorded(self) -> None:
+        """Add the files' values for a cluster that runs without a record of its start.
+
+        That happens under an earlier release or another supervisor, or if only slaves run.
+        """
         self.values.update(self._configured(self._config))
-        pace_ms = self._config.min_epoch_ms
-        if own_pace(self._directory.path, pace_ms) != pace_ms:
-            self.values["min-epoch-ms"] = Value(pace_ms, Source.FLAG)
+        interval_ms = self._config.min_epoch_ms
+        if own_pace(self._directory.path, interval_ms) != interval_ms:
+            self.values["min-epoch-ms"] = Value(interval_ms, Source.FLAG)
         self.values.update(
             dict.fromkeys((*_OF_EVERY_LAUNCHER, *VARIABLES), Value(None, Source.UNKNOWN))
         )
@@ -118,7 +127,8 @@ class Report:
             "and the files may have changed since"
         )
 
-    def _take_next_start(self) -> None:
+    def _add_next_start(self) -> None:
+        """Add the values that a stopped cluster would have if it were started without flags."""
         config, values = self._config, self.values
         if self._is_host:
             values.update(self._configured(config))
@@ -130,19 +140,23 @@ class Report:
             )
             values.update(self._configured(config) | ({"host": host} if host.value else {}))
             if not config.follow:
-                self._forget_ports()
+                self._reset_ports()
             if self._genesis.development:
                 self.notes.append("this is a development chain, so `run` needs --dev again")
-        for name, it in SETTINGS.items():
-            if it.lasts is Lasts.START and (name in _OF_EVERY_LAUNCHER or not self._is_host):
-                default = it.option.get("default", False if it.option.get("is_flag") else None)
-                values[name] = from_environment(it.option.get("envvar", ""), default)
+        for name, setting in SETTINGS.items():
+            if setting.lasts is Lasts.START and (name in _OF_EVERY_LAUNCHER or not self._is_host):
+                default = setting.option.get(
+                    "default", False if setting.option.get("is_flag") else None
+                )
+                values[name] = from_environment(setting.option.get("envvar", ""), default)
         values.update({name: from_environment(name, usual) for name, usual in VARIABLES.items()})
 
-    def _forget_ports(self) -> None:
-        """`run` chooses a producer's ports for clients anew at each start."""
+    def _reset_ports(self) -> None:
+        """Reset the client ports to their defaults, because `run` doesn't remember them for a producer."""
         usual = replace(self._config, gateways=[USUAL_GATEWAY])
-        for name in (name for name, it in SETTINGS.items() if it.lasts is Lasts.FOLLOWER):
+        for name in (
+            name for name, setting in SETTINGS.items() if setting.lasts is Lasts.FOLLOWER
+        ):
             port, last = SETTINGS[name].read(usual), SETTINGS[name].read(self._config)
             self.values[name] = Value(port, Source.DEFAULT)
             if last not in (None, port):
@@ -152,7 +166,8 @@ class Report:
             for other in self._config.gateways[1 : self._config.replicas]:
                 self.values.pop(f"{other.name}.{name}", None)
 
-    def _take_host(self) -> None:
+    def _add_host(self) -> None:
+        """Add whether this host runs its etcd member, and its zone."""
         config = self._config
         if self._is_host and config.etcd is not None:
             runs = supervises(self._directory, config, None, is_usual=False)
@@ -161,30 +176,35 @@ class Report:
         for host in filter(is_ours, config.zones or ()):
             self.values.setdefault("zone", Value(config.zone_of(host), Source.FILE))
 
-    def _take_slaves(self) -> None:
-        """A slave of `run-slave` has flags of its own, and has read the limits when it started."""
+    def _add_slaves(self) -> None:
+        """Add the differing values of each slave of `run-slave`, which has its own flags and read the limits at its
+        start.
+        """
         names = {*_OF_EVERY_LAUNCHER, *VARIABLES, *TABLE}
         for slave in self._slaves:
             if is_held(path := record_path(self._directory, slave)):
-                own = {name: it for name, it in read_start(path).values.items() if name in names}
+                own = {
+                    name: entry for name, entry in read_start(path).values.items() if name in names
+                }
                 self.values.update(differing(slave, own, self.values))
 
-    def _take_chain(self) -> None:
+    def _add_chain(self) -> None:
+        """Add the settings that the chain stores, or their initial values if it can't be read."""
         genesis, values = self._genesis, self.values
         values["dev"] = Value(genesis.development, Source.CHAIN)
         values["genesis.chain_id"] = Value(genesis.chain_id, Source.CHAIN)
-        first = at_first(self._config, genesis)
+        first = _initial_chain_settings(self._config, genesis)
         try:
             found = self._read_chain().values
         except (QuarkparsecError, OSError) as error:
             self.notes.append(
-                f"the rules, the shards and the autopilot are those with which the chain begins: {error}"
+                f"the rules, the shards and the autopilot are shown with their initial values: {error}"
             )
             found, source = first, Source.FILE
         else:
             source = Source.CHAIN
         # The chain stores the autopilot's settings together, once one of them is changed.
-        is_untouched = all(found.get(it, first[it]) == first[it] for it in AUTOPILOT)
+        is_untouched = all(found.get(name, first[name]) == first[name] for name in AUTOPILOT)
         for name, value in found.items():
             if name.startswith("autopilot.") and is_untouched:
                 values[name] = Value(value, Source.FILE if value is True else Source.DEFAULT)
@@ -192,66 +212,72 @@ class Report:
                 values[name] = Value(value, source)
 
     def _read_chain(self) -> ChainSettings:
+        """Read the chain's settings from the running cluster, or else from its databases."""
         if self.is_running:
             try:
-                return asked(self._directory)
+                return _query_chain_settings(self._directory)
             except QuarkparsecError as error:
                 self.notes.append(f"the cluster doesn't answer: {error}")
-        found = stored(self._directory, self._config, self._genesis)
+        found = _stored_chain_settings(self._directory, self._config, self._genesis)
         if self.is_running or self._is_host:
             self.notes.append(f"this host has the chain up to block {found.block:,}")
         return found
 
 
-# The settings that the chain holds, or the masters beside it: rules, shards, slaves, sources and the autopilot.
-
-
 class ChainSettings(NamedTuple):
-    """The values at a block, by their names."""
+    """The settings that the chain or its masters store: rules, shards, slaves, sources and the autopilot."""
 
     block: int
     values: dict[str, Any]
 
 
-def asked(directory: DataDirectory) -> ChainSettings:
-    """Ask the cluster that runs in `directory`. Raises QuarkparsecError."""
+def _query_chain_settings(directory: DataDirectory) -> ChainSettings:
+    """Query the chain's settings from the cluster that runs in `directory`. Raises QuarkparsecError."""
     status = ask_status(directory.path)
     values = {"shards": status.shard_count, "slaves": len(status.slaves), **_rules(status.rules)}
     if status.network.role != "follower":
         values["follow"] = []
-    elif status.network.sources:  # it names none before it has begun to ask them
+    elif status.network.sources:  # the list is empty until the follower has contacted them
         values["follow"] = [source.url for source in status.network.sources]
-    if told := status.autopilot:
+    if autopilot := status.autopilot:
         after_ms, rate = (
-            1_000 * told.replace_after_seconds,
-            told.copy_megabytes_per_second or COPY_MB_PER_S,
+            1_000 * autopilot.replace_after_seconds,
+            autopilot.copy_megabytes_per_second or COPY_MB_PER_S,
         )
-        values |= _autopilot(AutopilotSettings(told.on, told.max_shards, after_ms, 0, rate))
+        values |= _autopilot(
+            AutopilotSettings(autopilot.on, autopilot.max_shards, after_ms, 0, rate)
+        )
     return ChainSettings(status.epoch, values)
 
 
-def stored(directory: DataDirectory, config: ClusterConfig, genesis: Genesis) -> ChainSettings:
-    """What the newest root chain in the directory has, read from a copy. Raises QuarkparsecError, OSError."""
+def _stored_chain_settings(
+    directory: DataDirectory, config: ClusterConfig, genesis: Genesis
+) -> ChainSettings:
+    """Read the chain's settings from a copy of the newest root chain in `directory`.
+
+    Raises QuarkparsecError, OSError.
+    """
     check_is_current(directory.path)
     found = []
     where = directory.path if os.access(directory.path, os.W_OK) else None  # for hard links
-    for path in filter(is_database, (directory.path / it.name for it in config.masters)):
+    for path in filter(is_database, (directory.path / master.name for master in config.masters)):
         with TemporaryDirectory(prefix=FOLDER_PREFIX, dir=where) as folder:
             copy_to_inspect(path, Path(folder, "root"), is_locked=False)
             with closing(LevelDBStore(Path(folder, "root"))) as store:
                 found += [_read(store, config, genesis)] if RootStore(store).is_begun() else []
     if not found:
         raise Unavailable("this directory has no root chain")
-    return max(found, key=lambda each: each.block)
+    return max(found, key=lambda settings: settings.block)
 
 
-def at_first(config: ClusterConfig, genesis: Genesis) -> dict[str, Any]:
-    """What the files give a new chain."""
+def _initial_chain_settings(config: ClusterConfig, genesis: Genesis) -> dict[str, Any]:
+    """Return the chain's settings that `config` and `genesis` give a new chain."""
     rules = _rules(values_view(genesis.rules))
     return {"shards": genesis.shard_count, **_autopilot(config.autopilot_defaults), **rules}
 
 
 def _read(store: Reader, config: ClusterConfig, genesis: Genesis) -> ChainSettings:
+    """Read the chain's settings at the head of the root chain in `store`."""
     chain, role, urls = RootStore(store), StoredRole.read(store), config.follow or ()
     head, topology = chain.head(), chain.topology()
     named = () if role.follows is False else role.sources
@@ -259,7 +285,7 @@ def _read(store: Reader, config: ClusterConfig, genesis: Genesis) -> ChainSettin
     values = {
         "shards": head.shard_count,
         "slaves": len(topology.slaves),
-        "follow": [shown_url(each) for each in dict.fromkeys(sources)],
+        "follow": [shown_url(url) for url in dict.fromkeys(sources)],
         **_autopilot(config.autopilot_defaults.changed_to(topology.autopilot)),
         **_rules(rules_view(head, genesis.rules)),
     }
@@ -267,6 +293,7 @@ def _read(store: Reader, config: ClusterConfig, genesis: Genesis) -> ChainSettin
 
 
 def _autopilot(settings: AutopilotSettings) -> dict[str, Any]:
+    """Return the autopilot's `settings` by their names in the report."""
     values = (
         settings.max_shards,
         settings.is_on,
@@ -277,42 +304,43 @@ def _autopilot(settings: AutopilotSettings) -> dict[str, Any]:
 
 
 def _rules(view: dict[str, Any]) -> dict[str, Any]:
-    """The rules by their names in JSON-RPC, with decimal numbers."""
+    """Return the rules in the JSON-RPC `view` by their names in the report, with quantities as integers."""
     texts = ("fork", "coinbase", "producer", "owner")
     return {
-        f"rules.{name}": int(it, 16) if isinstance(it, str) and name not in texts else it
-        for name, it in view.items()
+        f"rules.{name}": int(value, 16) if isinstance(value, str) and name not in texts else value
+        for name, value in view.items()
         if name not in ("since", "trueBlocks", "nextProposal", "upcoming")
     }
 
 
-# The settings as lines for people.
+def format_settings(values: Values) -> Iterator[str]:
+    """Yield a line for each of `values`, under the headings of `run --help`.
 
-
-def lines(values: Values) -> Iterator[str]:
-    """A line for each setting, under the headings of `run --help`. The value is last, because it may be long."""
+    The value is last, because it may be long.
+    """
     yield "Each line has a name, a source and a value."
-    headings = *(it.heading for it in SETTINGS.values()), _OTHERS, *_HEADINGS.values()
+    headings = *(setting.heading for setting in SETTINGS.values()), _OTHERS, *_HEADINGS.values()
     for heading in dict.fromkeys(headings):
         if not (names := [name for name in values if _heading_of(name) == heading]):
             continue
         yield f"\n{heading}:"
         width = max(map(len, names))
         for name in names:
-            it = values[name]
-            yield f"  {name:{width}}  {it.source:11}  {_text_of(name, it)}".rstrip()
+            entry = values[name]
+            yield f"  {name:{width}}  {entry.source:11}  {_text_of(name, entry)}".rstrip()
 
 
-def _text_of(name: str, it: Value) -> str:
-    if it.source is Source.UNKNOWN:
+def _text_of(name: str, entry: Value) -> str:
+    """Format the value of the setting `name` for its line."""
+    if entry.source is Source.UNKNOWN:
         return ""
-    if name in ("rules.senders", "rules.deployers") and not it.value:
+    if name in ("rules.senders", "rules.deployers") and not entry.value:
         return "everybody"
     if name in TABLE:
         _, limit = TABLE[name]
-        if limit.can_be_lifted and it.value == limit.unit.write(limit.most):
-            return f"{shown(it.value)}, which is as good as no limit"
-    return shown(it.value)
+        if limit.can_be_lifted and entry.value == limit.unit.write(limit.most):
+            return f"{_format_value(entry.value)}, which is as good as no limit"
+    return _format_value(entry.value)
 
 
 def _heading_of(name: str) -> str:
@@ -321,10 +349,10 @@ def _heading_of(name: str) -> str:
     return _HEADINGS.get(name.partition(".")[0], _OTHERS)
 
 
-def shown(value: object) -> str:
-    """A value as its flag takes it."""
+def _format_value(value: object) -> str:
+    """Format `value` as its flag would take it."""
     if isinstance(value, list):
-        return ",".join(map(shown, value)) or "none"
+        return ",".join(map(_format_value, value)) or "none"
     if isinstance(value, dict):  # one of the chain's members
         return f"{value['label']}={value['address']}"
     return str(value).lower() if value is None or isinstance(value, bool) else str(value)

@@ -1,1 +1,1 @@
-"""The command `quarkparsec verify`, a light client."""
+"""`quarkparsec verify`, a light client: `verify` is the command, and `proofs` checks Merkle proofs."""

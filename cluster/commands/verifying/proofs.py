@@ -32,7 +32,7 @@ from quarkparsec.state.spreading import part_of
 from quarkparsec.types import Hash32, Recipient, Slot, home_key
 
 _Nodes = Annotated[list[str], msgspec.Meta(max_length=65)]
-_WRONG: Final = (
+_INVALID_DATA: Final = (
     BadTrieProof,
     InvalidNode,
     ValidationError,
@@ -41,28 +41,35 @@ _WRONG: Final = (
     ValueError,
     IndexError,
 )
+"""The exceptions that `trie` and `rlp` raise for invalid data."""
 
 
-class _Home(msgspec.Struct, rename="camel"):
+class _AccountProof(msgspec.Struct, rename="camel"):
+    """An account proof in the answer to `eth_getProof`."""
+
     account_proof: _Nodes
 
 
-class _Word(msgspec.Struct):
+class _SlotProof(msgspec.Struct):
+    """The proof of one slot. For a spread contract, `part` proves the storage partition that holds it."""
+
     proof: _Nodes
-    part: _Home | None = None
+    part: _AccountProof | None = None
 
 
-class _Proof(_Home, rename="camel"):
-    storage_proof: list[_Word]
-    home: _Home | None = None
+class _Proof(_AccountProof, rename="camel"):
+    """The answer to `eth_getProof`. `home` proves the forwarding pointer, if the account lives in another shard."""
+
+    storage_proof: list[_SlotProof]
+    home: _AccountProof | None = None
 
 
-class _Place(msgspec.Struct, rename="camel"):
+class _ReceiptLocation(msgspec.Struct, rename="camel"):
     block_number: Quantity
 
 
 class ProvenReceipt(NamedTuple):
-    """What the roots of a block say about a transaction."""
+    """A transaction and its receipt, as proved by the roots of a block."""
 
     proven: Proven
     raw: bytes
@@ -74,12 +81,12 @@ class ProvenReceipt(NamedTuple):
 
 
 class SavedReceipt(msgspec.Struct, frozen=True):
-    """A receipt with all that proves it, as a file has it. Bytes are in Base64."""
+    """A receipt with its complete proof, as `--save` writes it. Bytes are in Base64."""
 
     kind: Literal["receipt"]
     chain: str
     transaction: str
-    """The hash."""
+    """The transaction's hash."""
     position: int
     transaction_nodes: list[bytes]
     receipt_nodes: list[bytes]
@@ -87,22 +94,26 @@ class SavedReceipt(msgspec.Struct, frozen=True):
     block: BlockProof
 
     def encode(self) -> bytes:
-        """The text of the file."""
+        """Return the contents of the JSON file."""
         return msgspec.json.format(msgspec.json.encode(self)) + b"\n"
 
     def check(
         self, genesis: Genesis, trusted: Recipient | None, anchor: Hash32 | None = None
     ) -> ProvenReceipt:
-        """The receipt, without asking anybody. Raises InvalidInput, Unavailable."""
+        """Verify the proof offline, and return the receipt. Raises InvalidInput, Unavailable."""
         proven, position = self.block.check(genesis, trusted, anchor), self.position
         header = proven.block.header
-        raw = _member(header.transactions_root, position, self.transaction_nodes)
+        raw = _proven_item(header.transactions_root, position, self.transaction_nodes)
         if not proven.block.is_true or data(keccak(raw)) != self.transaction:
             raise InvalidInput(f"block {header.number} doesn't have the transaction")
-        status, gas, _, logs = _fields(_member(header.receipts_root, position, self.receipt_nodes))
+        status, gas, _, logs = _receipt_fields(
+            _proven_item(header.receipts_root, position, self.receipt_nodes)
+        )
         before = b""
         if position:
-            before = _fields(_member(header.receipts_root, position - 1, self.receipt_nodes))[1]
+            before = _receipt_fields(
+                _proven_item(header.receipts_root, position - 1, self.receipt_nodes)
+            )[1]
         gas_used = int.from_bytes(gas, "big") - int.from_bytes(before, "big")
         return ProvenReceipt(proven, raw, position, int.from_bytes(status, "big"), gas_used, logs)
 
@@ -116,24 +127,30 @@ class LightClient:
     async def account(
         self, block: RootBlock, recipient: Recipient, slots: Sequence[int]
     ) -> tuple[Account | None, list[int]]:
-        """An account after a block, or None if it doesn't exist, and the words in some of its slots."""
+        """Fetch and verify the account `recipient` after `block`, and the values of its `slots`.
+
+        The account is None if it doesn't exist.
+        """
         wanted = data(recipient), list(map(quantity, slots)), quantity(block.number)
         proof = await self._client.call(_Proof, "eth_getProof", *wanted)
-        at_home = _entry(block, recipient, home_key(recipient), proof.home or proof)
-        account = _entry(block, recipient, at_home.shard_key, proof) if at_home else None
+        at_home = _proven_account(block, recipient, home_key(recipient), proof.home or proof)
+        account = _proven_account(block, recipient, at_home.shard_key, proof) if at_home else None
         if at_home is None or account is None or account.shard_key != at_home.shard_key:
             return None, [0] * len(slots)
         if len(proof.storage_proof) != len(slots):
             raise InvalidInput("it left out the proof of a slot")
         return account, [
-            _word(block, recipient, account, Slot(slot.to_bytes(32, "big")), each)
-            for slot, each in zip(slots, proof.storage_proof, strict=True)
+            _proven_slot(block, recipient, account, Slot(slot.to_bytes(32, "big")), slot_proof)
+            for slot, slot_proof in zip(slots, proof.storage_proof, strict=True)
         ]
 
     async def receipt(self, transaction_hash: Hash32) -> SavedReceipt:
-        """The receipt of a transaction with its proof. Both lists of its block are hashed again."""
+        """Fetch the receipt of a transaction, and build its proof.
+
+        The transaction and receipt tries of its block are rebuilt, and compared with the header.
+        """
         place = await self._client.find(
-            _Place, "eth_getTransactionReceipt", data(transaction_hash)
+            _ReceiptLocation, "eth_getTransactionReceipt", data(transaction_hash)
         )
         if place is None:
             raise Unavailable(
@@ -142,7 +159,7 @@ class LightClient:
         proof, (block, *_) = await self._prover.prove(self._client, int(place.block_number, 16))
         if not block.is_true:
             raise Unavailable(
-                f"block {block.number} is older than true blocks, whose roots prove receipts"
+                f"block {block.number} predates data format 6, so its roots can't prove receipts"
             )
         number, limit = quantity(block.number), RPC_RESPONSE_BYTES_MAX
         raw_block = parse_data(
@@ -158,13 +175,13 @@ class LightClient:
         )
         try:
             raws = [
-                each if isinstance(each, bytes) else rlp.encode(each)
-                for each in rlp.decode(raw_block)[1]
+                transaction if isinstance(transaction, bytes) else rlp.encode(transaction)
+                for transaction in rlp.decode(raw_block)[1]
             ]
-        except _WRONG as error:
+        except _INVALID_DATA as error:
             raise InvalidInput("its block is malformed") from error
         tries = _list_trie(raws), _list_trie(receipts)
-        if tuple(each.root_hash for each in tries) != (
+        if tuple(trie.root_hash for trie in tries) != (
             block.header.transactions_root,
             block.header.receipts_root,
         ):
@@ -180,69 +197,84 @@ class LightClient:
             data(self._prover.first.genesis.hash),
             data(transaction_hash),
             position,
-            _nodes(tries[0], [position]),
-            _nodes(tries[1], [max(0, position - 1), position]),
+            _proof_nodes(tries[0], [position]),
+            _proof_nodes(tries[1], [max(0, position - 1), position]),
             proof,
         )
 
 
 def is_history_contract(genesis: Genesis, block: RootBlock, recipient: Recipient) -> bool:
-    """Whether an account is the history contract after a block, so that a trie has nothing of it but its balance."""
+    """Return whether `recipient` is EIP-2935's history contract after `block`.
+
+    The state trie has only its balance.
+    """
     fork = rules_after(genesis, block).fork
     return recipient == HISTORY_ADDRESS and FEATURES[fork].has_history_contract
 
 
-def _entry(block: RootBlock, recipient: Recipient, key: int, proof: _Home) -> Account | None:
-    """What the shard of a key has of a recipient."""
+def _proven_account(
+    block: RootBlock, recipient: Recipient, key: int, proof: _AccountProof
+) -> Account | None:
+    """Verify `proof`, and return the entry for `recipient` in the shard of `key`; None if there is none."""
     root = block.summaries[key % block.shard_count].shard_header().state_root
     found = _look_up(root, recipient, proof.account_proof)
     return Account.decode(found) if found else None
 
 
-def _word(
-    block: RootBlock, recipient: Recipient, account: Account, slot: Slot, proof: _Word
+def _proven_slot(
+    block: RootBlock, recipient: Recipient, account: Account, slot: Slot, proof: _SlotProof
 ) -> int:
-    """The word in a slot. That of a spread contract is in one of its parts."""
+    """Verify `proof`, and return the value in `slot` of `account`.
+
+    A spread contract has it in a storage partition.
+    """
     holder: Account | None = account
     if account.spread is Spread.STORAGE:
         if proof.part is None:
-            raise InvalidInput("it left out the part that has a slot of this spread contract")
-        part = part_of(recipient, slot)
-        holder = _entry(block, part, home_key(part), proof.part)
+            raise InvalidInput(
+                "it left out the storage partition that holds a slot of this spread contract"
+            )
+        partition = part_of(recipient, slot)
+        holder = _proven_account(block, partition, home_key(partition), proof.part)
     word = _look_up(holder.storage_root, slot, proof.proof) if holder else b""
     return int.from_bytes(rlp.decode(word), "big") if word else 0
 
 
 def _look_up(root: bytes, key: bytes, nodes: list[str]) -> bytes:
-    return _value(root, keccak(key), list(map(parse_data, nodes)))
+    """Return the value of `key` in the secure trie with `root`, proved by the hexadecimal `nodes`."""
+    return _proven_value(root, keccak(key), list(map(parse_data, nodes)))
 
 
-def _member(root: bytes, index: int, nodes: list[bytes]) -> bytes:
-    """The member of a block's list at an index."""
-    if index < 0 or not (found := _value(root, rlp.encode(index), nodes)):
+def _proven_item(root: bytes, index: int, nodes: list[bytes]) -> bytes:
+    """Return the item at `index` of the transaction or receipt trie with `root`. Raises InvalidInput."""
+    if index < 0 or not (found := _proven_value(root, rlp.encode(index), nodes)):
         raise InvalidInput(f"the block has no transaction {index}")
     return found
 
 
-def _value(root: bytes, path: bytes, nodes: list[bytes]) -> bytes:
+def _proven_value(root: bytes, path: bytes, nodes: list[bytes]) -> bytes:
+    """Return the value at `path` in the trie with `root`, proved by `nodes`; empty if absent. Raises InvalidInput."""
     try:
         return bytes(HexaryTrie.get_from_proof(root, path, list(map(rlp.decode, nodes))))
-    except _WRONG as error:
+    except _INVALID_DATA as error:
         raise InvalidInput("its proof doesn't lead to the signed block") from error
 
 
-def _list_trie(members: Sequence[bytes]) -> HexaryTrie:
+def _list_trie(items: Sequence[bytes]) -> HexaryTrie:
+    """Build the trie of a block's transactions or receipts, keyed by index."""
     trie = HexaryTrie({})
     with trie.squash_changes() as changed:
-        for index, member in enumerate(members):
-            changed[rlp.encode(index)] = member
+        for index, item in enumerate(items):
+            changed[rlp.encode(index)] = item
     return trie
 
 
-def _nodes(trie: HexaryTrie, indexes: Sequence[int]) -> list[bytes]:
+def _proof_nodes(trie: HexaryTrie, indexes: Sequence[int]) -> list[bytes]:
+    """Return the nodes of `trie` that prove the items at `indexes`, without duplicates."""
     nodes = (node for index in indexes for node in trie.get_proof(rlp.encode(index)))
-    return list(dict.fromkeys(bytes(rlp.encode(each)) for each in nodes))
+    return list(dict.fromkeys(bytes(rlp.encode(node)) for node in nodes))
 
 
-def _fields(receipt: bytes) -> Any:
+def _receipt_fields(receipt: bytes) -> Any:
+    """Decode the RLP fields of a legacy or typed `receipt`."""
     return rlp.decode(receipt if receipt[0] >= 0xC0 else receipt[1:])

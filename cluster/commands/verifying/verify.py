@@ -1,4 +1,4 @@
-"""The command `quarkparsec verify`."""
+"""`quarkparsec verify`: proves an account or a receipt, or checks a file of evidence, and prints the result."""
 
 from __future__ import annotations
 
@@ -69,7 +69,7 @@ _OFFLINE: Final[dict[str, type[SavedReceipt | MemberEvidence]]] = {
     "receipt": SavedReceipt,
     "member with two histories": MemberEvidence,
 }
-"""The files that need no node, by their kind."""
+"""The types of the files that can be checked without a node, by their field `kind`."""
 
 _TRANSFER: Final = keccak(b"Transfer(address,address,uint256)")
 _MINTED: Final = keccak(b"NativeCoinMinted(address,address,uint256)")
@@ -111,7 +111,7 @@ _MINTED: Final = keccak(b"NativeCoinMinted(address,address,uint256)")
 @click.option(
     "--shards",
     type=int,
-    help="Number of shards with which the devnet has begun.",
+    help="Number of shards with which the devnet started.",
     show_default="from the genesis file",
 )
 @click.option(
@@ -131,7 +131,7 @@ _MINTED: Final = keccak(b"NativeCoinMinted(address,address,uint256)")
     show_default="the latest, or the last certified one",
 )
 def main(evidence: Path | None, data_dir: Path, **options: Any) -> None:
-    """Check a node's word without trusting it, a saved receipt, or evidence against a producer or a member.
+    """Verify a node's answer without trusting it, a saved receipt, or evidence against a producer or a member.
 
     With --account or --receipt, it needs nothing but the genesis file and the URL of any node. If EVIDENCE is a saved
     receipt or against a member, the genesis file is enough. Evidence against a producer is checked against the chain
@@ -142,33 +142,34 @@ def main(evidence: Path | None, data_dir: Path, **options: Any) -> None:
     _check_options(evidence, options)
     for name in ("members_from", "receipt"):
         if options[name] is not None:
-            options[name] = _read(f"--{name.replace('_', '-')}", _hash, options[name])
+            options[name] = _parse_option(f"--{name.replace('_', '-')}", _hash, options[name])
     for url in options["url"]:
         check_url(url)
-    slots = [_read("--slot", read_number, each) for each in options["slot"]]
+    slots = [_parse_option("--slot", read_number, slot) for slot in options["slot"]]
     if evidence is not None:
         lines = _check_file(evidence, data_dir, options)
     elif options["receipt"] is not None:
-        lines = asyncio.run(_prove_receipt(_genesis(options), options["receipt"], options))
+        lines = asyncio.run(_prove_receipt(_load_genesis(options), options["receipt"], options))
     else:
-        lines = asyncio.run(_prove_account(_genesis(options), slots, options))
+        lines = asyncio.run(_prove_account(_load_genesis(options), slots, options))
     click.echo("\n".join(lines))
 
 
 def _check_options(evidence: Path | None, options: dict[str, Any]) -> None:
-    if sum(each is not None for each in (evidence, options["account"], options["receipt"])) != 1:
-        raise click.UsageError("name either a file of evidence, --account or --receipt")
+    if sum(given is not None for given in (evidence, options["account"], options["receipt"])) != 1:
+        raise click.UsageError("give exactly one of a file of evidence, --account and --receipt")
     if options["account"] is None and (options["slot"] or options["block"]):
-        raise click.UsageError("--slot and --block belong to --account")
+        raise click.UsageError("--slot and --block require --account")
     if options["save"] is not None and options["receipt"] is None:
-        raise click.UsageError("--save belongs to --receipt")
+        raise click.UsageError("--save requires --receipt")
     if options["save"] is not None and options["save"].exists():
         raise InvalidInput(f"{options['save']} already exists; choose another file for --save")
     if None not in (options["members_from"], options["anchor"]):
-        raise click.UsageError("name either --members-from or --anchor")
+        raise click.UsageError("use either --members-from or --anchor")
 
 
-def _genesis(options: dict[str, Any]) -> Genesis:
+def _load_genesis(options: dict[str, Any]) -> Genesis:
+    """Load the chain of `--genesis`, and check `--trust` against it."""
     with progress_bars() as track:
         genesis = begun_chain(options["genesis"], options["shards"], track)[1]
     if options["trust"] or not options["anchor"]:
@@ -180,9 +181,10 @@ def _hash(text: str) -> Hash32:
     return Hash32(parse_data(text, size=32))
 
 
-def _read(flag: str, read: Any, text: str) -> Any:
+def _parse_option(flag: str, parse: Any, text: str) -> Any:
+    """Return `parse(text)`, turning InvalidInput into a usage error of `flag`."""
     try:
-        return read(text)
+        return parse(text)
     except InvalidInput as error:
         raise click.UsageError(f"{flag}: {error}") from error
 
@@ -192,19 +194,24 @@ class _Kind(msgspec.Struct):
 
 
 def _check_file(path: Path, data_dir: Path, options: dict[str, Any]) -> list[str]:
-    """What a file proves. Raises InvalidInput, Rejected, Unavailable."""
+    """Verify the saved receipt or the evidence in `path`, and return the lines to print.
+
+    Raises InvalidInput, Rejected, Unavailable.
+    """
     try:
         text = bounded.read_file(path, bounded.JSON_TEXT)
     except OSError as error:
         raise InvalidInput(f"cannot read {path}: {error.strerror}") from error
-    with malformed_as(InvalidInput, "this is no file of evidence, and no saved receipt"):
+    with malformed_as(InvalidInput, "this is neither a file of evidence nor a saved receipt"):
         kind = _OFFLINE.get(read_typed_json(plain_json(text), _Kind).kind)
         found = None if kind is None else read_typed_json(plain_json(text), kind)
     if found is None:
-        return [f"The evidence holds: {_judge(Evidence.decode(text), data_dir, options['trust'])}"]
-    if found.chain != data((genesis := _genesis(options)).hash):
+        return [
+            f"The evidence holds: {_check_producer_evidence(Evidence.decode(text), data_dir, options['trust'])}"
+        ]
+    if found.chain != data((genesis := _load_genesis(options)).hash):
         raise Unavailable(
-            f"{path} is about another chain than --genesis says, by default the devnet"
+            f"{path} is for a different chain than --genesis, which defaults to the devnet"
         )
     try:
         if isinstance(found, SavedReceipt):
@@ -216,7 +223,13 @@ def _check_file(path: Path, data_dir: Path, options: dict[str, Any]) -> list[str
         raise Rejected(f"{path} proves nothing: {error}") from error
 
 
-def _judge(evidence: Evidence, data_dir: Path, trusted: Recipient | None) -> Evidence:
+def _check_producer_evidence(
+    evidence: Evidence, data_dir: Path, trusted: Recipient | None
+) -> Evidence:
+    """Check `evidence` against a producer on a copy of the chain in `data_dir`.
+
+    Raises Rejected if it proves nothing.
+    """
     directory = DataDirectory(data_dir)
     try:
         directory.check_is_there()
@@ -229,27 +242,30 @@ def _judge(evidence: Evidence, data_dir: Path, trusted: Recipient | None) -> Evi
         interruptible(),
         progress_bars() as track,
         TemporaryDirectory(prefix="verify-") as folder,
-        ExitStack() as opened,
+        ExitStack() as exit_stack,
     ):
-        root, shards = opened.enter_context(fetched(identity, Path(folder), track))
+        root, shards = exit_stack.enter_context(fetched(identity, Path(folder), track))
 
         def empty_store(shard_id: ShardId) -> Store:
-            return opened.enter_context(
+            return exit_stack.enter_context(
                 closing(LevelDBStore(Path(folder) / shard_folder(shard_id), Sharers(len(shards))))
             )
 
-        judge = Accusations(identity.genesis, root, shards, empty_store, track)
+        accusations = Accusations(identity.genesis, root, shards, empty_store, track)
         try:
-            return judge.check(evidence, trusted or identity.config.trusted)
+            return accusations.check(evidence, trusted or identity.config.trusted)
         except Rejected as error:
             raise Rejected(f"the evidence proves nothing: {error}") from error
 
 
 @asynccontextmanager
-async def _asking(
+async def _connect_prover(
     genesis: Genesis, options: dict[str, Any]
 ) -> AsyncIterator[tuple[Prover, SourceClient]]:
-    """A prover with all nodes, and the one that is asked for the proofs. Raises Rejected, Unavailable."""
+    """Yield a prover for all nodes of `--url`, and the client of the last, which serves the proofs.
+
+    Raises Rejected if a proof is invalid, and Unavailable if there is none.
+    """
     clients = list(map(SourceClient, options["url"]))
     try:
         anchor = options["anchor"] and await fetch_anchor(
@@ -257,18 +273,19 @@ async def _asking(
         )
         yield Prover(genesis, options["trust"], clients, _warn, anchor), clients[-1]
     except InvalidInput as error:
-        raise Rejected(f"don't believe {clients[-1].name}: {error}") from error
+        raise Rejected(f"don't trust {clients[-1].name}: {error}") from error
     except (Contradiction, Unconfirmed):
         raise
     except QuarkparsecError as error:
         raise Unavailable(f"{clients[-1].name} gives no proof: {error}") from error
     finally:
-        for each in clients:
-            await each.close()
+        for node_client in clients:
+            await node_client.close()
 
 
 async def _prove_receipt(genesis: Genesis, wanted: Hash32, options: dict[str, Any]) -> list[str]:
-    async with _asking(genesis, options) as (prover, client):
+    """Prove the receipt of the transaction `wanted`, save it with `--save`, and return the lines to print."""
+    async with _connect_prover(genesis, options) as (prover, client):
         saved = await LightClient(prover, client).receipt(wanted)
         receipt = saved.check(genesis, options["trust"], options["anchor"])
         _check_members(receipt.proven, options)
@@ -283,27 +300,31 @@ async def _prove_receipt(genesis: Genesis, wanted: Hash32, options: dict[str, An
 
 
 async def _prove_account(genesis: Genesis, slots: list[int], options: dict[str, Any]) -> list[str]:
-    async with _asking(genesis, options) as (prover, client):
+    """Fetch and verify the account of `--account` and its `slots`, and return the lines to print."""
+    async with _connect_prover(genesis, options) as (prover, client):
         _, proven = await prover.prove(client, options["block"])
         _check_members(proven, options)
         account, words = await LightClient(prover, client).account(
             proven.block, options["account"], slots
         )
-    lines = [heading(proven), f"balance  {account.balance if account else 0}"]
+    lines = [_heading(proven), f"balance  {account.balance if account else 0}"]
     if is_history_contract(genesis, proven.block, options["account"]):
-        return [*lines, *unproved(slots)]
-    return [*lines, *nonce_and_words(account.nonce if account else 0, slots, words)]
+        return [*lines, *_unproved_lines(slots)]
+    return [*lines, *_nonce_and_slot_lines(account.nonce if account else 0, slots, words)]
 
 
 def _check_saved(saved: SavedReceipt, genesis: Genesis, options: dict[str, Any]) -> ProvenReceipt:
-    """Nodes are asked only if they are named, or if the file doesn't begin with the anchor."""
+    """Verify the `saved` receipt.
+
+    Nodes are queried only if `--url` is given, or the file's proof doesn't start at `--anchor`.
+    """
     anchor = options["anchor"] if saved.block.anchor else None
     receipt = saved.check(genesis, options["trust"], anchor)
     _check_members(receipt.proven, options)
     block = receipt.proven.block
 
-    async def ask() -> None:
-        async with _asking(genesis, options) as (prover, client):
+    async def compare_with_nodes() -> None:
+        async with _connect_prover(genesis, options) as (prover, client):
             if anchor == options["anchor"]:
                 await prover.compare(receipt.proven, None)
             elif (await prover.prove(client, block.number))[1].block.hash != block.hash:
@@ -315,12 +336,15 @@ def _check_saved(saved: SavedReceipt, genesis: Genesis, options: dict[str, Any])
         click.get_current_context().get_parameter_source("url") is not ParameterSource.DEFAULT
     )
     if has_url or options["anchor"] not in (anchor, block.hash):
-        asyncio.run(ask())
+        asyncio.run(compare_with_nodes())
     return receipt
 
 
 def _check_members(proven: Proven, options: dict[str, Any]) -> None:
-    """Raises InvalidInput."""
+    """Check `proven` against `--members-from`, or warn if its first members rest on the producer's key alone.
+
+    Raises InvalidInput.
+    """
     if options["members_from"] is not None:
         proven.check_members_from(options["members_from"])
     elif proven.certificate and (first := proven.authority.introduction):
@@ -331,29 +355,29 @@ def _check_members(proven: Proven, options: dict[str, Any]) -> None:
         )
 
 
-def _warn(words: str) -> None:
-    click.echo(f"Warning: {words}", err=True)
+def _warn(message: str) -> None:
+    click.echo(f"Warning: {message}", err=True)
 
 
-# The lines in which `quarkparsec verify` says what it has proved.
+def _heading(proven: Proven) -> str:
+    """Describe the `proven` block and its signers.
 
-
-def heading(proven: Proven) -> str:
-    """The block and its signers. A node can show an old block as its latest, so its time matters."""
+    A node can present an old block as its latest, so the time is shown.
+    """
     header = proven.block.header
     when = time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(min(header.timestamp, 2**37)))
     return f"Proved in block {header.number} of {when}, which {proven.voucher}:"
 
 
-def nonce_and_words(nonce: int, slots: list[int], words: list[int]) -> Iterator[str]:
-    """What is proved of an account beside its balance."""
+def _nonce_and_slot_lines(nonce: int, slots: list[int], words: list[int]) -> Iterator[str]:
+    """Yield the lines for an account's `nonce`, and for the values `words` of its `slots`."""
     yield f"nonce    {nonce}"
     for slot, word in zip(slots, words, strict=True):
         yield f"slot     {slot:#x} = {word:#066x}"
 
 
-def unproved(slots: list[int]) -> Iterator[str]:
-    """What isn't proved of the history contract."""
+def _unproved_lines(slots: list[int]) -> Iterator[str]:
+    """Yield the lines that say that the history contract's nonce and `slots` can't be proved."""
     yield "nonce    not proved"
     for slot in slots:
         yield f"slot     {slot:#x} not proved"
@@ -361,8 +385,8 @@ def unproved(slots: list[int]) -> Iterator[str]:
 
 
 def receipt_lines(receipt: ProvenReceipt, *, names_hash: bool = False) -> Iterator[str]:
-    """A receipt, and who has paid whom."""
-    yield heading(receipt.proven)
+    """Yield the lines for `receipt`: its fields and logs, and the transfers of ether and tokens."""
+    yield _heading(receipt.proven)
     if names_hash:
         yield f"hash     {data(keccak(receipt.raw))}"
     yield f"status   {receipt.status}"
@@ -370,39 +394,41 @@ def receipt_lines(receipt: ProvenReceipt, *, names_hash: bool = False) -> Iterat
     yield f"gas used {receipt.gas_used}"
     for address, topics, payload in receipt.logs:
         yield f"log      {data(address)} [{', '.join(map(data, topics))}] {data(payload)}"
-    yield from _payment(receipt)
+    yield from _payment_lines(receipt)
     for address, topics, payload in receipt.logs:
         if (
             address == MINTER
             and topics[:1] == [_MINTED]
             and (len(topics), len(payload)) == (3, 32)
         ):
-            yield f"minted   {_wei(int.from_bytes(payload, 'big'))} for {data(topics[2][12:])}"
+            yield f"minted   {_format_wei(int.from_bytes(payload, 'big'))} for {data(topics[2][12:])}"
         if topics[:1] == [_TRANSFER] and (len(topics), len(payload)) in ((3, 32), (4, 0)):
             number = int.from_bytes(payload or topics[3], "big")
             what = f"{number} units" if payload else f"item {number}"
             yield f"token    {data(address)} reports {what} from {data(topics[1][12:])} to {data(topics[2][12:])}"
 
 
-def _payment(receipt: ProvenReceipt) -> Iterator[str]:
+def _payment_lines(receipt: ProvenReceipt) -> Iterator[str]:
+    """Yield the lines for the sender, the recipient and the value of the transaction of `receipt`."""
     try:
         sent = decode_transaction(receipt.raw, cluster=receipt.proven.authority.genesis.chain_id)
     except (InvalidInput, Rejected) as error:
         yield f"from     not proved, because the transaction can't be read: {error}"
         return
-    yield f"from     {data(sent.sender)}{_under(sent.from_key)}"
-    yield f"to       {'a new contract' if sent.to is None else data(sent.to)}{_under(sent.to_key)}"
+    yield f"from     {data(sent.sender)}{_key_suffix(sent.from_key)}"
+    yield f"to       {'a new contract' if sent.to is None else data(sent.to)}{_key_suffix(sent.to_key)}"
     if not receipt.status:
         yield f"value    0 wei, because the transaction has failed; it offered {sent.value}"
         return
-    yield f"value    {_wei(sent.value)}"
+    yield f"value    {_format_wei(sent.value)}"
 
 
-def _wei(amount: int) -> str:
+def _format_wei(amount: int) -> str:
     whole, rest = divmod(amount, 10**18)
     ether = f"{whole}.{rest:018}".rstrip("0").rstrip(".")
     return f"{amount} wei ({ether} ether)"
 
 
-def _under(shard_key: int | None) -> str:
+def _key_suffix(shard_key: int | None) -> str:
+    """Format `shard_key` as a suffix for an address; empty for None."""
     return "" if shard_key is None else f" under the shard key {shard_key:08x}"

@@ -71,7 +71,7 @@ def test_both_kinds_of_keystores_open_with_any_password(kdf, words):
         ('"r":8', '"r":0', r">= 1.*kdfparams\.r"),
         ('"dklen":32', '"dklen":16', ">= 32.*dklen"),
         ('scrypt","kdfparams":{', 'pbkdf2","kdfparams":{"c":10000001,', "<= 10000000"),
-        ('"id"', f'"address":"{"ab" * 20}","id"', "lacks the key of its address"),
+        ('"id"', f'"address":"{"ab" * 20}","id"', "its key doesn't match its address"),
     ],
 )
 def test_a_damaged_or_absurd_keystore_is_explained(old, new, reason):

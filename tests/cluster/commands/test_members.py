@@ -59,7 +59,7 @@ def test_an_approver_is_refused(rules, approvers, words):
 @pytest.mark.parametrize("b", [{"missing": True}, {"signed": "0x0"}, {"otherHistory": True}])
 def test_only_keys_that_sign_today_count_towards_a_new_threshold(b):
     change = {"members": [A, B, C], "threshold": 2}
-    assert threshold_warning(status(), change, None) == ""
+    assert threshold_warning(status(), change, None) is None
     assert "not yet: c." in threshold_warning(status(), change | {"threshold": "0x3"}, None)
     assert "not yet: b, c." in threshold_warning(status(b), change, None)
 
@@ -123,4 +123,4 @@ def test_a_handover_without_a_proposal_cannot_expire(tmp_path, monkeypatch):
 @pytest.mark.parametrize("way", ["--appoint", "--resume"])
 def test_only_a_handover_to_a_url_can_expire(way, tmp_path):
     done = CliRunner().invoke(handover.main, [way, "--expires=1d", f"--data-dir={tmp_path}"])
-    assert "--expires belongs to the URL" in done.output
+    assert "--expires requires the URL" in done.output

@@ -262,7 +262,7 @@ def test_prices_and_denied_senders_become_rules(tmp_path):
     [
         (("--min-base-fee", "0.5"), "not a price such as 25gwei"),
         (("--min-base-fee", "1ether"), "not a price such as 25gwei"),
-        (("--fixed-base-fee", "1gwei", "--free-gas"), "--free-gas leaves no room"),
+        (("--fixed-base-fee", "1gwei", "--free-gas"), "--free-gas can't be combined"),
         (("--fixed-base-fee", "1", "--min-base-fee", "2"), "must not be below"),
         (("--deny-sender", "everybody"), "can't be denied"),
     ],

@@ -1,4 +1,4 @@
-"""What the processes of a continuous backup do first."""
+"""The common start-up of the child processes of a continuous backup."""
 
 from __future__ import annotations
 
@@ -18,12 +18,15 @@ from cluster.runtime.signals import end_with_parent
 from quarkparsec.codec.json_text import read_typed_json
 
 REASON_LETTERS_MAX: Final = 1_000
-"""The reason of a failure, which goes to the master and to all gateways."""
+"""The longest error text, which is sent to the master and to all gateways."""
 
 
 @contextmanager
-def started(config: str, settings: str) -> Iterator[tuple[Identity, Backup]]:
-    """The cluster, and the backup's settings as the master had them at its start. SIGTERM ends the context quietly.
+def child_process(config: str, settings: str) -> Iterator[tuple[Identity, Backup]]:
+    """Set up this child process, and yield the cluster's identity and the backup's settings.
+
+    `config` is the path of cluster.json, and `settings` is JSON from the master's start. SIGTERM ends the context
+    quietly.
 
     Nothing is logged here: the master does that, and the libraries' own lines could have credentials.
     """
@@ -35,7 +38,7 @@ def started(config: str, settings: str) -> Iterator[tuple[Identity, Backup]]:
 
 
 def _close_inherited_files() -> None:
-    """The master's event loop passes on the files that LevelDB has open. Here they would outlive their deletion."""
+    """Close the LevelDB files inherited from the master, which would still use disk space after their deletion."""
     with suppress(OSError):
         for descriptor in map(int, os.listdir("/dev/fd")):
             with suppress(OSError):  # that of the listing itself
@@ -43,7 +46,7 @@ def _close_inherited_files() -> None:
                     os.close(descriptor)
 
 
-def reason_of(error: Exception) -> str:
-    """An expected error in one line."""
+def format_error(error: Exception) -> str:
+    """Format the expected `error` as one line of limited length."""
     text = explain(error, None) if isinstance(error, OSError) else str(error)
     return " ".join(text.split())[:REASON_LETTERS_MAX]

@@ -1,7 +1,7 @@
 """One full backup for a repository, in a process of its own: `python -m … CONFIG SETTINGS MASTER TIMELINE`.
 
-It is verified before it is encrypted, and counts once the stored file has come back with the same checksum. Only then
-are older files deleted. After a failure, the process prints the reason, and exits with status 1.
+It is verified before it is encrypted, and is valid once the stored file was read back with the same checksum. Only
+then are older files deleted. After a failure, the process prints the reason, and exits with status 1.
 """
 
 from __future__ import annotations
@@ -20,8 +20,8 @@ from cluster.backups.encryption import Recipients
 from cluster.backups.place import Place, open_place
 from cluster.backups.writer_link import delete_draft, draft_folder
 from cluster.bus.identity import Identity
-from cluster.commands.backups.backup import make_verified
-from cluster.commands.backups.continuous.child import reason_of, started
+from cluster.commands.backups.backup import write_verified_backup
+from cluster.commands.backups.continuous.child import child_process, format_error
 from cluster.configuration.cluster_file import Backup
 from cluster.disk.durable import make_folder
 from cluster.disk.workspace import careful_writer
@@ -34,30 +34,33 @@ from quarkparsec.maintenance.backups.repository import Repository
 from quarkparsec.maintenance.backups.retention import expire
 
 NICENESS: Final = 5
-"""A third of the share that each of the chain's processes gets. With less, a busy machine would hardly finish."""
+"""This process's nice value: a third of the CPU share of a chain process. With less, it could starve."""
 
 
 def make_full_backup(identity: Identity, settings: Backup, master: str, timeline: int) -> None:
-    """Add a full backup to a timeline, and delete what has expired then. Raises QuarkparsecError, OSError."""
+    """Add a full backup to `timeline`, and then delete what has expired. Raises QuarkparsecError, OSError."""
     place, folder = open_place(settings.to, identity.folder), draft_folder(identity.folder, master)
     repository, draft = Repository(place), folder / "draft"
     delete_draft(identity.folder, master)
     try:
         make_folder(folder, private=True)
-        with redirect_stderr(
-            io.StringIO()
-        ):  # notes for a terminal, which would pass for errors in a log
-            header = make_verified(identity, draft)
-        manifest = _store(place, timeline, draft, header, settings.recipients)
+        # The notes for a terminal would look like errors in a log.
+        with redirect_stderr(io.StringIO()):
+            header = write_verified_backup(identity, draft)
+        manifest = _upload(place, timeline, draft, header, settings.recipients)
     finally:
         delete_draft(identity.folder, master)
     repository.write_manifest(timeline, manifest)
     expire(repository, timeline, settings.keep)
 
 
-def _store(
+def _upload(
     place: Place, timeline: int, draft: Path, header: Header, recipients: tuple[str, ...]
 ) -> Manifest:
+    """Encrypt `draft` for the `recipients`, if any, upload it, and verify it by downloading it.
+
+    Returns its manifest.
+    """
     with ExitStack() as files:
         stored: BinaryIO = files.enter_context(draft.open("rb"))
         if recipients:
@@ -78,7 +81,7 @@ def _store(
         returned.update(piece)
     if returned.hexdigest() != checksum:
         place.delete(folder, [manifest.file_name])
-        raise Unavailable(f"{place} has returned other bytes than were written")
+        raise Unavailable(f"{place} returned different data than was uploaded")
     return manifest
 
 
@@ -86,11 +89,11 @@ def main(config: str, settings: str, master: str, timeline: str) -> None:
     """Run the process."""
     os.nice(NICENESS)
     try:
-        with started(config, settings) as (identity, backup):
+        with child_process(config, settings) as (identity, backup):
             make_full_backup(identity, backup, master, int(timeline))
     except (QuarkparsecError, OSError) as error:
         with suppress(BrokenPipeError):  # the writer has ended with its master
-            os.write(sys.stdout.fileno(), reason_of(error).encode())
+            os.write(sys.stdout.fileno(), format_error(error).encode())
         sys.exit(exit_status.FAILED)
 
 

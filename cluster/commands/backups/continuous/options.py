@@ -20,7 +20,7 @@ HEADING: Final = "From a continuous backup"
 
 
 class PathOrBucket(UserPath):
-    """A path, or the URL of a bucket as a text. A Path would drop one of that URL's slashes."""
+    """A path, or a bucket's URL as a string, because a Path would drop one of the URL's slashes."""
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
         is_url = "://" in os.fspath(value) and not os.path.lexists(value)
@@ -28,13 +28,14 @@ class PathOrBucket(UserPath):
 
 
 def is_repository(source: Path | str) -> bool:
-    """Whether a `PathOrBucket` names a repository, and not the file of one backup. Raises InvalidInput."""
+    """Return whether `source` is a continuous backup's folder or bucket, not a backup file. Raises InvalidInput."""
     if isinstance(source, str):
         parse_bucket_url(source)
     return isinstance(source, str) or source.is_dir()
 
 
 def _read_time(_: object, __: object, text: str | None) -> int | None:
+    """Convert `text`, an ISO 8601 time or a Unix time, to a Unix time. Raises click.BadParameter."""
     if text is None:
         return None
     with suppress(ValueError, OverflowError):
@@ -69,35 +70,38 @@ key_and_timeline_options: Final = together(
 )
 
 target_options: Final = together(
-    _option("--to-block", type=_BLOCK, metavar="BLOCK", help="End with this block."),
+    _option("--to-block", type=_BLOCK, metavar="BLOCK", help="Restore up to this block."),
     _option(
         "--to-time",
         callback=_read_time,
         metavar="TIME",
-        help="End with the last block up to this time, such as 2027-01-31T14:05:00Z. "
+        help="Restore up to the last block at or before this time, such as 2027-01-31T14:05:00Z. "
         "Without a zone, it is local time.",
     ),
     _option(
         "--full-backup",
         type=_BLOCK,
         metavar="BLOCK",
-        help="Begin with the full backup of this block.",
-        show_default="the latest before the end",
+        help="Start from the full backup of this block.",
+        show_default="the latest before the target",
     ),
 )
 
 
-def take_target(options: dict[str, Any]) -> RestoreTarget:
-    """Remove the options that name a target, and return that. Raises click.UsageError."""
+def pop_target(options: dict[str, Any]) -> RestoreTarget:
+    """Remove the options that select a restore target from `options`, and return the target.
+
+    Raises click.UsageError.
+    """
     names = "to_block", "to_time", "timeline", "full_backup"
     target = RestoreTarget(*(options.pop(name, None) for name in names))
     if target.block is not None and target.time_s is not None:
-        raise click.UsageError("name either --to-block or --to-time")
+        raise click.UsageError("use either --to-block or --to-time")
     return target
 
 
-def refuse_for_a_file(context: click.Context) -> None:
-    """Raise click.UsageError if the command has got an option that only a repository can serve."""
+def check_no_repository_options(context: click.Context) -> None:
+    """Raise click.UsageError if the command line has an option that only applies to a continuous backup."""
     for option in context.command.params:
         source = context.get_parameter_source(option.name or "")
         if getattr(option, "heading", "") == HEADING and source is ParameterSource.COMMANDLINE:

@@ -27,12 +27,15 @@ from quarkparsec.primitives.progress import Step, Track
 
 
 class RepositoryReader:
-    """One way through a repository."""
+    """One restore from a repository: a full backup, and the blocks from there to the target."""
 
     def __init__(
         self, place: str, target: RestoreTarget, key_files: Sequence[Path], allowed: Allowances
     ) -> None:
-        """Refuses what the names of the files already show to be impossible. Raises QuarkparsecError, OSError."""
+        """Plan the restore, and refuse it if the file names already show it to be impossible.
+
+        Raises QuarkparsecError, OSError.
+        """
         self._identities: Final = Identities(key_files)
         self._place: Final = open_place(place)
         self._allowed: Final = allowed
@@ -40,11 +43,14 @@ class RepositoryReader:
         self._plan.check_is_complete()
         check_reaches_certified(self._plan, allowed)
         self.reached = ""
-        """The chain and its last block in words, once `roll_forward` has returned."""
+        """A description of the restored chain and its last block; empty until `roll_forward` has returned."""
 
     @contextmanager
     def full_backup(self, scratch: Path) -> Iterator[BackupReader]:
-        """A copy of the full backup, without a name in the folder `scratch`. Raises QuarkparsecError, OSError."""
+        """Download and decrypt the full backup to an unnamed file in `scratch`, and yield its reader.
+
+        Raises QuarkparsecError, OSError.
+        """
         name = f"{self._place}/{self._plan.full_path}"
         with ExitStack() as files:
             try:
@@ -61,10 +67,12 @@ class RepositoryReader:
             yield BackupReader(file, name)
 
     def roll_forward(self, chain: BlockImport, folder: Path, track: Track) -> list[str]:
-        """Import the blocks after the full backup into the databases in `folder`, and return notes. Raises
-        QuarkparsecError."""
+        """Import the blocks after the full backup into `chain`, whose databases are in `folder`.
 
-        def track_with_room(stage: str, steps: Collection[Step], /) -> Iterator[Step]:
+        Returns notes for the operator. Raises QuarkparsecError.
+        """
+
+        def track_checking_space(stage: str, steps: Collection[Step], /) -> Iterator[Step]:
             for step in track(stage, steps):
                 leave_room(folder)
                 yield step
@@ -72,7 +80,7 @@ class RepositoryReader:
         plan = self._plan
         plan.repository.check_chain(chain.genesis)
         rolling = RollForward(plan, chain, self._identities.decrypt, self._allowed)
-        notes, head = rolling.run(track_with_room), chain.head
+        notes, head = rolling.run(track_checking_space), chain.head
         self.reached = (
             f"chain {chain.genesis.chain_id} up to block {head.number} ({data(head.hash)}) of "
             f"{utc_text(head.header.timestamp)}, from timeline {plan.timeline} and the full backup of "
@@ -81,6 +89,7 @@ class RepositoryReader:
         return notes
 
     def _download(self, file: BinaryIO, scratch: Path) -> BinaryIO:
+        """Download the full backup into `file`, and return that rewound. Raises Corrupt if its checksum is wrong."""
         checksum, write = hashlib.sha256(), careful_writer(file, scratch)
         for piece in self._place.download(self._plan.full_path):
             checksum.update(piece)
@@ -88,14 +97,14 @@ class RepositoryReader:
         if checksum.hexdigest() != self._plan.full.sha256:
             raise Corrupt(
                 f"{self._place}/{self._plan.full_path} is damaged: its checksum is wrong, so it was changed. "
-                "No block is good from there; --list shows the other full backups, and --full-backup begins with one"
+                "Nothing can be restored from it; --list shows the other full backups, and --full-backup selects one"
             )
         file.seek(0)
         return file
 
 
-def listing(place: str) -> Iterator[str]:
-    """What a repository has, in lines for people. Raises QuarkparsecError."""
+def describe_repository(place: str) -> Iterator[str]:
+    """Yield the lines of `restore --list`: the timelines and full backups at `place`. Raises QuarkparsecError."""
     repository = Repository(open_place(place))
     repository.check_exists()
     if mark := repository.mark():

@@ -1,4 +1,4 @@
-"""The process that keeps a continuous backup: `python -m … CONFIG SETTINGS MASTER HAS_BEGUN`.
+"""The process that writes a continuous backup: `python -m … CONFIG SETTINGS MASTER HAS_BEGUN`.
 
 The leading master starts it. In each round, it stores the new blocks, starts a full backup if one is due, and reports
 (cluster/backups/writer_link.py).
@@ -25,7 +25,7 @@ from cluster.backups.place import open_place
 from cluster.backups.writer_link import ROUND_MS, WriterReport, child_environment, command_of
 from cluster.bus.identity import Identity
 from cluster.commands.backups.bus_client import BusClient
-from cluster.commands.backups.continuous.child import reason_of, started
+from cluster.commands.backups.continuous.child import child_process, format_error
 from cluster.configuration.cluster_file import Backup, load_secrets
 from cluster.runtime import exit_status
 from quarkparsec.chain.block import RootBlock
@@ -51,24 +51,24 @@ from quarkparsec.wire.queries import BusMessage, Encoded, QueryRequest, Response
 from quarkparsec.wire.root_queries import ChainEnds, ReadChainEnds, ReadRootBlock
 
 RETRY_MS: Final = 1_000
-"""The rest after a round that has failed."""
+"""The pause after a failed round."""
 
 QUIET_FAILURES: Final = 2
-"""Failed rounds in a row that aren't reported. Starts, moves and splits cause such."""
+"""How many consecutive failed rounds aren't reported. Starts, moves and splits cause brief failures."""
 
 LISTING_S: Final = 30
 """How often the full backups are listed. A lifecycle rule or a clean-up job may have deleted them."""
 
 DRAFT_DELETION_S: Final = 5
-"""How long a full backup that is told to end may take to delete its draft."""
-
-
-# A running cluster's blocks for its continuous backup. They are read over the bus, as a gateway reads them for a
-# follower, so they need no port, token or budget of JSON-RPC.
+"""How long a terminated full backup may take to delete its draft, before it is killed."""
 
 
 class ChainReader:
-    """Implements `BlockSource`. It asks only one master, so it gets nothing once another one leads."""
+    """The `BlockSource` of a running cluster. It queries only one master, so it fails once another one leads.
+
+    Blocks are read over the bus, as a gateway reads them for a follower, so they need no port, token or budget of
+    JSON-RPC.
+    """
 
     def __init__(self, genesis: Genesis, client: BusClient, master: str) -> None:
         self._genesis: Final = genesis
@@ -103,9 +103,9 @@ class _RangeReader:
         self._is_signed: Final = is_signed
 
     async def ask_master(self, query: NetworkQuery | ShowSuccession) -> Message:
-        asked = replace(cast("ReadSignedRoots", query), is_signed=self._is_signed)
+        request = replace(cast("ReadSignedRoots", query), is_signed=self._is_signed)
         try:
-            return self._client.request_master(self._master, asked, SignedRoots)
+            return self._client.request_master(self._master, request, SignedRoots)
         except Unavailable as error:
             if isinstance(error, PrunedHistory) or not self._is_signed:
                 raise
@@ -125,7 +125,10 @@ class FullBackups:
     """The full backups of the timeline that is being written. At most one is being made."""
 
     def __init__(self, repository: Repository, settings: Backup, command: list[str]) -> None:
-        """`command` makes one, given a timeline."""
+        """Create the scheduler.
+
+        `command`, followed by a timeline's number, starts the process for one full backup.
+        """
         self._repository: Final = repository
         self._settings: Final = settings
         self._command: Final = command
@@ -136,16 +139,18 @@ class FullBackups:
         self.manifests: list[Manifest] = []
         self._listed_s = 0.0
         self.needed_from: int | None = None
-        """The first block that the one being made may need."""
+        """The first block that the full backup in progress may need; None if none is in progress."""
         self.fault = ""
-        """Why the last one has failed."""
+        """Why the last full backup failed; empty if it didn't."""
 
-    def look(self, end: StoredEnd, *, may_start: bool) -> None:
-        """Take the result of a full backup that has ended, and start one that is due. Raises QuarkparsecError,
-        OSError."""
+    def poll(self, end: StoredEnd, *, may_start: bool) -> None:
+        """Collect the result of a finished full backup, and start a new one if it is due and `may_start`.
+
+        Raises QuarkparsecError, OSError.
+        """
         is_other_timeline = end.opening != self._opening
         if self._process is not None and (is_other_timeline or self._process.poll() is not None):
-            self._take_result(self._process)
+            self._collect_result(self._process)
         if end.opening != self._opening or time.monotonic() >= self._listed_s + LISTING_S:
             self.manifests = self._repository.full_backups(end.timeline)
             self._opening, self._listed_s = end.opening, time.monotonic()
@@ -167,39 +172,40 @@ class FullBackups:
             self.needed_from = end.head.last.number
 
     def close(self) -> None:
-        """End a full backup that is being made."""
+        """Terminate the full backup in progress, if there is one."""
         if self._process is not None:
             self._process.terminate()
             with suppress(subprocess.TimeoutExpired):
                 self._process.wait(DRAFT_DELETION_S)
             self._process.kill()
 
-    def _take_result(self, process: subprocess.Popen[bytes]) -> None:
+    def _collect_result(self, process: subprocess.Popen[bytes]) -> None:
+        """Stop `process` if it still runs, record its outcome, and mark the manifests to be read again."""
         if process.poll() is None:
             self.close()
-        said = process.communicate()[0].decode(errors="replace")
+        output = process.communicate()[0].decode(errors="replace")
         self._process, self.needed_from, self._opening, self.fault = None, None, 0, ""
         if process.returncode:
-            self.fault = f"its full backup: {said or f'the process has exited with status {process.returncode}'}"
+            self.fault = f"its full backup: {output or f'the process has exited with status {process.returncode}'}"
         self._retries.note(time.monotonic(), has_failed=bool(process.returncode))
 
 
-def keep_backup(
+def run_writer(
     identity: Identity, settings: Backup, master: str, full_command: list[str], *, has_begun: bool
 ) -> None:
-    """Run rounds until the standard input is closed, and then one more. Raises InvalidInput."""
+    """Store new blocks in rounds until standard input is closed, then catch up once more. Raises InvalidInput."""
     repository = Repository(open_place(settings.to, identity.folder))
     encrypt = Recipients(settings.recipients).encrypt if settings.recipients else None
     with (
         closing(BusClient(identity)) as client,
-        closing(FullBackups(repository, settings, full_command)) as fulls,
+        closing(FullBackups(repository, settings, full_command)) as full_backups,
     ):
         chain = ChainReader(identity.genesis, client, master)
         writer = BlockWriter(
             identity.genesis,
             repository,
             chain,
-            partial(_marks, identity),
+            partial(_cluster_marks, identity),
             encrypt,
             has_begun=has_begun,
         )
@@ -208,40 +214,45 @@ def keep_backup(
             next_s = time.monotonic() + ROUND_MS / 1000
             try:
                 end = writer.store_next(int(time.time()))
-                fulls.look(end, may_start=not is_last)
+                full_backups.poll(end, may_start=not is_last)
             except (QuarkparsecError, OSError) as error:
                 failures, is_behind = failures + 1, False
                 next_s = time.monotonic() + RETRY_MS / 1000
-                report = WriterReport(BackupStatus(fault=reason_of(error)))
+                report = WriterReport(BackupStatus(fault=format_error(error)))
             else:
-                report, failures, is_behind = _report_of(end, fulls), 0, end.is_behind
+                report, failures, is_behind = _report_of(end, full_backups), 0, end.is_behind
             if not 0 < failures <= QUIET_FAILURES:
-                _tell(report)
+                _send_report(report)
             if is_last and not is_behind:
                 return
-            rest_s = 0 if is_behind else max(0, next_s - time.monotonic())
-            is_last = bool(select.select([sys.stdin], [], [], rest_s)[0])
+            pause_s = 0 if is_behind else max(0, next_s - time.monotonic())
+            is_last = bool(select.select([sys.stdin], [], [], pause_s)[0])
 
 
-def _marks(identity: Identity) -> list[str]:
+def _cluster_marks(identity: Identity) -> list[str]:
+    """Return the marks of the cluster's current and former secrets, by which it recognizes its own timelines."""
     held = load_secrets(identity.folder / identity.config.secret)
     return [*map(cluster_mark, held), *former_marks(identity.folder)]
 
 
-def _report_of(end: StoredEnd, fulls: FullBackups) -> WriterReport:
-    last, full = end.head.last.number, next(reversed(fulls.manifests), None)
+def _report_of(end: StoredEnd, full_backups: FullBackups) -> WriterReport:
+    """Build the report for the master: the backup's status, and the first block that must not be pruned."""
+    last, full = end.head.last.number, next(reversed(full_backups.manifests), None)
     status = BackupStatus(
         end.timeline,
         last,
         full_block=full.block.number if full else None,
         full_made_s=full.made_s if full else 0,
-        gap_end=0 if reaches_head(fulls.manifests, end.head) else end.head.gap_end,
-        fault=fulls.fault,
+        gap_end=0 if reaches_head(full_backups.manifests, end.head) else end.head.gap_end,
+        fault=full_backups.fault,
     )
-    return WriterReport(status, last + 1 if fulls.needed_from is None else fulls.needed_from)
+    return WriterReport(
+        status, last + 1 if full_backups.needed_from is None else full_backups.needed_from
+    )
 
 
-def _tell(report: WriterReport) -> None:
+def _send_report(report: WriterReport) -> None:
+    """Send `report` to the master, as a line of JSON on standard output."""
     sys.stdout.buffer.write(msgspec.json.encode(report) + b"\n")
     sys.stdout.flush()
 
@@ -249,13 +260,13 @@ def _tell(report: WriterReport) -> None:
 def main(config: str, settings: str, master: str, has_begun: str) -> None:
     """Run the process."""
     try:
-        with started(config, settings) as (identity, backup):
+        with child_process(config, settings) as (identity, backup):
             full_command = command_of("full_backup", config, settings, master)
-            keep_backup(identity, backup, master, full_command, has_begun=has_begun == "1")
+            run_writer(identity, backup, master, full_command, has_begun=has_begun == "1")
     except BrokenPipeError:
         sys.exit(exit_status.FAILED)
     except (QuarkparsecError, OSError) as error:
-        _tell(WriterReport(BackupStatus(fault=reason_of(error))))
+        _send_report(WriterReport(BackupStatus(fault=format_error(error))))
         sys.exit(exit_status.FAILED)
 
 

@@ -33,5 +33,5 @@ def read(path: Path) -> tuple[Description, bytes, list[list[Row]]]:
             [row for rows in backup.next_database() for row in rows]
             for _ in range(1 + backup.description.shards)
         ]
-        backup.check_is_over()
+        backup.check_at_end()
         return backup.description, backup.genesis, databases

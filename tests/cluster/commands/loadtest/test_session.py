@@ -14,7 +14,7 @@ from rich.progress import Progress
 from cluster.commands.loadtest.payments import TokenTransfers, Transfers
 from cluster.commands.loadtest.preparation import LoadPlan
 from cluster.commands.loadtest.report import LoadReport
-from cluster.commands.loadtest.session import Tally, run_load_test
+from cluster.commands.loadtest.session import LoadTracker, run_load_test
 from cluster.commands.loadtest.signing import Wallet
 from cluster.commands.loadtest.workload import Workload
 from quarkparsec.chain.transaction import decode_transaction
@@ -236,7 +236,7 @@ def test_a_transaction_whose_answer_was_lost_counts_if_it_is_committed(is_taken)
 def test_after_a_timeout_unsent_transactions_are_not_refused_and_late_ones_are_no_wrong_nonces(
     monkeypatch,
 ):
-    monkeypatch.setattr(Tally, "saw_block", AsyncMock())  # so the backlog stays full
+    monkeypatch.setattr(LoadTracker, "record_block", AsyncMock())  # so the backlog stays full
     report = _load(_node(1), FUNDED, probes=0, timeout_s=0.2)
     assert report.errors == {"timed out after 0.2 s": 1}
     assert (report.accepted, report.skipped, report.wrong_nonces) == (50, 70, 0)

@@ -7,7 +7,7 @@ from collections import deque
 from hypothesis import given
 from hypothesis import strategies as st
 
-from cluster.commands.loadtest.session import Unsent, error_kind, take_in_turn
+from cluster.commands.loadtest.session import Unsent, error_kind, take_round_robin
 from cluster.commands.loadtest.signing import Signed
 from cluster.commands.loadtest.workload import Stream
 from quarkparsec.types import Hash32, Recipient
@@ -27,7 +27,7 @@ def test_taking_turns_returns_everything_once_in_nonce_order(
 ) -> None:
     turn = deque(Unsent(_stream(name, length)) for name, length in enumerate(lengths))
     taken = []
-    while chunk := take_in_turn(turn, batch):
+    while chunk := take_round_robin(turn, batch):
         assert len(chunk) <= batch
         taken += [transaction.raw for _, transaction in chunk]
     assert len(taken) == sum(lengths)
@@ -37,10 +37,10 @@ def test_taking_turns_returns_everything_once_in_nonce_order(
 
 def test_transactions_that_were_given_up_are_not_sent() -> None:
     turn = deque([Unsent(_stream(0, 5)), Unsent(_stream(1, 1))])
-    (cursor, _), _ = take_in_turn(turn, 2)
+    (cursor, _), _ = take_round_robin(turn, 2)
     assert len(cursor) == 4
-    cursor.give_up()
-    assert take_in_turn(turn, 10) == []
+    cursor.drop_remaining()
+    assert take_round_robin(turn, 10) == []
 
 
 def test_errors_that_only_differ_in_numbers_are_counted_together() -> None:

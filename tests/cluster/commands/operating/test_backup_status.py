@@ -20,7 +20,7 @@ WELL = {
     [
         ({}, "block 1,234, 10 s behind, timeline 2; full backup of block 0"),
         ({"fullBlock": None}, "block 1,234, 10 s behind, timeline 2; no full backup yet"),
-        ({"timeline": None, "block": None}, "its place hasn't been reached yet"),
+        ({"timeline": None, "block": None}, "not connected to its folder or bucket yet"),
     ],
 )
 def test_the_row_has_the_lag_and_the_full_backup(changes, row):

@@ -8,7 +8,7 @@ import pytest
 from rich.console import Console
 
 from cluster.commands.operating import diagnosis
-from cluster.commands.operating.diagnosis import Findings, since, weigh
+from cluster.commands.operating.diagnosis import Findings, choose_best_view, format_age
 from cluster.commands.operating.overview import overview
 from tests.jsonrpc.answers.samples import sample
 
@@ -93,9 +93,9 @@ def test_a_lost_slave_leaves_the_shards_working_but_at_risk() -> None:
     view = cluster()
     lose(view, "slave-1")
     absence, risk = diagnose(view, NOW_S)
-    assert absence.startswith("slave-1 has been away for 2 min. The others")
-    assert risk == "Until then, shards 0 and 1 can't lose another replica."
-    assert drawn(view).count("slave-1 (away 2 min)") == 3
+    assert absence.startswith("slave-1 has been unreachable for 2 min. The others")
+    assert risk == "Shards 0 and 1 can't lose another replica without stopping."
+    assert drawn(view).count("slave-1 (down 2 min)") == 3
     assert max(map(len, drawn(view).splitlines())) <= 80
 
 
@@ -141,7 +141,7 @@ def test_a_chain_that_has_stopped_comes_first() -> None:
     [(0, "0 s"), (59, "59 s"), (60, "1 min"), (7_200, "2 h"), (200_000, "2 d")],
 )
 def test_a_time_has_one_unit(seconds: int, words: str) -> None:
-    assert since(NOW_S - seconds, NOW_S) == words
+    assert format_age(NOW_S - seconds, NOW_S) == words
 
 
 def test_missing_replicas_are_a_problem() -> None:
@@ -161,7 +161,7 @@ def test_a_standby_that_copies_the_chain_is_told() -> None:
     view = cluster()
     view["processes"].append(process("master", "master-1") | {"lag": "0x400"})
     (said,) = diagnose(view, NOW_S)
-    assert said == "master-1 is copying the root chain, and lacks 1,024 blocks."
+    assert said == "master-1 is syncing the root chain, and is 1,024 blocks behind."
 
 
 def test_an_unfinished_upgrade_is_shown_and_is_no_problem() -> None:
@@ -188,7 +188,7 @@ def test_a_replica_that_reopens_after_a_move_is_a_problem_only_if_that_lasts() -
     assert diagnose(view, NOW_S + 3) == []
     assert diagnose(view, NOW_S + 4) == [
         "slave-1 is opening shard 0. There is nothing to do.",
-        "Until then, shard 0 can't lose another replica.",
+        "Shard 0 can't lose another replica without stopping.",
     ]
 
 
@@ -198,9 +198,9 @@ def test_the_rules_are_shown_with_their_changes_and_a_switch_that_waits() -> Non
     shown = drawn({**cluster(replicas=1), "rules": rules})
     assert "from block 2,000: 60,000,000 gas for a shard" in shown
     assert "prague" in shown
-    assert "true blocks" not in shown
+    assert "blocks in execution order" not in shown
     old = {**cluster(replicas=1), "epoch": "0x9", "rules": {**rules, "trueBlocks": False}}
-    assert "true blocks begin with the first block after every" in drawn(old)
+    assert "blocks in execution order begin with the first block after every" in drawn(old)
 
 
 def test_the_transaction_that_has_starved_longest_is_named() -> None:
@@ -209,7 +209,7 @@ def test_the_transaction_that_has_starved_longest_is_named() -> None:
         shard["starving"] = {"transactionHash": name, "seconds": hex(seconds)}
     (problem,) = diagnose(view, NOW_S)
     assert problem.startswith(
-        "Transactions starve in shards 0 and 1: 0xbb could run, but has waited for 2 min."
+        "Transactions are starved in shards 0 and 1: 0xbb could run, but has waited for 2 min."
     )
 
 
@@ -242,7 +242,7 @@ def on_hosts(*unreached, trouble=None):
 def test_the_gateway_that_knows_most_is_believed_and_one_that_is_cut_off_is_named():
     lone, other = on_hosts("slave-0", "slave-1", trouble="no master leads"), on_hosts("slave-2")
     lose(other, "slave-2")
-    url, lacking = weigh(
+    url, lacking = choose_best_view(
         {"http://lone": sample(Findings, lone), "http://other": sample(Findings, other)}
     )
     cut_off, absence, _ = diagnose(
@@ -252,12 +252,12 @@ def test_the_gateway_that_knows_most_is_believed_and_one_that_is_cut_off_is_name
     assert cut_off.startswith(
         "The gateway at http://lone runs, but can't reach the leading master, slave-0 and slave-1."
     )
-    assert absence == "slave-2 has been away for 2 min. The others continue."
+    assert absence == "slave-2 has been unreachable for 2 min. The others continue."
 
 
 def test_a_gateway_that_is_alone_does_not_claim_that_the_chain_has_stopped():
     (said,) = diagnose(on_hosts("slave-0", "slave-1", trouble="no master leads"), NOW_S)
-    assert "If its network is cut, the other hosts go on" in said
+    assert "If its host is cut off from the network, the other hosts continue" in said
 
 
 def test_the_advice_for_what_is_away_fits_one_machine_or_several():
@@ -309,7 +309,8 @@ def test_replicas_on_one_host_are_named_if_there_are_hosts_enough(hosts, host_co
         "hosts": [{"slaves": [f"slave-{each}" for each in host]} for host in hosts.split()],
         "slaves": [{"name": f"slave-{each}", "connected": True} for each in range(4)],
     }
-    said = f"Replicas of shards 0 and 1 share a host, whose loss can lose receipts. {remedy} quarkparsec rebalance."
+    said = "Replicas of shards 0 and 1 share a host, so its failure can lose receipts. "
+    said += f"{remedy} quarkparsec rebalance."
     assert diagnose(view, NOW_S) == ([said] if remedy else [])
 
 

@@ -5,7 +5,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from cluster.commands.operating.surveying import look
+from cluster.commands.operating.surveying import read_snapshot
 from quarkparsec.errors import Rejected
 from quarkparsec.jsonrpc.answers.admin import AdminStatus, ShardUsage
 from tests.jsonrpc.answers.samples import whole
@@ -20,7 +20,7 @@ STATUS = {
 def looked(leaving=None):
     admin = AsyncMock()
     admin.call.side_effect = whole(AdminStatus, STATUS), [whole(ShardUsage)]
-    return asyncio.run(look(admin, leaving))
+    return asyncio.run(read_snapshot(admin, leaving))
 
 
 def test_a_slave_can_leave_while_another_one_of_its_host_is_away():
