@@ -16,8 +16,10 @@ from cluster.local.directory.layout import DataDirectory
 from cluster.network.keys import KeyFile, read_keys
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import InvalidInput, Unavailable
+from quarkparsec.jsonrpc.answers.admin import AdminStatus
 from tests.cluster.command_line.keystores import KEY, OF_CAST, WORDS
 from tests.cluster.devnet import ORDINARY
+from tests.jsonrpc.answers.samples import sample, whole
 
 RIGHT = Password(WORDS.encode())
 
@@ -120,8 +122,9 @@ def test_a_command_uses_the_key_of_a_keystore(line, user, monkeypatch):
     DataDirectory(Path("data")).prepare(ORDINARY._replace(rpc_port=0, admin_port=0))
     monkeypatch.setattr(f"cluster.commands.{user}", use)
     monkeypatch.setattr(
-        "cluster.commands.producer.handover.ask_admin", lambda *_: {"epoch": "0x0", "rules": {}}
+        "cluster.commands.producer.handover.ask_status", lambda _: sample(AdminStatus, {})
     )
+    monkeypatch.setattr("cluster.commands.producer.handover.ask_admin", lambda *_: "a message")
     line += f" --keystore {saved('key', OF_CAST)}"
     assert command(line) == (2, "Error: has the key: True\n")
     assert command(line, "oops") == (
@@ -149,7 +152,9 @@ def test_the_key_for_approvals_is_not_copied_to_a_node(monkeypatch):
     DataDirectory(Path("data")).prepare(ORDINARY._replace(rpc_port=0, admin_port=0))
     members = [{"label": "a", "address": "0x", "approver": f"0x{recipient_of(KEY).hex()}"}]
     status = {"network": {"role": "producer"}, "rules": {"members": members, "upcoming": []}}
-    monkeypatch.setattr("cluster.commands.members.add_key.ask_admin", lambda *_: status)
+    monkeypatch.setattr(
+        "cluster.commands.members.add_key.ask_admin", lambda *_: whole(AdminStatus, status)
+    )
     code, said = command(f"add-key member --keystore {saved('key', OF_CAST)}")
     assert (code, "must stay offline" in said, Path("data/member.key").exists()) == (
         1,

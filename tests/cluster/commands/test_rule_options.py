@@ -30,7 +30,9 @@ def test_both_commands_set_the_same_rule(flag, tmp_path):
     result = CliRunner().invoke(new_genesis.main, line.split())
     assert result.exit_code == 0, result.output
     first = values_view(parse_genesis((tmp_path / "chain.json").read_bytes()).rules)
-    wanted = change_rules._wanted({}, None, change_rules.main.make_context("", [flag]).params)
+    wanted = change_rules._build_request(
+        {}, None, change_rules.main.make_context("", [flag]).params
+    )
     ((name, value),) = values_view(parse_rule_change(wanted).change).items()
     assert first[name] == value
 
