@@ -106,9 +106,9 @@ def slave(config: Path, logs: LogOptions, name: str) -> None:
 
     async def work(identity: Identity, name: str, stop: asyncio.Event) -> None:
         if identity.genesis.development:
-            from cluster.development.process import stand_by
+            from cluster.development.process import run_idle_slave
 
-            await stand_by(identity, name, stop)
+            await run_idle_slave(identity, name, stop)
         else:
             await run_slave(identity, name, stop)
 
@@ -146,7 +146,7 @@ def etcd(config: Path, logs: LogOptions, name: str, rebuilds: bool) -> None:
     """Run a member of the etcd cluster that the launcher or new-cluster has set up."""
     from cluster.etcd.member import run_etcd_member
 
-    with _reasons(config, logs, name):
+    with _exit_on_error(config, logs, name):
         run_etcd_member(config, name, logs.level, rebuilds=rebuilds)
 
 
@@ -179,7 +179,7 @@ def refill(config: Path, logs: LogOptions, name: str) -> None:
 
 @log.command(
     cls=Command,
-    short_help="Let one master go on without etcd",
+    short_help="Let one master continue without etcd",
     examples=["log leave --config data/cluster.json --name master-0"],
     usual="--config --name",
 )
@@ -187,7 +187,7 @@ def refill(config: Path, logs: LogOptions, name: str) -> None:
 @log_options
 @name_option
 def leave(config: Path, logs: LogOptions, name: str) -> None:
-    """Let one master go on without etcd. Afterwards, remove etcd and the others from the configuration."""
+    """Let one master continue without etcd. Afterwards, remove etcd and the others from the configuration."""
     from cluster.master.consensus.log_tools import leave_log
 
     _run(
@@ -200,19 +200,21 @@ def leave(config: Path, logs: LogOptions, name: str) -> None:
 
 
 Work = Callable[[Identity, str, asyncio.Event], Coroutine[Any, Any, None]]
-"""What a process does: for a cluster, under a name, until an event."""
+"""The main coroutine of a process. It gets the cluster's identity, the process's name, and the stop event."""
 
 
 def _only_name(config: Path, logs: LogOptions, kind: str) -> str:
-    """The name of the configuration's only master, or only gateway."""
+    """Return the name of the only process of this `kind` (master or gateway) in `config`. Raises UsageError."""
     try:
         cluster = load_config(config)
     except QuarkparsecError:
-        with _reasons(config, logs, kind):
+        with _exit_on_error(config, logs, kind):
             raise
-    names = [each.name for each in (cluster.masters if kind == "master" else cluster.gateways)]
+    names = [
+        process.name for process in (cluster.masters if kind == "master" else cluster.gateways)
+    ]
     if len(names) != 1:
-        raise click.UsageError(f"{config} has {len(names)} {kind}s; say which one with --name")
+        raise click.UsageError(f"{config} has {len(names)} {kind}s; choose one with --name")
     return names[0]
 
 
@@ -235,7 +237,7 @@ def _run(
     allow_open_files()
     gc.freeze()
     gc.set_threshold(*GARBAGE_THRESHOLDS)
-    with _reasons(config, logs, name), ExitStack() as held:
+    with _exit_on_error(config, logs, name), ExitStack() as held:
         if first is not None:
             first()
         migrate(config, partial(events.warning, "%s"))
@@ -248,8 +250,8 @@ def _run(
 
 
 @contextmanager
-def _reasons(config: Path, logs: LogOptions, name: str) -> Iterator[None]:
-    """Log what happens, and exit after an error with a status and a reason that the launcher understands."""
+def _exit_on_error(config: Path, logs: LogOptions, name: str) -> Iterator[None]:
+    """Start logging, and turn an error into an exit status and a reason that the launcher can print."""
     start_logging(name, logs)
     try:
         end_with_parent()
@@ -258,27 +260,28 @@ def _reasons(config: Path, logs: LogOptions, name: str) -> Iterator[None]:
         events.info("%s", removed)
         sys.exit(exit_status.REMOVED)
     except Incompatible as refusal:
-        _end(str(refusal), exit_status.INCOMPATIBLE)
+        _exit(str(refusal), exit_status.INCOMPATIBLE)
     except QuarkparsecError as error:
-        _end(str(error))
+        _exit(str(error))
     except OSError as error:
         events.info("system error", exc_info=error)
-        _end(explain(error, config.parent))
+        _exit(explain(error, config.parent))
 
 
-def _end(reason: str, status: int = exit_status.FAILED) -> NoReturn:
-    """Tell the launcher why this process exits."""
+def _exit(reason: str, status: int = exit_status.FAILED) -> NoReturn:
+    """Log `reason`, write it to standard output for the launcher, and exit with `status`."""
     events.error("%s; this process can't run until that is fixed", reason)
     sys.stdout.write(f"{reason}\n")
     sys.exit(status)
 
 
 async def _until_signal(identity: Identity, name: str, work: Work) -> None:
-    upkeep = [asyncio.create_task(each) for each in (use_huge_pages(), collect_regularly())]
+    """Run `work` until SIGINT or SIGTERM, with the memory maintenance tasks beside it."""
+    maintenance = [asyncio.create_task(job) for job in (use_huge_pages(), collect_regularly())]
     try:
         await work(identity, name, stop_signal())
     finally:
-        for task in upkeep:
+        for task in maintenance:
             task.cancel()
 
 

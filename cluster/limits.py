@@ -17,7 +17,7 @@ CONNECTION_BUFFER_BYTES_MAX: Final = 64 * 2**20
 """Unsent bytes on one connection. A peer that doesn't read is disconnected."""
 
 GATHERED_BYTES_MAX: Final = 2**16
-"""Frames that wait for others to leave with them. More are written at once, so that a slow peer is noticed."""
+"""The bytes of frames that are coalesced into one write. More are written at once, so that a slow peer is noticed."""
 
 UNREAD_BYTES_MAX: Final = 2**20
 """With this many unsent bytes on a connection, answers wait until the peer reads: a few milliseconds."""
@@ -26,22 +26,22 @@ HANDSHAKE_TIMEOUT_MS: Final = 5_000
 """The time from the connection to the end of the handshake."""
 
 BEAT_MS: Final = 500
-"""How often each end of a connection shows that it is alive."""
+"""The heartbeat interval of each end of a connection."""
 
 SILENCE_MS: Final = 3_000
-"""A peer that has sent nothing for this long is disconnected: it hangs, its machine is off, or the network is cut. A
-process that is alive may get no processor for a second."""
+"""The heartbeat timeout. A peer that has sent nothing for this long is disconnected: it hangs, its machine is off, or
+the network is cut. A live process may get no CPU for a second."""
 
 HANDSHAKES_MAX: Final = 128
 """Unauthenticated connections per port: a cluster of 64 slaves connects at once. One more closes another one
 (wire/connection_limiter.py), so a real peer gets in as long as it is faster than 128 others."""
 
 REQUEST_TIMEOUT_MS: Final = 10_000
-"""A process that doesn't answer a request within this time is considered lost."""
+"""A process that doesn't answer a request within this time is considered unreachable."""
 
 CALL_TIMEOUT_MS: Final = 28_000
-"""How long a gateway waits for a call or a trace. The slave gives up first, and one that hangs is found by its
-silence."""
+"""How long a gateway waits for a call or a trace. The slave times out first, and a hanging slave is detected by its
+missing heartbeats."""
 
 RECONNECT_DELAY_MS: Final = 200
 """Between two attempts to reach a process that is down. A restart takes about a second."""
@@ -59,7 +59,7 @@ ETCD_ATTEMPT_MS: Final = 500
 """An etcd member that hasn't answered by then may be down, so the next one is asked."""
 
 ETCD_TIMEOUT_MS: Final = 2_000
-"""How long a master that doesn't lead waits for any of them. etcd chooses a new leader in about a second."""
+"""How long a standby master waits for any etcd member. etcd elects a new leader in about a second."""
 
 HOST_CHANGE_MS: Final = 60_000
 """How long a host that joins or retires tries each step. etcd changes its members only once all others have been
@@ -81,7 +81,7 @@ and an attempt takes milliseconds."""
 # --- disks
 
 DISK_LOOK_MS: Final = 500
-"""How often a process checks whether its disk has room again, or a damaged database was replaced."""
+"""How often a process checks whether its disk has free space again, or a damaged database was replaced."""
 
 # --- the gateway
 
@@ -92,8 +92,8 @@ ADMISSION_BATCH_MAX: Final = 256
 """Transactions given to a thread at once: 12 ms of sender recovery."""
 
 ADMISSION_MESSAGE_WANTED: Final = 16
-"""A batch gathers transactions that are waiting anyway until it has so many for each slave. A message costs both ends
-as much as five transactions in it."""
+"""A batch takes already queued transactions until it has this many for each slave. A message costs both ends as much
+as five transactions in it."""
 
 ADMISSION_INLINE_BYTES_MAX: Final = 6_000
 """Fewer bytes of transactions are decoded on the event loop, in 3 ms at most. A thread would cost more than it
@@ -119,10 +119,12 @@ LARGE_VIEW_ITEMS: Final = 500
 most."""
 
 PLAIN_HEAD_BYTES_MAX: Final = 2_048
-"""Longer heads of requests are left to aiohttp. Those of browsers have 700 bytes."""
+"""The longest HTTP request head for the fast path; longer ones are left to aiohttp. Those of browsers have 700
+bytes."""
 
 PLAIN_HEADS_MAX: Final = 1_024
-"""Heads that a port remembers. Those of one library differ only in the length of the body."""
+"""The parsed HTTP request heads that a port caches. Those of one client library differ only in the length of the
+body."""
 
 UNCOLLECTED_CONNECTIONS_MAX: Final = 5_000
 """aiohttp leaves broken connections behind as reference cycles, and our processes hardly ever search for old ones. So
@@ -182,7 +184,7 @@ HTTP_DRAIN_MS: Final = 5_000
 """A gateway that stops waits this long for running requests: half of the time until it is killed."""
 
 SOCKET_DRAIN_MS: Final = HTTP_DRAIN_MS - 1_000
-"""How long a WebSocket's requests may finish at a stop. It needs time to say goodbye afterwards."""
+"""How long a WebSocket's requests may finish at a stop. It needs time for the closing handshake afterwards."""
 
 HTTP_LINGER_MS: Final = 1_000
 """If a request is refused before its body has ended, the client may keep sending for this long. Otherwise it would
@@ -212,34 +214,37 @@ SOCKET_PING_MS: Final = 30_000
 """How often an idle WebSocket gets a ping. If the answer takes half as long, the client is disconnected."""
 
 ARRIVALS_POLL_MS: Final = 20
-"""How often a gateway asks the slaves for new transactions, while a client wants to hear of them."""
+"""How often a gateway polls the slaves for new transactions, while a client is subscribed to them."""
 
 WATCH_MS_MIN: Final = 10
-"""How soon a gateway looks again at something that has just changed. The stages of a transaction are short."""
+"""The shortest polling interval for something that a client watches, used just after it has changed. The stages of a
+transaction are short."""
 
 WATCH_MS_MAX: Final = 500
-"""How often a gateway looks again at something that doesn't change."""
+"""The longest polling interval for something that a client watches, reached while it doesn't change."""
 
 ACTIVITY_PAUSE_MS: Final = 50
-"""The least time between two reports of activity. No eye follows more."""
+"""The minimum interval between two activity reports. Nobody could follow more on a screen."""
 
 QUERY_PAUSE_MS: Final = 10
-"""The pause for each query that a shard is asked for those who watch: 30 times as long as a small one takes."""
+"""The pause after each query to a shard on behalf of watching clients: 30 times as long as a small query takes."""
 
 ACTIVITY_GLANCED_BLOCKS: Final = 4
-"""The latest blocks of a report, about which the shards are asked. Only a busy chain has more."""
+"""How many of an activity report's latest blocks are summarised by the shards. Only a busy chain has more."""
 
 HISTORY_GLANCED_BLOCKS: Final = 12
 """Blocks that are summarised for a page that has just been opened: as many as it has rows."""
 
 GLANCE_TIMEOUT_MS: Final = 1_000
-"""After this time, blocks are reported without what a shard has to say about them."""
+"""After this time, blocks are reported without a shard's summary of them."""
 
 CENSUS_REST_RATIO: Final = 20
-"""A census rests this many times as long as a shard took for a full answer, so it slows down on a busy chain."""
+"""A count of accounts pauses for this multiple of the time that a shard took for a full answer, so it slows down on a
+busy chain."""
 
 CENSUS_SLICE_MS: Final = 1_000
-"""A census begins at most this often, and a long one looks this often whether anybody still watches."""
+"""A count of accounts starts at most this often, and a long one checks this often whether it still has
+subscribers."""
 
 HISTORY_PAUSE_MS: Final = 250
 """Between two readings of the recent past for the page. One takes some 10 ms, and anybody may ask for it."""
@@ -248,13 +253,13 @@ SOURCES_MAX: Final = 2_000
 """Contracts whose sources a gateway keeps. It looks at all their sizes before it adds one."""
 
 SOURCES_BYTES_MAX: Final = 64 * 2**20
-"""What they may take together. Anybody can add sources, and must not fill the disk."""
+"""The total size of those sources. Anybody can add sources, and must not fill the disk."""
 
 SOURCE_TEXTS_MAX: Final = 2_000
 """Files among which a contract's sources are looked for: a large project with its libraries."""
 
 NOTIFICATION_RETRY_MS: Final = 100
-"""If a shard is away, its notifications wait. This is how often a gateway tries again."""
+"""How often a gateway retries a subscription's notifications while their shard is unreachable."""
 
 NOTIFICATION_BYTES_AT_ONCE: Final = 2**20
 """After writing so many bytes of notifications, which takes about a millisecond, a gateway does something else for as
@@ -274,10 +279,10 @@ REPEATED_LOGS_MAX: Final = 100_000
 """Notifications for one WebSocket beyond the number of logs in their block, because its filters overlap: 60 MB."""
 
 UNREAD_POLL_MS: Final = 10
-"""How often the gateway looks whether a client has read a long answer."""
+"""How often the gateway checks whether a client has read a long answer."""
 
 UNREAD_REVIEW_MS: Final = 1_000
-"""Soon after a client has read its notifications, their memory is free for others."""
+"""How often the gateway checks which notifications a client has read, to release their share of the memory budget."""
 
 CLIENTS_MAX: Final = 4_096
 """Clients whose budgets are tracked. A forgotten client starts with a full budget."""
@@ -308,7 +313,7 @@ BACKUP_SNAPSHOTS_MAX: Final = SNAPSHOTS_MAX // 2
 """The snapshots that a backup uses at each slave. The others are left to moves and replicas."""
 
 FOLLOW_INTERVAL_MS: Final = 50
-"""How often a copy that is close looks for new blocks: about once an epoch."""
+"""How often a shard's copy that has nearly caught up polls for new blocks: about once an epoch."""
 
 # --- JSON-RPC
 
@@ -322,8 +327,8 @@ LONG_CALL_MS: Final = 100
 """Twenty times an ordinary call. A call that takes longer is a long one, and is checked at this interval."""
 
 LONG_COMPUTING_MS: Final = 80
-"""The CPU time that shows by then on idle cores. A call that has used less, and isn't waiting for data, is only slow
-because the cores are busy. It counts as quick, and keeps its priority."""
+"""The CPU time that a call uses within LONG_CALL_MS on idle cores. A call that has used less, and isn't waiting for
+data, is only slow because the cores are busy. It counts as quick, and keeps its priority."""
 
 STARVING_MS: Final = 20
 """A call starves if it is ready to run, but has got less CPU time since the last check."""
@@ -348,7 +353,7 @@ SCANNED_BYTES_MAX: Final = 2**20
 """Bytes in one answer to a scan, which limits large rows."""
 
 ASKING_TIMEOUT_MS: Final = 1_000
-"""Time for the answer. A call waits no longer for a shard that is away."""
+"""How long a call in a sandbox waits for data from another shard or the master, which may be unreachable."""
 
 THREAD_STACK_BYTES: Final = 16 * 2**20
 """Contracts that call each other as deeply as they may need 1.5 MB. The default depends on `ulimit -s`."""

@@ -1,7 +1,8 @@
-"""Access to the ports for clients: who gets in, how they are encrypted, and the client's side.
+"""Access to the client ports: authentication, TLS, and the JSON-RPC client.
 
 tokens        signs and verifies the tokens of users
-users         who has sent a request: a cache of verified tokens, and the list of withdrawn ones
-certificates  the certificate of the ports, also after a renewal
+users         authenticates requests, with a cache of verified tokens and the list of withdrawn ones
+certificates  the ports' certificate with hot reload, and the certificates that clients trust
 rpc_client    calls JSON-RPC methods, for commands and for followers
+former_secrets  the hashes of replaced secrets, by which a cluster recognises its old backups
 """

@@ -1,4 +1,5 @@
-"""The certificate with which the ports for clients speak TLS. Each connection gets the latest valid one."""
+"""TLS contexts: the hot-reloaded certificate of the client ports, and the trust settings of the node's own
+clients."""
 
 from __future__ import annotations
 
@@ -27,23 +28,24 @@ _KEY: Final = re.compile(rb"-----END [A-Z ]*PRIVATE KEY-----")
 
 
 class ServerContext(ssl.SSLContext):
-    """The settings of a server, which know how long clients accept them."""
+    """A server's TLS context, with the expiry dates of its certificate chain."""
 
     valid_until_s: int | None = None
     """When the server's own certificate expires, in seconds since 1970."""
     issuer_expiry: tuple[int, str] | None = None
-    """The end and the subject of the further certificate that expires first, if that is earlier. Clients may not
-    need that certificate: they stop at the first authority that they trust."""
+    """The expiry time and the subject of the chain's first certificate to expire, unless that is the server's own.
+    Clients may not need that certificate: they stop at the first authority that they trust."""
 
 
 def watch_certificate(folder: Path, settings: Tls) -> Watched[ServerContext]:
-    """The settings of a server, also after a renewal. `folder` is the data directory. Raises InvalidInput."""
+    """Return a server context that is reloaded when its files change. `folder` is the data directory. Raises
+    InvalidInput."""
     files = folder / settings.cert, folder / settings.key
     return Watched(files, partial(server_context, *files))
 
 
 def server_context(cert: Path, key: Path) -> ServerContext:
-    """The settings of a server with these PEM files. Raises InvalidInput."""
+    """Build a server context from the PEM files `cert` and `key`. Raises InvalidInput."""
     chain, private = _read(cert), _read(key)
     if not 0 < len(_CERTIFICATE.findall(chain)) == chain.count(b"-----BEGIN CERT"):
         raise InvalidInput(f"{cert} holds no complete certificate in PEM")
@@ -51,7 +53,7 @@ def server_context(cert: Path, key: Path) -> ServerContext:
         raise InvalidInput(f"{key} holds no complete private key in PEM")
 
     def refuse_password() -> NoReturn:
-        """OpenSSL would ask at the terminal."""
+        """Raise InvalidInput, because OpenSSL would otherwise prompt for the password in the terminal."""
         raise InvalidInput(f"{key} has a password; `openssl pkey` writes the key without one")
 
     context = ServerContext(ssl.PROTOCOL_TLS_SERVER)
@@ -62,12 +64,15 @@ def server_context(cert: Path, key: Path) -> ServerContext:
         with piped(chain) as chain_path, piped(private) as key_path:
             context.load_cert_chain(chain_path, key_path, refuse_password)
     except OSError as error:
-        raise InvalidInput(f"TLS can't use {cert} and {key}: {_fault(chain, private)}") from error
-    _note_expiries(context, chain)
+        raise InvalidInput(
+            f"TLS can't use {cert} and {key}: {_explain_key_error(chain, private)}"
+        ) from error
+    _set_expiries(context, chain)
     return context
 
 
-def _note_expiries(context: ServerContext, chain: bytes) -> None:
+def _set_expiries(context: ServerContext, chain: bytes) -> None:
+    """Set the expiry attributes of `context` from the PEM certificates in `chain`, if they can be parsed."""
     from cryptography import x509
 
     with suppress(ValueError, x509.InvalidVersion):  # OpenSSL is more lenient
@@ -78,8 +83,8 @@ def _note_expiries(context: ServerContext, chain: bytes) -> None:
             context.issuer_expiry = ends_s[first], certificates[first].subject.rfc4514_string()
 
 
-def _fault(chain: bytes, private: bytes) -> str:
-    """Why OpenSSL refuses a certificate with a key. Python loses its reason if it has read them from pipes."""
+def _explain_key_error(chain: bytes, private: bytes) -> str:
+    """Return why OpenSSL rejects `chain` with the key `private`. Python loses the reason when it reads from pipes."""
     from cryptography import x509
     from cryptography.exceptions import UnsupportedAlgorithm
     from cryptography.hazmat.primitives.serialization import load_pem_private_key
@@ -94,7 +99,7 @@ def _fault(chain: bytes, private: bytes) -> str:
 
 
 def fingerprint(cert: Path) -> str:
-    """The SHA-256 of the first certificate in a PEM file, in hex. Raises InvalidInput."""
+    """Return the SHA-256 of the first certificate in the PEM file `cert`, in hex. Raises InvalidInput."""
     found = _CERTIFICATE.search(_read(cert))
     try:
         encoded = ssl.PEM_cert_to_DER_cert(found[0].decode() if found else "")
@@ -113,14 +118,14 @@ def _read(path: Path) -> bytes:
     return text
 
 
-# Which certificates the node's TLS clients trust: one rule for sources, signers, etcd and commands.
-#
-# A server's chain must lead to a listed certificate, which needn't be a root, nor have all extensions of RFC 5280.
-# Python's defaults differ in both points: before 3.13 it demands a root, and since then the extensions.
-
-
 def client_context(authorities: Path | str | None) -> ssl.SSLContext:
-    """New settings that trust the certificates in a PEM file, or else the system's. Raises OSError."""
+    """Return a new client context that trusts the PEM file `authorities`, or else the system's certificates. Raises
+    OSError.
+
+    Sources, remote signers, etcd and commands all use this rule: a server's chain must lead to a listed certificate,
+    which needn't be a root, nor have all extensions of RFC 5280. Python's defaults differ in both points: before 3.13
+    it requires a root, and since then the extensions.
+    """
     path = bounded.checked_path(authorities, bounded.PEM) if authorities else None
     context = ssl.create_default_context(cafile=path)
     context.verify_flags = ssl.VERIFY_X509_TRUSTED_FIRST | ssl.VERIFY_X509_PARTIAL_CHAIN
@@ -133,13 +138,15 @@ def load_client_certificate(
     key: Path | str | None,
     password: bytes | None = None,
 ) -> None:
-    """Let a client show the certificate in a PEM file. Without `key`, that file has the key, too. Raises OSError."""
+    """Load the client certificate `cert` into `context`. Without `key`, the same PEM file holds the private key.
+    Raises OSError."""
     key_path = None if key is None else bounded.checked_path(key, bounded.PEM)
     context.load_cert_chain(bounded.checked_path(cert, bounded.PEM), key_path, password)
 
 
-def usual_trust(url: str) -> ssl.SSLContext | bool:
-    """aiohttp's `ssl` for a URL, with the system's authorities. A proxy or a redirect may bring TLS to any URL.
+def default_ssl_for(url: str) -> ssl.SSLContext | bool:
+    """Return aiohttp's `ssl` argument for `url`: a context with the system's certificate authorities. A proxy or a
+    redirect may bring TLS to any URL.
 
     Loading them would delay every command, so plain HTTP to this machine keeps aiohttp's own settings.
     """

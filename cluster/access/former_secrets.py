@@ -1,4 +1,5 @@
-"""The marks of the secrets that a cluster has had. A backup names its cluster by such a mark."""
+"""Short hashes ("marks") of the secrets that a cluster has replaced. A backup identifies its cluster by such a
+mark."""
 
 from __future__ import annotations
 
@@ -15,12 +16,13 @@ FORMER_SECRETS: Final = "former-secrets.txt"
 
 
 def cluster_mark(secret: bytes) -> str:
-    """Tells clusters apart, and says nothing about their secrets, which are random."""
+    """Return a short hash of `secret`, which identifies the cluster without revealing the secret."""
     return hashlib.sha256(b"the mark of a cluster" + secret).hexdigest()[:16]
 
 
 def former_marks(folder: Path) -> list[str]:
-    """The marks of the secrets that were removed from a data directory. Raises InvalidInput, OSError."""
+    """Return the marks of the secrets that were removed from the data directory `folder`. Raises InvalidInput,
+    OSError."""
     path = folder / FORMER_SECRETS
     return (
         plain_text(bounded.read_file(path, bounded.NOTE)).decode(errors="replace").split()
@@ -30,7 +32,8 @@ def former_marks(folder: Path) -> list[str]:
 
 
 def remember(folder: Path, removed: Iterable[bytes]) -> None:
-    """Add the marks of secrets that are about to be removed. Raises InvalidInput, OSError."""
+    """Record the marks of the `removed` secrets in `folder`, before those secrets are deleted. Raises InvalidInput,
+    OSError."""
     if added := [*map(cluster_mark, removed)]:
         marks = dict.fromkeys([*former_marks(folder), *added])
-        write_file(folder / FORMER_SECRETS, [f"{each}\n".encode() for each in marks])
+        write_file(folder / FORMER_SECRETS, [f"{mark}\n".encode() for mark in marks])

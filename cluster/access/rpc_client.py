@@ -1,7 +1,7 @@
 """The client's side of JSON-RPC over HTTP: single calls and batches, over connections that stay open.
 
 The commands use `RpcClient`, which takes no proxy from the environment. A follower sends the same requests with the
-same `post`, but holds its sources to tighter limits (cluster/network/source_client.py).
+same `post`, but with tighter limits (cluster/network/source_client.py).
 
 The URL of a cluster's own gateway may have a fragment that says how to recognise its certificate
 (cluster/local/directory/own_urls.py).
@@ -22,7 +22,7 @@ from urllib.parse import urlsplit
 import aiohttp
 import msgspec
 
-from cluster.access.certificates import usual_trust
+from cluster.access.certificates import default_ssl_for
 from quarkparsec.codec.json_text import (
     USUAL_LIMITS,
     JsonLimits,
@@ -38,7 +38,7 @@ from quarkparsec.jsonrpc.users import is_unauthorized
 from quarkparsec.network.urls import shown_url, without_secrets
 
 CONNECT_TIMEOUT_MS: Final = 2_000
-"""A gateway whose host doesn't accept a connection by then is off or cut off. Commands then ask another one."""
+"""A gateway that doesn't accept a connection within this time counts as unreachable, and commands try another one."""
 
 CALLS_PER_BATCH: Final = 100
 """Every node accepts a batch of this size."""
@@ -47,7 +47,8 @@ THIS_MACHINE: Final = "this-machine"
 """The fragment of a URL whose packets never leave this machine, so that any certificate will do."""
 
 PINNED: Final = "sha256="
-"""Begins the fragment of a URL whose server may have the certificate with that hash, instead of one for its name."""
+"""The prefix of a URL fragment that pins a certificate by its hash. That certificate is accepted for any host
+name."""
 
 _PIN: Final = re.compile(PINNED + "([0-9a-f]{64})")
 _KEY_PATH: Final = re.compile(r"(/key/[0-9a-fA-F]{8})?/?$")
@@ -63,12 +64,12 @@ Call = tuple[str, Sequence[Any]]
 
 
 def encode_call(method: str, params: Sequence[Any]) -> bytes:
-    """The body of a request with one call."""
+    """Encode the body of a request with one call."""
     return msgspec.json.encode(_request(0, method, params))
 
 
 def encode_batch(calls: Sequence[Call]) -> bytes:
-    """The body of a request with several calls. The id of each is its index."""
+    """Encode the body of a batch request. The id of each call is its index."""
     return msgspec.json.encode([_request(number, *call) for number, call in enumerate(calls)])
 
 
@@ -81,7 +82,7 @@ async def post(
     time_limits: aiohttp.ClientTimeout,
     tls: ssl.SSLContext | None = None,
 ) -> tuple[int, bytes]:
-    """Send a request, and return the HTTP status and the body of its answer. `tls` replaces the usual trust.
+    """Send `body` to `url`, and return the HTTP status and the response body. `tls` replaces the default TLS context.
 
     Raises JsonPastLimit as soon as too many bytes have arrived, and aiohttp's errors.
     """
@@ -89,9 +90,9 @@ async def post(
     send = partial(session.post, url, data=body, headers=headers, timeout=time_limits)
     trust = _trust(url.partition("#")[2])
     try:
-        response = await send(ssl=(tls or usual_trust(url)) if trust is True else trust)
+        response = await send(ssl=(tls or default_ssl_for(url)) if trust is True else trust)
     except aiohttp.ServerFingerprintMismatch:  # nothing was sent
-        response = await send(ssl=tls or usual_trust(url))
+        response = await send(ssl=tls or default_ssl_for(url))
     async with response:
         answer = bytearray()
         async for piece in response.content.iter_any():
@@ -102,16 +103,17 @@ async def post(
 
 @lru_cache  # aiohttp only uses a connection again for the same object
 def _trust(fragment: str) -> aiohttp.Fingerprint | bool:
-    """How aiohttp checks the certificate of a URL with this fragment. True is the usual way."""
+    """Return aiohttp's certificate check for a URL's `fragment`: a pinned hash, False for none, True for the
+    default."""
     pin = _PIN.fullmatch(fragment)
     return aiohttp.Fingerprint(bytes.fromhex(pin[1])) if pin else fragment != THIS_MACHINE
 
 
 class RpcClient:
-    """Calls the methods behind one URL.
+    """A JSON-RPC client for one server, with optional fallback URLs.
 
-    A refusal is Rejected, with the server's message. It is Unavailable if there is no answer, or if the server says
-    that the answer isn't available now.
+    An error response raises Rejected with the server's message. Unavailable is raised if there is no response, or if
+    the server reports a temporary failure.
     """
 
     def __init__(
@@ -121,32 +123,34 @@ class RpcClient:
         secret: bytes | Callable[[], bytes] | None = None,
         others: Sequence[str] = (),
     ) -> None:
-        """`secret` makes the token that the admin port expects with each request; a function returns the present one.
-        `others` are URLs of the same cluster, which are tried if this one can't be reached.
-        """
+        """`secret` signs the token that the admin port expects with each request; it may be a function that returns
+        the current secret. `others` are URLs of the same cluster, which are tried if `url` is unreachable."""
         self.url: Final = url
         self.name: Final = shown_url(url)
         """The URL without its secrets, for messages."""
         self._session: Final = session
         self._secret: Final = secret
         self._urls: Final = [url, *others]
-        """The first one is tried first: it has answered last."""
+        """All URLs in the order in which they are tried. An unreachable one moves to the end."""
 
     def at(self, path: str) -> RpcClient:
-        """A client for another path of this server. What stands before a shard key's path stays, such as a token."""
+        """Return a client for another `path` of this server. The prefix before `/key/…`, such as a token, is kept."""
         parts = urlsplit(self.url)
         url = parts._replace(path=_KEY_PATH.sub("", parts.path) + path).geturl()
         return RpcClient(self._session, url, self._secret)
 
     async def call(self, method: str, *params: Any) -> Any:
-        """The result of one call. Raises Rejected, Unavailable."""
+        """Call `method`, and return its result. Raises Rejected, Unavailable."""
         answer = await self._post(encode_call(method, params))
         if not isinstance(answer, dict):
-            raise Unavailable(f"{self.name} answered {method} with something other than an object")
+            raise Unavailable(
+                f"{self.name} sent an invalid response to {method}: expected a JSON object"
+            )
         return _result(answer, self.url)
 
     async def batch(self, calls: Sequence[Call]) -> list[Any]:
-        """The results of one batch, in the order of `calls`. A call that failed has its error there."""
+        """Send `calls` as one batch, and return their results in order. A failed call has its exception in the
+        list."""
         answers = await self._post(encode_batch(calls))
         if isinstance(answers, dict):
             _result(answers, self.url)
@@ -156,7 +160,7 @@ class RpcClient:
         return [_outcome(by_id.get(number), self.url) for number in range(len(calls))]
 
     async def all(self, calls: Iterable[Call]) -> list[Any]:
-        """The results of any number of calls, batch by batch. Raises the first error among them."""
+        """Send any number of `calls` in batches, and return their results. Raises the first error among them."""
         results: list[Any] = []
         remaining = iter(calls)
         while chunk := list(itertools.islice(remaining, CALLS_PER_BATCH)):
@@ -167,6 +171,7 @@ class RpcClient:
         return results
 
     async def _post(self, body: bytes) -> Any:
+        """Send `body` to the first URL that accepts a connection, and return the decoded JSON. Raises Unavailable."""
         headers = {}
         if self._secret is not None:
             secret = self._secret() if callable(self._secret) else self._secret
@@ -206,7 +211,7 @@ class RpcClient:
 
 
 def refused_certificate(error: aiohttp.ClientConnectorCertificateError) -> str:
-    """Why a server's certificate is refused, and what may help."""
+    """Return a message that explains why a server's certificate was rejected, and what may help."""
     return (
         f"its certificate is refused: {error.certificate_error}; "
         "SSL_CERT_FILE can name a private certificate authority"
@@ -218,6 +223,7 @@ def _request(number: int, method: str, params: Sequence[Any]) -> dict[str, Any]:
 
 
 def _outcome(answer: dict[str, Any] | None, url: str) -> Any:
+    """Return the result in one `answer` of a batch, or its error as an exception object."""
     if answer is None:
         return Unavailable("the server left out an answer of the batch")
     try:
@@ -227,6 +233,7 @@ def _outcome(answer: dict[str, Any] | None, url: str) -> Any:
 
 
 def _result(answer: dict[str, Any], url: str) -> Any:
+    """Return the result in `answer`, or raise its error with the secrets of `url` redacted."""
     error = answer.get("error")
     if error is not None:
         kind = Unavailable if error.get("code") == UNAVAILABLE else Rejected

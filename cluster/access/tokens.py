@@ -1,7 +1,7 @@
 """The tokens of JSON-RPC's users: JSON Web Tokens as Besu takes them, signed and verified by PyJWT.
 
-A cluster has a key of its own, which signs with ES256, because short tokens suit a URL. It may also trust somebody
-else's public key. Each key has one algorithm, whatever a token's header says.
+A cluster has a key of its own, which signs with ES256, because short tokens suit a URL. It may also trust an external
+public key. Each key has one algorithm, whatever a token's header says.
 
 Importing PyJWT takes 50 ms, so only clusters with users import this module.
 """
@@ -30,7 +30,7 @@ from quarkparsec.errors import MALFORMED, InvalidInput
 from quarkparsec.jsonrpc.users import Grant, Withdrawals, is_user_name, parse_withdrawals
 
 TOKEN_CHARACTERS_MAX: Final = 8_000
-"""aiohttp reads no longer line of a request. A token with a hundred permissions has 4,000."""
+"""The longest request line that aiohttp reads. A token with a hundred permissions has 4,000 characters."""
 
 RSA_BITS_MIN: Final = 2_048
 """RFC 7518, section 3.3."""
@@ -53,7 +53,7 @@ class Issuer(NamedTuple):
     algorithm: str
 
     def signed_payload(self, token: str) -> bytes:
-        """The claims of a token that this key has signed. Raises PyJWT's errors."""
+        """Verify that this key has signed `token`, and return the encoded claims. Raises PyJWT's errors."""
         reader = jwt.PyJWS()
         if isinstance(getattr(self.key, "curve", None), ec.SECP256K1):
             # PyJWT takes this curve only under its standard name (RFC 8812).
@@ -64,7 +64,8 @@ class Issuer(NamedTuple):
 
 
 class _Claims(msgspec.Struct):
-    """Other claims are ignored, as in Besu. PyJWT judges none: times count anew for each request."""
+    """The claims that are read. Others are ignored, as in Besu. PyJWT validates none, because the times are checked
+    for each request."""
 
     exp: float | None = None
     nbf: float = 0
@@ -75,7 +76,7 @@ class _Claims(msgspec.Struct):
 
 
 def create_key(path: Path) -> None:
-    """Write a new key for a cluster. Raises OSError, also if there is one."""
+    """Write a new signing key to `path`. Raises OSError, also if the file exists."""
     text = ec.generate_private_key(ec.SECP256R1()).private_bytes(
         serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
     )
@@ -85,10 +86,11 @@ def create_key(path: Path) -> None:
 def make_token(
     folder: Path, settings: Authentication, user: str, permissions: Sequence[str], lasts_s: int
 ) -> str:
-    """A new token from the key of the cluster in a data directory. Raises InvalidInput."""
+    """Issue a token for `user`, valid for `lasts_s` seconds, with the key in the data directory `folder`. Raises
+    InvalidInput."""
     now_s, withdrawn = int(time.time()), load_withdrawals(folder / settings.withdrawn)
     if withdrawn.bars(user):
-        raise InvalidInput(f"{user} is barred; quarkparsec withdraw-token --unbar ends that")
+        raise InvalidInput(f"{user} is barred; quarkparsec withdraw-token --unbar lifts the ban")
     # A withdrawal covers its whole second, and this token comes after it.
     issued_s = max(now_s, withdrawn.users.get(user, 0) + 1)
     claims = {
@@ -102,12 +104,13 @@ def make_token(
 
 
 def verify(token: str, issuers: Sequence[Issuer]) -> Grant:
-    """What a token says, if one of the issuers has signed it. Raises InvalidInput, which never repeats it."""
+    """Return the rights in `token`, if one of the `issuers` has signed it. Raises InvalidInput, whose message never
+    contains the token."""
     if len(token) > TOKEN_CHARACTERS_MAX or not token.isascii():
         raise InvalidInput(_MALFORMED_TOKEN)
     if not issuers:
         raise InvalidInput("all tokens were withdrawn")
-    algorithms = " or ".join(sorted({each.algorithm for each in issuers}))
+    algorithms = " or ".join(sorted({issuer.algorithm for issuer in issuers}))
     reason = f"the token's algorithm must be {algorithms}"
     for issuer in issuers:
         try:
@@ -124,42 +127,44 @@ def verify(token: str, issuers: Sequence[Issuer]) -> Grant:
 
 
 def _grant(token: str, payload: bytes) -> Grant:
+    """Parse the verified claims in `payload`. Raises InvalidInput."""
     try:
         claims = read_typed_json(payload, _Claims)
     except (InvalidInput, *MALFORMED) as error:
         raise InvalidInput(f"the token's claims are malformed: {error}") from None
     if claims.exp is None:
         raise InvalidInput("the token has no expiry (exp)")
-    # Without the signature: anybody can turn one of ECDSA into a second valid one.
+    # The id excludes the signature, because ECDSA signatures are malleable.
     token_id = hashlib.sha256(token.rpartition(".")[0].encode()).hexdigest()[:32]
     user = next(filter(is_user_name, (claims.sub, claims.username)), token_id)
     return Grant(token_id, user, frozenset(claims.permissions), claims.exp, claims.nbf, claims.iat)
 
 
 def load_issuers(folder: Path, settings: Authentication) -> list[Issuer]:
-    """The keys that the cluster in a data directory trusts. Raises InvalidInput."""
+    """Load all public keys that the cluster in the data directory `folder` trusts. Raises InvalidInput."""
     return own_issuers(folder, settings) + other_issuers(folder, settings)
 
 
 def own_issuers(folder: Path, settings: Authentication) -> list[Issuer]:
-    """The cluster's own key, unless it was deleted to withdraw its tokens. Raises InvalidInput."""
+    """Load the cluster's own key. The list is empty if the key was deleted to revoke its tokens. Raises
+    InvalidInput."""
     path = folder / settings.key
     return [Issuer(load_own_key(path).public_key(), _OWN_ALGORITHM)] if path.exists() else []
 
 
 def other_issuers(folder: Path, settings: Authentication) -> list[Issuer]:
-    """Somebody else's key, if the cluster trusts one. Raises InvalidInput."""
+    """Load the external public key. The list is empty if none is configured. Raises InvalidInput."""
     name = settings.public_key
     return [] if name is None else [load_public_key(folder / name, settings.algorithm)]
 
 
 def load_public_key(path: Path, algorithm: str) -> Issuer:
-    """Somebody else's key from a PEM file. Raises InvalidInput unless it suits the algorithm."""
+    """Load an external public key from a PEM file. Raises InvalidInput unless it suits `algorithm`."""
     text = _read(path)
     try:
         key = serialization.load_pem_public_key(text)
     except _UNREADABLE_KEY:
-        advice = "; `openssl pkey -pubout` makes that of a private one" * (b"PRIVATE" in text)
+        advice = "; `openssl pkey -pubout` derives it from a private key" * (b"PRIVATE" in text)
         raise InvalidInput(f"{path} holds no public key in PEM{advice}") from None
     if isinstance(key, rsa.RSAPublicKey) and algorithm not in _CURVES:
         if key.key_size < RSA_BITS_MIN:
@@ -170,7 +175,9 @@ def load_public_key(path: Path, algorithm: str) -> Issuer:
     curves = " or ".join(_CURVES.get(algorithm, ()))
     needed = f"a key on the curve {curves}" if curves else "an RSA key"
     curve = key.curve.name if isinstance(key, ec.EllipticCurvePublicKey) else None
-    if not (isinstance(key, rsa.RSAPublicKey) or any(curve in each for each in _CURVES.values())):
+    if not (
+        isinstance(key, rsa.RSAPublicKey) or any(curve in names for names in _CURVES.values())
+    ):
         raise InvalidInput(f"no algorithm takes the key in {path}; {algorithm} needs {needed}")
     raise InvalidInput(
         f"{algorithm} needs {needed}, but {path} holds another kind; "
@@ -179,7 +186,7 @@ def load_public_key(path: Path, algorithm: str) -> Issuer:
 
 
 def load_withdrawals(path: Path) -> Withdrawals:
-    """The list of withdrawn tokens, which is empty without its file. Raises InvalidInput."""
+    """Load the list of withdrawn tokens. A missing file is an empty list. Raises InvalidInput."""
     try:
         return parse_withdrawals(bounded.read_file(path, bounded.WITHDRAWALS))
     except FileNotFoundError:
@@ -191,7 +198,7 @@ def load_withdrawals(path: Path) -> Withdrawals:
 
 
 def load_own_key(path: Path) -> ec.EllipticCurvePrivateKey:
-    """The key with which a cluster signs tokens. Raises InvalidInput."""
+    """Load the private key with which the cluster signs tokens. Raises InvalidInput."""
     if not path.exists():
         raise InvalidInput(
             f"{path} is missing; copy it from another host, or create it with quarkparsec new-token"

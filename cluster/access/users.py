@@ -1,4 +1,4 @@
-"""Authentication of JSON-RPC: says who has sent a request, from its token.
+"""JSON-RPC authentication: identifies the sender of a request by its token.
 
 A signature is verified once, and then cached. Expiry and withdrawal are checked for every request.
 """
@@ -18,16 +18,16 @@ from quarkparsec.jsonrpc.users import TOKEN_PATH, Caller, Grant
 from quarkparsec.primitives.cache import Cache
 
 RECHECK_MS: Final = 500
-"""How often a gateway looks for withdrawals and new keys, and an open WebSocket at its token."""
+"""How often a gateway checks for withdrawals and new keys, and an open WebSocket rechecks its token."""
 
 VERIFIED_MAX: Final = 8_192
-"""Tokens whose signatures a gateway remembers: several for each connection that it may have."""
+"""The size of a gateway's cache of verified tokens: several for each connection that it may have."""
 
 NO_TOKEN: Final = f"this node needs a token: send `Authorization: Bearer TOKEN`, or use the path {TOKEN_PATH}TOKEN/"
 
 
 class Users:
-    """The users of one gateway."""
+    """The token authentication of one gateway."""
 
     def __init__(self, folder: Path, settings: Authentication) -> None:
         """`folder` is the data directory. Raises InvalidInput."""
@@ -36,7 +36,7 @@ class Users:
         others = [folder / settings.public_key] if settings.public_key else []
         listed = folder / settings.withdrawn
         self._verify: Final = tokens.verify
-        # Each by itself, so that a mistake in the other file can't keep a deleted key in force.
+        # Watched separately, so that an error in the other file can't keep a deleted key in force.
         self._own: Final = Watched(
             [folder / settings.key], partial(tokens.own_issuers, folder, settings)
         )
@@ -48,7 +48,8 @@ class Users:
         self._verified: Cache[str, Grant] = Cache(VERIFIED_MAX)
 
     def identify(self, token: str | None) -> Caller:
-        """The sender of a request with this token, or with none."""
+        """Return the caller that `token` identifies. A missing or invalid token gives an anonymous caller with the
+        reason."""
         if not token:
             return Caller(None, self._open_methods, NO_TOKEN)
         now_s = time.time()
@@ -65,6 +66,7 @@ class Users:
         return Caller(None if fault else grant, self._open_methods, fault)
 
     def _read_files(self, now_s: float) -> None:
+        """Reload the withdrawals and the keys. If the keys have changed, clear the cache of verified tokens."""
         self._read_s, self._withdrawn = now_s, self._read_withdrawn()
         if (issuers := self._own() + self._others()) != self._issuers:
             self._issuers, self._verified = issuers, Cache(VERIFIED_MAX)

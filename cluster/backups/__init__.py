@@ -1,2 +1,7 @@
-"""Where a continuous backup's files are kept, and how they are encrypted. quarkparsec/maintenance/backups/ decides
-the rest."""
+"""Storage and encryption for continuous backups. The logic is in quarkparsec/maintenance/backups/.
+
+place        the storage interface, implemented by `folder` and `bucket` (S3)
+encryption   the format of `age`
+extra        imports the optional libraries
+writer_link  the interface between the master and the backup process
+"""

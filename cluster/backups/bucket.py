@@ -1,4 +1,4 @@
-"""A repository at an S3 server, through boto3. That finds the credentials where AWS's tools do.
+"""A backup repository in S3, through boto3, which finds the credentials where AWS's tools do.
 
 An error names only the kind of the failure, or the server's code: its text may repeat a credential.
 """
@@ -20,21 +20,21 @@ from quarkparsec.maintenance.backups.settings import BucketUrl
 
 CONNECT_TIMEOUT_S: Final = 5
 READ_TIMEOUT_S: Final = 20
-"""How long a server may be silent within one request."""
+"""The longest pause in a server's response."""
 
 ATTEMPTS: Final = 3
 """How often boto3 sends one request. The writer tries again after that, too."""
 
 UPLOAD_THREADS: Final = 2
-"""Each has one part of a full backup in memory: 8 MB, or a ten-thousandth of the file."""
+"""Each thread holds one part of a full backup in memory: 8 MB, or a ten-thousandth of the file."""
 
 _PURPOSE: Final = "a backup in S3"
 _CREDENTIALS: Final = frozenset(
     ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN")
 )
 _REFUSED: Final = (301, 400, 401, 403, 404)
-_SLOW: Final = ("RequestTimeout", "IncompleteBody", "NoSuchUpload")
-"""Codes with one of those statuses that another attempt may avoid."""
+_RETRYABLE: Final = ("RequestTimeout", "IncompleteBody", "NoSuchUpload")
+"""Error codes that are worth a retry, although their status is in `_REFUSED`."""
 
 
 class _NoSuchFile(Corrupt):
@@ -42,7 +42,7 @@ class _NoSuchFile(Corrupt):
 
 
 class _FileExists(Unavailable):
-    """A write that may only create its file has found one, or another such write."""
+    """A conditional write has failed, because the file exists or is being created concurrently."""
 
 
 class _NotImplemented(Unavailable):
@@ -74,12 +74,12 @@ class Bucket:
         return None
 
     def write(self, path: str, contents: bytes) -> None:
-        with self._asking(path):
+        with self._translating_errors(path):
             self._client.put_object(**self._object(path), Body=contents)
 
     def create(self, path: str, contents: bytes) -> None:
         try:
-            with suppress(_FileExists), self._asking(path):
+            with suppress(_FileExists), self._translating_errors(path):
                 self._client.put_object(**self._object(path), Body=contents, IfNoneMatch="*")
         except _NotImplemented:
             # Two clusters that begin at the same moment may then share a timeline for one round.
@@ -89,7 +89,7 @@ class Bucket:
 
     def list(self, folder: str) -> Mapping[str, int]:
         prefix, sizes = self._url.prefix + (folder and f"{folder}/"), dict[str, int]()
-        with self._asking(folder):
+        with self._translating_errors(folder):
             pages = self._client.get_paginator("list_objects_v2")
             for page in pages.paginate(Bucket=self._url.bucket, Prefix=prefix, Delimiter="/"):
                 sizes |= {inner["Prefix"][:-1]: 0 for inner in page.get("CommonPrefixes", ())}
@@ -99,19 +99,19 @@ class Bucket:
     def delete(self, folder: str, names: Sequence[str]) -> None:
         # Servers disagree on the checksum that a deletion of many objects needs.
         for path in (f"{folder}/{name}" for name in names):
-            with suppress(_NoSuchFile), self._asking(path):
+            with suppress(_NoSuchFile), self._translating_errors(path):
                 self._client.delete_object(**self._object(path))
 
     def upload(self, path: str, file: BinaryIO) -> None:
         transfer = load_library("boto3.s3.transfer", _PURPOSE)
         config = transfer.TransferConfig(max_concurrency=UPLOAD_THREADS)
         config.max_in_memory_upload_chunks = UPLOAD_THREADS
-        with self._asking(path):
+        with self._translating_errors(path):
             self._client.upload_fileobj(file, **self._object(path), Config=config)
 
     def download(self, path: str) -> Iterator[bytes]:
         with (
-            self._asking(path),
+            self._translating_errors(path),
             closing(self._client.get_object(**self._object(path))["Body"]) as body,
         ):
             yield from body.iter_chunks(COPIED_ROWS_BYTES)
@@ -137,12 +137,13 @@ class Bucket:
         return {"Bucket": self._url.bucket, "Key": f"{self._url.prefix}{path}"}
 
     @contextmanager
-    def _asking(self, path: str) -> Iterator[None]:
+    def _translating_errors(self, path: str) -> Iterator[None]:
+        """Translate boto3's errors during a request for `path` into Corrupt, Rejected or Unavailable."""
         errors = self._errors
         try:
             yield
         except errors.ClientError as error:
-            raise self._refusal(error.response, path) from None
+            raise self._error_for(error.response, path) from None
         except (errors.NoCredentialsError, errors.PartialCredentialsError):
             raise Rejected(
                 f"there are no credentials for {self}; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
@@ -155,17 +156,18 @@ class Bucket:
         ) as error:  # the latter for a malformed AWS_ENDPOINT_URL
             raise Unavailable(f"{self} can't be used ({type(error).__name__})") from None
 
-    def _refusal(self, response: Mapping[str, Any], path: str) -> QuarkparsecError:
+    def _error_for(self, response: Mapping[str, Any], path: str) -> QuarkparsecError:
+        """Return the exception for the server's error `response` to a request for `path`."""
         status = response.get("ResponseMetadata", {}).get("HTTPStatusCode", 0)
         code = str(response.get("Error", {}).get("Code", ""))
         if code == "NoSuchKey":
             return _NoSuchFile(f"{self}/{path} is missing")
         if code in ("PreconditionFailed", "ConditionalRequestConflict"):
             return _FileExists(f"{self}/{path} exists")
-        said = f"{status} {code}" if re.fullmatch(r"[A-Za-z.]{1,64}", code) else str(status)
-        if status in _REFUSED and code not in _SLOW:
+        summary = f"{status} {code}" if re.fullmatch(r"[A-Za-z.]{1,64}", code) else str(status)
+        if status in _REFUSED and code not in _RETRYABLE:
             return Rejected(
-                f"{self} answers {said}; check the bucket, its region, the credentials and their rights"
+                f"{self} answers {summary}; check the bucket, its region, the credentials and their rights"
             )
         kind = _NotImplemented if status == HTTPStatus.NOT_IMPLEMENTED else Unavailable
-        return kind(f"{self} answers {said}")
+        return kind(f"{self} answers {summary}")

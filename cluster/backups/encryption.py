@@ -33,11 +33,12 @@ class Recipients:
                 ) from None
 
     def encrypt(self, plain: bytes) -> bytes:
-        """A small file, encrypted."""
+        """Encrypt a small file in memory."""
         return bytes(self._age.encrypt(plain, self._keys))
 
     def encrypt_file(self, plain: BinaryIO, write: Callable[[bytes], object]) -> None:
-        """Encrypt the rest of a file, and pass it on in pieces. Raises what `write` raises, and OSError."""
+        """Encrypt the rest of the file `plain`, and pass the pieces to `write`. Raises what `write` raises, and
+        OSError."""
         with _Sink(write) as sink:
             self._age.encrypt_io(plain, sink, self._keys)
 
@@ -50,7 +51,7 @@ class Identities:
         self._keys: Final = [key for path in paths for key in _read_identities(path)]
 
     def decrypt(self, stored: bytes) -> bytes:
-        """A small file, decrypted. Raises InvalidInput."""
+        """Decrypt a small file in memory. Raises InvalidInput."""
         age = self._library()
         try:
             return bytes(age.decrypt(stored, self._keys))
@@ -58,7 +59,8 @@ class Identities:
             raise _unreadable(error) from None
 
     def decrypt_file(self, stored: BinaryIO, write: Callable[[bytes], object]) -> None:
-        """Decrypt the rest of a file, and pass it on in pieces. Raises InvalidInput, and what `write` raises."""
+        """Decrypt the rest of the file `stored`, and pass the pieces to `write`. Raises InvalidInput, and what
+        `write` raises."""
         age = self._library()
         with _Sink(write) as sink:
             try:
@@ -77,7 +79,8 @@ class Identities:
 
 
 class _Sink:
-    """What pyrage writes to, as a context. pyrage would wrap an error, or lose that of its last write."""
+    """A file-like adapter for pyrage. Leaving its context re-raises the first error of `write`, which pyrage would
+    wrap, or lose on the last write."""
 
     def __init__(self, write: Callable[[bytes], object]) -> None:
         self._write: Final = write
@@ -99,7 +102,7 @@ class _Sink:
         return len(piece)
 
     def flush(self) -> None:
-        """The pieces are passed on at once."""
+        """Do nothing, because nothing is buffered."""
 
 
 def _unreadable(error: Exception) -> InvalidInput:
@@ -107,6 +110,7 @@ def _unreadable(error: Exception) -> InvalidInput:
 
 
 def _read_identities(path: Path) -> list[Any]:
+    """Read the private keys in a file of `age-keygen` or `ssh-keygen`. Raises InvalidInput, OSError."""
     if any(mark in str(path) for mark in ("AGE-SECRET-KEY-", "PRIVATE KEY-----")):
         raise InvalidInput("--identity takes the name of a file, and not the private key itself")
     age, text = (

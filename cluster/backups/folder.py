@@ -29,7 +29,7 @@ class Folder:
 
     def read(self, path: str, bytes_max: int) -> bytes | None:
         kind = bounded.FileKind("a file of a backup", bytes_max)
-        with self._using(), suppress(FileNotFoundError):
+        with self._translating_errors(), suppress(FileNotFoundError):
             try:
                 return bounded.read_file(self._root / path, kind)
             except bounded.UnfitFile as error:
@@ -37,17 +37,17 @@ class Folder:
         return None
 
     def write(self, path: str, contents: bytes) -> None:
-        with self._using():
+        with self._translating_errors():
             self._write(path, [contents], replace=True)
 
     def create(self, path: str, contents: bytes) -> None:
-        with self._using(), suppress(FileExistsError):
+        with self._translating_errors(), suppress(FileExistsError):
             self._write(path, [contents], replace=False)
 
     def list(self, folder: str) -> Mapping[str, int]:
         sizes = {}
         with (
-            self._using(),
+            self._translating_errors(),
             suppress(FileNotFoundError),
             os.scandir(self._root / folder) as entries,
         ):
@@ -59,7 +59,7 @@ class Folder:
     def delete(self, folder: str, names: Sequence[str]) -> None:
         if not names:
             return
-        with self._using():
+        with self._translating_errors():
             for name in names:
                 (self._root / folder / name).unlink(missing_ok=True)
             sync_folder(self._root / folder)
@@ -67,11 +67,11 @@ class Folder:
             (self._root / folder).rmdir()
 
     def upload(self, path: str, file: BinaryIO) -> None:
-        with self._using():
+        with self._translating_errors():
             self._write(path, iter(partial(file.read, COPIED_ROWS_BYTES), b""), replace=True)
 
     def download(self, path: str) -> Iterator[bytes]:
-        with self._using():
+        with self._translating_errors():
             if not (self._root / path).is_file():
                 raise Corrupt(f"{self._root / path} is missing")
             with (self._root / path).open("rb") as file:
@@ -80,11 +80,11 @@ class Folder:
     def _write(self, path: str, pieces: Iterable[bytes], *, replace: bool) -> None:
         make_folder((self._root / path).parent)
         write_file(
-            self._root / path, self._sparing_the_chain(pieces), private=True, replace=replace
+            self._root / path, self._with_space_checks(pieces), private=True, replace=replace
         )
 
-    def _sparing_the_chain(self, pieces: Iterable[bytes]) -> Iterator[bytes]:
-        """The pieces, unless they would fill the cluster's own disk. Raises DiskFull."""
+    def _with_space_checks(self, pieces: Iterable[bytes]) -> Iterator[bytes]:
+        """Yield `pieces`. Raises DiskFull before they would fill a disk that the data directory is on."""
         shares_disk = self._root.stat().st_dev == self._data_dir.stat().st_dev
         for piece in pieces:
             if shares_disk:
@@ -92,7 +92,8 @@ class Folder:
             yield piece
 
     @contextmanager
-    def _using(self) -> Iterator[None]:
+    def _translating_errors(self) -> Iterator[None]:
+        """Raise Rejected if the folder is missing, and translate an OSError into Unavailable."""
         try:
             if not self._root.is_dir():
                 raise Rejected(f"there is no folder {self._root}; create it, or mount its disk")

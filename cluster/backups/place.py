@@ -1,4 +1,4 @@
-"""The place of a repository: a folder or a bucket."""
+"""The storage interface of a backup repository: a folder or an S3 bucket."""
 
 from __future__ import annotations
 
@@ -13,16 +13,16 @@ from quarkparsec.maintenance.backups.settings import parse_bucket_url
 
 
 class Place(Files, Protocol):
-    """The files of a repository, with those that are too large for the memory."""
+    """A repository's files, with streaming for those that are too large for memory."""
 
     def upload(self, path: str, file: BinaryIO) -> None:
-        """Like `write`, with the rest of an open file."""
+        """Store the rest of the open `file` under `path`, like `write`."""
 
     def download(self, path: str) -> Iterator[bytes]:
-        """A file in pieces. Raises Corrupt if there is none."""
+        """Yield the contents of `path` in pieces. Raises Corrupt if the file is missing."""
 
 
 def open_place(text: str, data_dir: Path = Path()) -> Place:
-    """The place that an operator has named. Nothing is asked there yet. Raises InvalidInput."""
+    """Return the folder or bucket that `text` names, without accessing it. Raises InvalidInput."""
     url = parse_bucket_url(text)
     return Folder(data_dir / text, data_dir) if url is None else Bucket(url)

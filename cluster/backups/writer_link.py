@@ -1,4 +1,4 @@
-"""What the leading master and the process of its continuous backup know of each other.
+"""The interface between the leading master and the writer, its child process for the continuous backup.
 
 The writer prints a line of JSON after each attempt. It stores the last blocks and ends when its standard input is
 closed, and ends at once with its master.
@@ -25,26 +25,27 @@ _PACKAGE: Final = "cluster.commands.backups.continuous"
 
 
 class WriterReport(msgspec.Struct, frozen=True):
-    """One line of the writer."""
+    """One line of the writer's output."""
 
     status: BackupStatus
-    """Without the lag, which the master knows even while the writer hangs. After a failure, it has only the fault."""
+    """The status without the lag, which the master computes even while the writer hangs. After a failure, only the
+    error is set."""
     needed_from: int = 0
-    """The first block that pruning should spare."""
+    """The first block that pruning should keep for the backup."""
 
 
 def command_of(module: str, *arguments: object) -> list[str]:
-    """The command line of one of the backup's processes."""
+    """Return the command line that runs `module` of the continuous backup as a process."""
     return [sys.executable, "-P", "-m", f"{_PACKAGE}.{module}", *map(str, arguments)]
 
 
 def child_environment() -> dict[str, str]:
-    """The environment of such a process, which ends with its parent."""
+    """Return the environment for a backup process, which makes it exit with its parent."""
     return {**tied_environment(), "PYTHONPATH": str(ROOT)}
 
 
 def draft_folder(data_dir: Path, master: str) -> Path:
-    """Where the full backups of one master are made and verified."""
+    """Return the folder in which the full backups of `master` are built and verified."""
     return data_dir / f"{master}.unfinished-backup"
 
 

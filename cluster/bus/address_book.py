@@ -1,7 +1,7 @@
-"""The masters, gateways and etcd members, as cluster.json has them now.
+"""Address book: the current hosts of the masters, gateways and etcd members, reloaded from cluster.json.
 
-Hosts come and go, and the launchers write that into their cluster.json (cluster/master/consensus/roster.py). Running
-processes take only from the changed file which of these there are, and where. Slaves are in the topology.
+When hosts join or leave, the launchers update their cluster.json (cluster/master/consensus/roster.py). Running
+processes reload only the list of these processes and their addresses. Slaves are in the topology.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from quarkparsec.errors import QuarkparsecError
 
 
 class AddressBook:
-    """The hosts that one configuration file names. Any thread may ask."""
+    """The hosts that one configuration file names. Thread-safe."""
 
     def __init__(self, path: Path) -> None:
         self._path: Final = path
@@ -24,7 +24,7 @@ class AddressBook:
         """The version of the file that was read last, and the last valid contents."""
 
     def config(self) -> ClusterConfig | None:
-        """The last valid contents of the file."""
+        """Return the file's last valid contents, reloading it if it has changed. None if it has never been valid."""
         with contextlib.suppress(OSError, QuarkparsecError):  # a mistake in the file stops nothing
             version = version_of([self._path])
             if version != self._read[0]:
@@ -33,7 +33,7 @@ class AddressBook:
         return self._read[1]
 
     def host(self, name: str, before: str) -> str:
-        """Where a process is now; `before` if the file doesn't say."""
+        """Return the current host of the process `name`, or `before` if the file doesn't list it."""
         config = self.config()
         return before if config is None else hosts_of(config).get(name, before)
 
@@ -48,8 +48,8 @@ class Place(Protocol):
     def port(self) -> int: ...
 
 
-class PresentPlace:
-    """A `Place` that follows its process to another host."""
+class CurrentPlace:
+    """A `Place` whose host is looked up on each use, because the process may move."""
 
     def __init__(self, book: AddressBook, name: str, first: Place) -> None:
         self.name: Final = name
@@ -63,8 +63,11 @@ class PresentPlace:
 
 
 def hosts_of(config: ClusterConfig) -> dict[str, str]:
-    """The host of each master, slave, gateway and etcd member, by its name. Vacant ones have none."""
-    found = {one.name: one.host for one in (*config.masters, *config.slaves, *config.gateways)}
+    """Return the host of each master, slave, gateway and etcd member, by name. Vacant ones are left out."""
+    found = {
+        process.name: process.host
+        for process in (*config.masters, *config.slaves, *config.gateways)
+    }
     if config.etcd is not None:
         members = zip(config.etcd.names, config.etcd.endpoints, strict=True)
         found |= {name: endpoint.host for name, endpoint in members}

@@ -1,4 +1,4 @@
-"""The certificate with which the processes of a cluster prove themselves in TLS.
+"""The self-signed certificate with which the processes of a cluster authenticate each other in TLS.
 
 Its key is derived from the cluster's secret, and Ed25519 signs without randomness. So every process makes the same
 certificate, and trusts no other one. There is nothing to hand out or to renew, and a new secret replaces it.
@@ -23,7 +23,7 @@ VALID_UNTIL: Final = datetime(9999, 12, 31, 23, 59, 59, tzinfo=UTC)
 
 
 def certificate_with_key(secret: bytes) -> bytes:
-    """The certificate and its private key, as PEM."""
+    """Derive the certificate and its private key from `secret`, and return both as PEM."""
     key = Ed25519PrivateKey.from_private_bytes(hmac.digest(secret, b"TLS key", "sha256"))
     name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "QuarkParsec bus")])
     certificate = (

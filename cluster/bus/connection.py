@@ -8,7 +8,7 @@ A connection carries envelopes. Each has one message and an id:
 Both ends may send either at any time, and answers may arrive in any order. If a requester stops waiting, it tells the
 peer, which then stops working on the request. So no work continues for a client that has disconnected.
 
-Both ends show regularly that they are alive. A silent peer is disconnected: TCP alone would keep the connection for
+Both ends send heartbeats. A silent peer is disconnected: TCP alone would keep the connection for
 minutes if the other machine has lost its power or its network.
 
 Between hosts, everything is encrypted (cluster/bus/tls.py). A connection ends once its peer's secret is removed.
@@ -67,39 +67,39 @@ from quarkparsec.wire.envelope import (
 from quarkparsec.wire.session import Peer, Phase
 
 PAUSE_S: Final = 1.0
+"""The minimum interval between two throttled warnings."""
 
-_REST_S: Final = 0.000_002
-"""The least time between two looks at all requests, for each of them. Thousands may expire one after the other."""
-
-
-# Log throttle: warnings about peers that haven't said who they are, at most one a second.
-#
-# Anybody who reaches a port can cause such a warning, again and again. Without a limit, that would fill the disk.
+_SCAN_INTERVAL_S: Final = 0.000_002
+"""The minimum interval between two scans for expired requests, per open request. Thousands may expire in a row."""
 
 
-class Complaints:
-    """The warnings of one process."""
+class WarningThrottle:
+    """A log throttle that writes at most one warning a second.
+
+    Anybody who reaches a port can trigger warnings about unauthenticated peers. Unthrottled, they would fill the
+    disk.
+    """
 
     def __init__(self, log: logging.Logger) -> None:
         self._log: Final = log
         self._next_s = 0.0
-        """When the next one may be written."""
-        self._left_out = 0
+        """The earliest time for the next warning."""
+        self._suppressed = 0
 
     def warn(self, message: str) -> None:
-        """Write a warning, or count it."""
+        """Log `message`, or only count it if the last warning was less than a second ago."""
         now_s = time.monotonic()
         if now_s < self._next_s:
-            self._left_out += 1
+            self._suppressed += 1
             return
         self._next_s = now_s + PAUSE_S
-        more = f" ({self._left_out} similar warnings were left out)" if self._left_out else ""
-        self._left_out = 0
+        more = f" ({self._suppressed} similar warnings were left out)" if self._suppressed else ""
+        self._suppressed = 0
         self._log.warning("%s%s", message, more)
 
 
 log = logging.getLogger("bus")
-complaints: Final = Complaints(log)
+throttled_log: Final = WarningThrottle(log)
 
 _BUG: Final = to_failure(
     Unavailable("the request failed because of a bug; the log has the details")
@@ -110,21 +110,21 @@ class PeerHandler(Protocol):
     """Handles the messages of peers."""
 
     async def opened(self, connection: Connection) -> None:
-        """A peer was authenticated. An InvalidInput or Rejected disconnects it."""
+        """Handle a newly authenticated peer. Raising InvalidInput or Rejected disconnects the peer."""
 
     async def handle(self, connection: Connection, message: Message) -> Message:
         """Answer a request. A QuarkparsecError is sent to the peer."""
 
     def notice(self, connection: Connection, message: Message) -> None:
-        """Take a message that needs no answer."""
+        """Handle a message that needs no answer."""
 
     def closed(self, connection: Connection) -> None:
-        """The connection was lost. Its requests have failed."""
+        """Handle the loss of `connection`, whose open requests have already failed."""
 
 
 AnswerAtOnce = Callable[["Connection", Message], Message | None]
-"""Answers a request as `PeerHandler.handle` would, if that needs no waiting, and so no task. Otherwise None.
-It only reads: after an error, `handle` gets the request."""
+"""A fast path that answers a request like `PeerHandler.handle`, but without a task. It returns None if it would have
+to wait. It must have no side effects, because `handle` gets the request again after an error."""
 
 
 class Connection(asyncio.Protocol):
@@ -141,28 +141,31 @@ class Connection(asyncio.Protocol):
         self._session: Final = credentials.session(initiator=initiator)
         self._begin_tunnel: Final = partial(credentials.tunnel, host, initiator=initiator)
         self._tunnel: Tunnel | None = None
-        """Made once the port has answered. Those of standbys refuse several attempts a second."""
+        """The TLS layer; None on loopback. It is created only after connecting, because standbys refuse several
+        attempts a second."""
         self._address = ""
         self.far_end: FarEnd | None = None
-        """Where the peer is, unless that is on this machine."""
+        """The peer's address; None if the peer is on this machine."""
         self._handler: Final = handler
         self._transport: asyncio.Transport | None = None
         self._counters: Final = TcpCounters()
         self._at_once: AnswerAtOnce | None = None
-        self._requests: Final = OpenRequests(self._give_up)
+        self._requests: Final = OpenRequests(self._on_timeout)
         self._answers: Final[dict[int, asyncio.Task[None]]] = {}
         """Tasks that answer the peer's requests, by request id. NOTICE is the id of the task that calls `opened`."""
         self._outgoing: Final[list[bytes]] = []
-        """Frames that leave at the end of this iteration of the event loop."""
+        """Frames that are written together at the end of this iteration of the event loop."""
         self._outgoing_bytes = 0
         self._timer: asyncio.TimerHandle | None = None
-        """Ends the handshake, and later sends the beats."""
-        self._came_alone = False
-        """Whether the bytes that arrived last had only one message."""
-        self._heard_s = 0.0
+        """The handshake timeout, and after the handshake the heartbeat timer."""
+        self._was_single_message = False
+        """Whether the last read contained exactly one message."""
+        self._received_s = 0.0
         """When the peer last sent anything, by the loop's clock."""
-        self._fault: QuarkparsecError = Unavailable("the peer disconnected during the handshake")
-        """The reason, if the handshake doesn't succeed."""
+        self._handshake_error: QuarkparsecError = Unavailable(
+            "the peer disconnected during the handshake"
+        )
+        """The error for `ready` if the connection closes during the handshake."""
 
     @property
     def peer(self) -> Peer:
@@ -186,7 +189,7 @@ class Connection(asyncio.Protocol):
         return ready.done() and not ready.cancelled() and ready.exception() is None
 
     def take_packets(self) -> Packets:
-        """What was sent and lost since the last call. Loopback, which has no tunnel, loses nothing."""
+        """Return the packets sent and lost since the last call. Loopback, which has no tunnel, reports none."""
         return Packets() if self._tunnel is None else self._counters.take(self._transport)
 
     # --- sending
@@ -228,7 +231,7 @@ class Connection(asyncio.Protocol):
         self._timer = self._loop.call_later(HANDSHAKE_TIMEOUT_MS / 1000, self._handshake_timeout)
 
     def data_received(self, data: bytes) -> None:
-        self._heard_s = self._loop.time()
+        self._received_s = self._loop.time()
         try:
             if self._tunnel is not None:
                 data = self._tunnel.decrypt(data)
@@ -239,12 +242,14 @@ class Connection(asyncio.Protocol):
                     self._open()
             elif self._tunnel is not None:
                 self._write(b"")  # TLS may have something of its own to answer
-            self._came_alone = len(payloads) == 1
+            self._was_single_message = len(payloads) == 1
             for payload in payloads:
                 self._read(payload)
         except (InvalidInput, Rejected) as error:
-            self._complain(str(error))
-            self._fault = error.with_traceback(None)  # its frames would keep this connection
+            self._warn_of_bad_peer(str(error))
+            self._handshake_error = error.with_traceback(
+                None
+            )  # its frames would keep this connection
             self.close()
 
     def connection_lost(self, exc: Exception | None) -> None:
@@ -256,16 +261,16 @@ class Connection(asyncio.Protocol):
         if self.is_open:
             self._handler.closed(self)
         elif not self.ready.done():
-            self.ready.set_exception(self._fault)
+            self.ready.set_exception(self._handshake_error)
             self.ready.exception()  # otherwise asyncio complains if nothing awaits it
 
-    # --- within
+    # --- internals
 
     @property
     def _peer_name(self) -> str:
         return self.peer.name if self.is_open else "a peer"
 
-    def _give_up(self, request_id: int, timeout_ms: int) -> None:
+    def _on_timeout(self, request_id: int, timeout_ms: int) -> None:
         """Fail a request that wasn't answered in time, and withdraw it."""
         message = f"{self.peer.name} didn't answer within {timeout_ms} ms"
         self._requests.answer(request_id, to_failure(Unavailable(message)))
@@ -278,28 +283,32 @@ class Connection(asyncio.Protocol):
         self.ready.set_result(peer)
         self._cancel_timer()
         self._spawn(NOTICE, self._handle_opened())
-        self._beat(self._heard_s)
+        self._heartbeat(self._received_s)
 
-    def _beat(self, last_beat_s: float) -> None:
-        """Send a beat, or disconnect a peer that has sent nothing for too long, or whose secret is gone."""
+    def _heartbeat(self, last_beat_s: float) -> None:
+        """Send a heartbeat. Disconnect instead if the peer has timed out, or its secret is no longer accepted."""
         loop = self._loop
-        if loop.time() - self._heard_s > SILENCE_MS / 1000:
-            complaints.warn(self._explain_silence(loop.time() - last_beat_s))
+        if loop.time() - self._received_s > SILENCE_MS / 1000:
+            throttled_log.warn(self._explain_silence(loop.time() - last_beat_s))
             self.close()
             return
         if self._session.peer_secret not in self._secrets():
-            log.info("disconnecting %s: the secret that it has proved is replaced", self.peer.name)
+            log.info(
+                "disconnecting %s: it authenticated with a secret that has been replaced",
+                self.peer.name,
+            )
             self.close()
             return
         self.notify(Beat())
-        self._timer = loop.call_later(BEAT_MS / 1000, self._beat, loop.time())
+        self._timer = loop.call_later(BEAT_MS / 1000, self._heartbeat, loop.time())
 
     def _explain_silence(self, paused_s: float) -> str:
-        """A process that has hung itself mustn't blame its peers."""
+        """Return the warning for a heartbeat timeout. If this process was itself paused (`paused_s`), it doesn't
+        blame the peer."""
         if paused_s > SILENCE_MS / 2000:
-            return f"this process stood still for {paused_s:.1f} s; check for overload, swapping and hanging disks"
+            return f"this process was paused for {paused_s:.1f} s; check for overload, swapping and hanging disks"
         return (
-            f"disconnecting {self.peer.name}: it was silent for {SILENCE_MS} ms; "
+            f"disconnecting {self.peer.name}: no heartbeat for {SILENCE_MS} ms; "
             f"check whether it hangs, or its network is cut"
         )
 
@@ -316,16 +325,18 @@ class Connection(asyncio.Protocol):
 
     def _handshake_timeout(self) -> None:
         if not self.ready.done():
-            self._complain(f"no handshake within {HANDSHAKE_TIMEOUT_MS} ms")
+            self._warn_of_bad_peer(f"no handshake within {HANDSHAKE_TIMEOUT_MS} ms")
             self.close()
 
-    def _complain(self, reason: str) -> None:
-        complaints.warn(
+    def _warn_of_bad_peer(self, reason: str) -> None:
+        throttled_log.warn(
             f"disconnecting a peer at {self._address}: {reason}; "
             f"read its log if it belongs to this cluster, and otherwise block it with a firewall"
         )
 
     def _read(self, payload: bytes) -> None:
+        """Decode and dispatch one frame. A message of an unknown type fails its request, or is dropped with a
+        warning."""
         try:
             envelope = decode_envelope(payload)
         except UnknownMessage as unknown:
@@ -335,7 +346,7 @@ class Connection(asyncio.Protocol):
             )
             failure = to_failure(Unavailable(message))
             if unknown.id == NOTICE:
-                complaints.warn(message)
+                throttled_log.warn(message)
             elif unknown.id & 1:
                 self._send(Envelope(unknown.id + 1, failure))
             else:
@@ -359,16 +370,17 @@ class Connection(asyncio.Protocol):
                 raise InvalidInput("the peer used a request id twice")
             # No request overtakes an earlier one.
             if not self._answers and (answer := self._answer_at_once(envelope.message)):
-                self._send(Envelope(envelope.id + 1, answer), is_alone=self._came_alone)
+                self._send(Envelope(envelope.id + 1, answer), is_alone=self._was_single_message)
             else:
                 self._spawn(envelope.id, self._handle(envelope))
         else:
             self._requests.answer(envelope.id - 1, envelope.message)
 
     def _answer_at_once(self, message: Message) -> Message | None:
+        """Return the fast path's answer to `message`, or None if the request needs a task."""
         try:
             return None if self._at_once is None else self._at_once(self, message)
-        except Exception:  # noqa: BLE001 the handler meets it again, and deals with it
+        except Exception:  # noqa: BLE001 the handler gets the same error, and handles it
             return None
 
     async def _handle(self, envelope: Envelope) -> None:
@@ -393,9 +405,10 @@ class Connection(asyncio.Protocol):
             )
 
     def _send(self, envelope: Envelope, *, is_alone: bool = False) -> None:
-        """Small frames leave together. So a slave is woken once for the orders to all its shards.
+        """Queue `envelope`, so that small frames are written together and a slave wakes once for all its shards.
 
-        The only open request, or its answer, leaves at once: that saves an iteration of the event loop.
+        With `is_alone` (the only open request, or its answer), it is written at once, which saves an iteration of the
+        event loop.
         """
         frame = self._session.send(encode_envelope(envelope))
         if not self._outgoing:
@@ -456,7 +469,7 @@ class Listener:
         return port
 
     def close(self) -> None:
-        """Close the port and its connections. Otherwise, peers would wait for a handler that is gone."""
+        """Close the port and its connections, so that peers don't wait for a handler that has stopped."""
         self._is_closed = True
         if self._server is not None:
             self._server.close()
@@ -464,13 +477,13 @@ class Listener:
             connection.close()
 
     def made(self, connection: Connection) -> None:
-        """A connection was accepted, perhaps too late."""
+        """Register an accepted `connection`, and close it if the listener is already closed."""
         self._accepted.add(connection)
         if self._is_closed:
             connection.close()
 
     def lost(self, connection: Connection) -> None:
-        """A connection is closed."""
+        """Unregister a closed `connection`."""
         self._accepted.discard(connection)
 
     def _accept(self, host: str) -> asyncio.Protocol:
@@ -488,8 +501,8 @@ class _Accepted(Connection):
         unauthenticated: ConnectionLimiter[Connection],
         listener: Listener,
     ) -> None:
-        self._paced: Final = _PacedHandler(handler)
-        super().__init__(credentials, host, self._paced, initiator=False)
+        self._backpressure: Final = _BackpressureHandler(handler)
+        super().__init__(credentials, host, self._backpressure, initiator=False)
         self._unauthenticated: Final = unauthenticated
         self._listener: Final = listener
         self._at_once = listener.at_once
@@ -513,16 +526,16 @@ class _Accepted(Connection):
             self._unauthenticated.begin_work(self, now_ms())  # silent peers are displaced first
 
     def pause_writing(self) -> None:
-        self._paced.has_read.clear()
+        self._backpressure.has_read.clear()
         self._at_once = None
 
     def resume_writing(self) -> None:
-        self._paced.has_read.set()
+        self._backpressure.has_read.set()
         self._at_once = self._listener.at_once
 
 
-class _PacedHandler:
-    """Answers one peer only as fast as it reads, so that no request can overflow the buffer.
+class _BackpressureHandler:
+    """Backpressure: answers one peer only as fast as it reads, so that no request can overflow the buffer.
 
     While the peer is behind, no new request is handled, and finished answers are sent one by one.
     """
@@ -608,27 +621,27 @@ async def stay_connected(
         await asyncio.sleep(RECONNECT_DELAY_MS / 1000)
 
 
-# The requests of one connection that wait for their answers, and their deadlines.
-#
-# Nearly all are answered long before their deadline, and a timer for each would cost as much as encoding it. So they
-# share one timer, which is only moved if it would be late.
-
-
 class OpenRequests:
-    """Numbers the requests, and says which have waited too long."""
+    """The requests of one connection that wait for their answers, with their ids and deadlines.
 
-    def __init__(self, give_up: Callable[[int, int], None]) -> None:
-        """`give_up` gets the id and the timeout of each request that isn't answered in time."""
+    Nearly all are answered long before their deadline, and a timer for each would cost as much as encoding the
+    request. So they share one timer, which is only moved if it would be late.
+    """
+
+    def __init__(self, on_timeout: Callable[[int, int], None]) -> None:
+        """`on_timeout` is called with the id and the timeout of each request that times out."""
         self.waiting: Final[dict[int, tuple[asyncio.Future[Message], float, int]]] = {}
-        """By id: the answer, the deadline by the loop's clock, and the timeout. A requester removes its own."""
+        """By id: the answer's future, the deadline by the loop's clock, and the timeout. Each requester removes its
+        own entry."""
         self._loop: Final = asyncio.get_running_loop()
-        self._give_up: Callable[[int, int], None] | None = give_up
+        self._on_timeout: Callable[[int, int], None] | None = on_timeout
         self._next_id = 1
         self._timer: asyncio.TimerHandle | None = None
         self._timer_s = math.inf
+        """When the shared timer fires; infinity if it isn't set."""
 
     def add(self, timeout_ms: int) -> tuple[int, asyncio.Future[Message]]:
-        """The id and the answer of a new request. Raises Unavailable."""
+        """Register a new request, and return its id and the future for its answer. Raises Unavailable."""
         if len(self.waiting) >= CONNECTION_REQUESTS_MAX:
             raise Unavailable("too many requests in flight, try again in a moment")
         request_id, self._next_id = self._next_id, self._next_id + 2
@@ -639,7 +652,7 @@ class OpenRequests:
         return request_id, answer
 
     def answer(self, request_id: int, message: Message) -> None:
-        """Hand an answer to its requester, if that still waits."""
+        """Resolve the request `request_id` with `message`, unless it is no longer waiting."""
         found = self.waiting.get(request_id)
         if found is not None and not found[0].done():
             found[0].set_result(message)
@@ -647,7 +660,7 @@ class OpenRequests:
     def close(self, peer: str) -> None:
         """Fail all requests: the connection to `peer` was lost."""
         self._wake_at(math.inf)
-        self._give_up = None  # or a cycle keeps the connection and its buffers
+        self._on_timeout = None  # or a cycle keeps the connection and its buffers
         for answer, _, _ in self.waiting.values():
             if not answer.done():
                 answer.set_exception(Unavailable(f"the connection to {peer} was lost"))
@@ -659,10 +672,11 @@ class OpenRequests:
         self._timer = None if time_s == math.inf else self._loop.call_at(time_s, self._expire)
 
     def _expire(self) -> None:
+        """Time out the overdue requests, and set the timer for the next deadline."""
         now_s, next_s = max(self._timer_s, self._loop.time()), math.inf
         for request_id, (answer, end_s, timeout_ms) in self.waiting.items():
             if end_s > now_s:
                 next_s = min(next_s, end_s)
-            elif self._give_up is not None and not answer.done():
-                self._give_up(request_id, timeout_ms)
-        self._wake_at(max(next_s, now_s + _REST_S * len(self.waiting)))
+            elif self._on_timeout is not None and not answer.done():
+                self._on_timeout(request_id, timeout_ms)
+        self._wake_at(max(next_s, now_s + _SCAN_INTERVAL_S * len(self.waiting)))

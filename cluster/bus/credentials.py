@@ -1,6 +1,6 @@
 """What a process presents on the bus, and what it accepts from its peers.
 
-While the cluster's secret is being replaced, there are several. A process proves itself with the first, and accepts
+While the cluster's secret is being replaced, there are several. A process authenticates with the first, and accepts
 all. Each handshake uses those that are in force at that moment.
 """
 
@@ -17,7 +17,7 @@ from quarkparsec.versions import OUR_VERSIONS
 from quarkparsec.wire.session import NONCE_BYTES, Peer, Session
 
 PresentSecrets = Callable[[], Sequence[bytes]]
-"""Returns the secrets that are in force. The first one is used, and all are accepted."""
+"""A function that returns the current secrets. The first one is used, and all are accepted."""
 
 
 class Credentials:
@@ -26,12 +26,12 @@ class Credentials:
     def __init__(self, me: Peer, secret: bytes | PresentSecrets, genesis_hash: Hash32) -> None:
         self.me: Final = me
         self.versions = OUR_VERSIONS
-        """What new sessions tell their peers, and demand of them."""
+        """The versions that new sessions announce, and require of their peers."""
         self.secrets: Final[PresentSecrets] = secret if callable(secret) else lambda: (secret,)
         self._genesis_hash: Final = genesis_hash
 
     def session(self, *, initiator: bool) -> Session:
-        """A new session with a new nonce."""
+        """Create a session with the current secrets and a new nonce."""
         own, *others = self.secrets()
         return Session(
             self.me,
@@ -44,5 +44,5 @@ class Credentials:
         )
 
     def tunnel(self, host: str, *, initiator: bool) -> Tunnel | None:
-        """A new tunnel for a connection to a port on `host`; None if it can't leave this machine."""
+        """Create the TLS layer for a connection to a port on `host`. Returns None for a loopback address."""
         return None if is_loopback(host) else Tunnel(*self.secrets(), initiator=initiator)

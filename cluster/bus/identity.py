@@ -9,7 +9,7 @@ from typing import Final, NamedTuple
 
 import msgspec
 
-from cluster.bus.address_book import AddressBook, Place, PresentPlace
+from cluster.bus.address_book import AddressBook, CurrentPlace, Place
 from cluster.bus.credentials import Credentials, PresentSecrets
 from cluster.configuration.cluster_file import (
     CONFIG_FILE,
@@ -44,24 +44,25 @@ class Identity(NamedTuple):
         return self.folder / self.file_name
 
     def present_config(self) -> ClusterConfig:
-        """The configuration with the hosts that have come and gone since the process started."""
+        """Return the current contents of cluster.json, whose hosts may have changed since the process started."""
         return (self.addresses.config() if self.addresses else None) or self.config
 
     def place(self, name: str, at_start: Place) -> Place:
-        """Where a master or an etcd member listens, even after another host has replaced its first one."""
-        return at_start if self.addresses is None else PresentPlace(self.addresses, name, at_start)
+        """Return the address of the master or etcd member `name`, which follows it to another host."""
+        return at_start if self.addresses is None else CurrentPlace(self.addresses, name, at_start)
 
     def masters(self, without: str = "") -> Collection[Place]:
-        """Where the masters listen, except the one named `without`. That includes those that are added later."""
+        """Return a live view of the masters' addresses, except that of `without`. It includes masters that are added
+        later."""
         return _PresentMasters(self, without)
 
     def credentials(self, role: Role, name: str) -> Credentials:
-        """What a process of this cluster presents to the others."""
+        """Return the bus credentials for a process with this `role` and `name`."""
         return Credentials(Peer(role, name), self.secrets or self.secret, self.genesis.hash)
 
 
 class _PresentMasters(Collection[Place]):
-    """The masters at the start of a process, and all that cluster.json has got since."""
+    """The masters that cluster.json listed when the process started, and those that it lists now."""
 
     def __init__(self, identity: Identity, without: str) -> None:
         self._identity: Final = identity
@@ -81,7 +82,8 @@ class _PresentMasters(Collection[Place]):
 
 
 def load_identity(path: Path, track: Track = untracked) -> Identity:
-    """Read the configuration file and what it names. Raises InvalidInput."""
+    """Read the configuration file at `path`, and the genesis file and the secret that it names. Raises
+    InvalidInput."""
     config = load_config(path)
     folder = path.absolute().parent
     genesis = load_genesis(folder / config.genesis, track)

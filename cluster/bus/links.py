@@ -1,8 +1,9 @@
 """The connections of one process to all slaves, as the topology changes.
 
 A slave that joins gets a link, and a slave that leaves loses its link. A slave with a new address gets a new link. A
-link reconnects whenever its connection is lost. While its slave is away, requests fail and notices are dropped. A
-slave only answers over such a link. Its own messages to other processes go over links that it opened itself.
+link reconnects whenever its connection is lost. While its slave is disconnected, requests fail and notices are
+dropped. A slave only answers over such a link. Its own messages to other processes go over links that it opened
+itself.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ from quarkparsec.wire.envelope import Beat, Message
 from quarkparsec.wire.session import Peer, Role
 
 TimeoutOf = Callable[[Message], int]
-"""The milliseconds that the answer to a request may take."""
+"""A function that returns the timeout of a request, in milliseconds."""
 
 
 def _usual_timeout_ms(_: Message) -> int:
@@ -31,7 +32,8 @@ def _usual_timeout_ms(_: Message) -> int:
 
 
 def timeout_ms_of(limits: Limits, message: Message) -> int:
-    """How long a slave may take for its answer. The operator may allow calls and traces more than usual."""
+    """Return the timeout for a slave's answer to `message`. The operator's `limits` may extend it for calls and
+    traces."""
     if isinstance(message, SandboxQuery):
         return CALL_TIMEOUT_MS + limits.extra_wait_ms
     return REQUEST_TIMEOUT_MS
@@ -50,18 +52,18 @@ class PeerLink:
         return self._connection is not None
 
     def request(self, message: Message) -> Coroutine[Any, Any, Message]:
-        """Ask the slave. Raises Unavailable while it is away."""
+        """Send a request to the slave. Raises Unavailable while it is disconnected."""
         if self._connection is None:
             raise Unavailable(f"{self.name} can't be reached")
         return self._connection.request(message, self._timeout_ms(message))
 
     def notify(self, message: Message) -> None:
-        """Send the slave a notice. It is dropped while the slave is away."""
+        """Send the slave a notice, which is dropped while it is disconnected."""
         if self._connection is not None:
             self._connection.notify(message)
 
     def take_packets(self) -> Packets:
-        """What was sent and lost since the last call."""
+        """Return the packets sent and lost since the last call."""
         return Packets() if self._connection is None else self._connection.take_packets()
 
     # --- what the bus calls
@@ -86,7 +88,9 @@ class PeerLink:
             self._connection = None
 
 
-class _Reach(NamedTuple):
+class _LinkEntry(NamedTuple):
+    """A slave's address, its link, and the task that keeps the link connected."""
+
     place: SlavePlace
     link: PeerLink
     task: asyncio.Task[None]
@@ -101,60 +105,60 @@ class SlaveLinks:
         timeout_ms: TimeoutOf = _usual_timeout_ms,
         loss: PacketLoss | None = None,
     ) -> None:
-        """`loss` has what this process has seen on earlier connections."""
+        """`loss` holds the packet loss that this process has measured on earlier connections."""
         self._timeout_ms: Final = timeout_ms
         self._credentials: Final = credentials
-        self._reached: Final[dict[str, _Reach]] = {}
+        self._entries: Final[dict[str, _LinkEntry]] = {}
         self._loss: Final = loss or PacketLoss()
 
     def follow(self, topology: Topology) -> None:
         """Add and remove links to match this topology."""
         wanted = {place.name: place for place in topology.slaves}
         wanted.pop(self._credentials.me.name, None)
-        for name, reach in list(self._reached.items()):
-            if wanted.get(name) != reach.place:
-                reach.task.cancel()
-                del self._reached[name]
+        for name, entry in list(self._entries.items()):
+            if wanted.get(name) != entry.place:
+                entry.task.cancel()
+                del self._entries[name]
         for name, place in wanted.items():
-            if name not in self._reached:
-                self._reached[name] = self._reach(place)
+            if name not in self._entries:
+                self._entries[name] = self._start_link(place)
 
     def link(self, name: str) -> PeerLink | None:
-        """The link to a slave, or None if there is no such slave."""
-        reach = self._reached.get(name)
-        return None if reach is None else reach.link
+        """Return the link to the slave `name`, or None if the topology has no such slave."""
+        entry = self._entries.get(name)
+        return None if entry is None else entry.link
 
     def unreachable(self) -> tuple[str, ...]:
-        """The slaves that aren't connected now."""
-        return tuple(name for name, reach in self._reached.items() if not reach.link.connected)
+        """Return the names of the disconnected slaves."""
+        return tuple(name for name, entry in self._entries.items() if not entry.link.connected)
 
     def connected(self) -> tuple[str, ...]:
         """Return the names of the connected slaves."""
-        return tuple(name for name, reach in self._reached.items() if reach.link.connected)
+        return tuple(name for name, entry in self._entries.items() if entry.link.connected)
 
     def beat(self) -> None:
-        """Send each slave a packet that means nothing, but can be lost."""
-        for reach in self._reached.values():
-            reach.link.notify(Beat())
+        """Send each slave a heartbeat, so that packet loss can be measured on idle links."""
+        for entry in self._entries.values():
+            entry.link.notify(Beat())
 
     def look_for_losses(self) -> tuple[str, ...]:
-        """The slaves behind lossy links. Call it about once a second."""
-        for name, reach in self._reached.items():
-            self._loss.hear(now_ms(), name, reach.link.take_packets())
-        return tuple(name for name in self._reached if name in self._loss.lossy)
+        """Sample the packet counters, and return the slaves with lossy links. Call this about once a second."""
+        for name, entry in self._entries.items():
+            self._loss.hear(now_ms(), name, entry.link.take_packets())
+        return tuple(name for name in self._entries if name in self._loss.lossy)
 
     def is_connected(self, name: str) -> bool:
-        """Whether there is a connection to a slave now."""
+        """Return whether the slave `name` is connected."""
         link = self.link(name)
         return link is not None and link.connected
 
     def close(self) -> None:
         """Close all links."""
-        for reach in self._reached.values():
-            reach.task.cancel()
-        self._reached.clear()
+        for entry in self._entries.values():
+            entry.task.cancel()
+        self._entries.clear()
 
-    def _reach(self, place: SlavePlace) -> _Reach:
+    def _start_link(self, place: SlavePlace) -> _LinkEntry:
         link = PeerLink(place.name, self._timeout_ms)
         connecting = stay_connected(place.host, place.port, self._credentials, link)
-        return _Reach(place, link, asyncio.get_running_loop().create_task(connecting))
+        return _LinkEntry(place, link, asyncio.get_running_loop().create_task(connecting))

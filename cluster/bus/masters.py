@@ -1,8 +1,8 @@
 """The connection of a slave or a gateway to the leading master.
 
 Each process tries the addresses of all masters. Only the leading one listens, and its first notice says its term. But
-one that was paused or cut off may still believe that it leads. So the master with the highest term counts, and
-nothing else that other masters say.
+one that was paused or cut off may still act as leader. So only the master with the highest term is followed, and
+messages of the others are ignored.
 """
 
 from __future__ import annotations
@@ -22,8 +22,8 @@ from quarkparsec.wire.root_queries import Leading
 from quarkparsec.wire.session import Role
 
 MOVED_MASTER_MS: Final = 15_000
-"""A leading master that has got another host is followed until its launcher stops it, but at most for this long.
-If its slaves left it one by one, it would take them for lost, and keep its lease meanwhile."""
+"""How long a leading master is still followed after cluster.json has moved it to another host, unless its launcher
+stops it sooner. If its slaves left it one by one, it would treat them as failed, and keep its lease meanwhile."""
 
 log = logging.getLogger("bus")
 
@@ -32,16 +32,16 @@ class MasterHandler(Protocol):
     """Handles the messages of the leading master, one master after the other."""
 
     def met(self, master: Connection) -> None:
-        """Note that `master` leads from now on. The one before it was lost."""
+        """Handle a new leading `master`. `lost` has been called for the previous one."""
 
     async def handle(self, connection: Connection, message: Message) -> Message:
         """Answer a request. A QuarkparsecError is sent to the master."""
 
     def notice(self, connection: Connection, message: Message) -> None:
-        """Take a message that needs no answer."""
+        """Handle a message that needs no answer."""
 
     def lost(self, master: Connection) -> None:
-        """The connection was lost, or another master leads."""
+        """Handle the loss of the connection to `master`, or its replacement by another leader."""
 
 
 class LeadingMaster:
@@ -50,6 +50,7 @@ class LeadingMaster:
     def __init__(self, handler: MasterHandler) -> None:
         self._handler: Final = handler
         self._term = 0
+        """The highest term that any master has announced. It never decreases."""
         self._connection: Connection | None = None
 
     async def follow(self, masters: Collection[Place], credentials: Credentials) -> None:
@@ -82,7 +83,7 @@ class LeadingMaster:
 
     def notice(self, connection: Connection, message: Message) -> None:
         if isinstance(message, Leading):
-            self._compare(connection, message.term)
+            self._follow_if_current(connection, message.term)
         elif connection is self._connection:
             self._handler.notice(connection, message)
 
@@ -91,10 +92,10 @@ class LeadingMaster:
             self._connection = None
             self._handler.lost(connection)
 
-    # --- within
+    # --- internals
 
-    def _compare(self, connection: Connection, term: int) -> None:
-        """Follow a master unless one with a higher term is known."""
+    def _follow_if_current(self, connection: Connection, term: int) -> None:
+        """Follow the master behind `connection`, unless a higher term than its `term` is known."""
         if term < self._term:
             log.warning(
                 "%s leads in term %d, but term %d has begun; restart it unless it steps down",

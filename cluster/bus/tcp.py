@@ -1,4 +1,4 @@
-"""Whether a peer on another machine is down, or only can't be reached.
+"""TCP diagnostics: port probes, which tell a stopped peer from an unreachable one, and packet loss counters.
 
 A machine refuses connections to a port on which nobody listens. A broken network answers nothing, and neither does a
 machine that is off.
@@ -30,7 +30,7 @@ _WRAP: Final = 2**32
 
 
 def far_end(transport: asyncio.BaseTransport) -> FarEnd | None:
-    """The other end of a connection; None if it is on this machine, so that no network can come between."""
+    """Return the peer's address, or None if the peer is on this machine."""
     own, other = transport.get_extra_info("sockname"), transport.get_extra_info("peername")
     if not own or not other or own[0] == other[0] or is_loopback(other[0]):
         return None
@@ -38,7 +38,7 @@ def far_end(transport: asyncio.BaseTransport) -> FarEnd | None:
 
 
 class PortState(Enum):
-    """What a machine says to a connection."""
+    """The result of a port probe."""
 
     OPEN = auto()
     REFUSED = auto()
@@ -48,7 +48,7 @@ class PortState(Enum):
 
 
 async def probe_port(end: FarEnd) -> PortState:
-    """Connect to a port, and hang up."""
+    """Connect to `end`, close the connection at once, and return the port's state."""
     loop = asyncio.get_running_loop()
     try:
         async with asyncio.timeout(PROBE_MS / 1000):
@@ -60,23 +60,21 @@ async def probe_port(end: FarEnd) -> PortState:
 
 
 async def is_refused(end: FarEnd) -> bool:
-    """Whether a machine says that nobody listens on a port."""
+    """Return whether the machine refuses connections to `end`, which shows that nothing listens there."""
     return await probe_port(end) is PortState.REFUSED
 
 
-# How many packets a TCP connection has sent and lost, as Linux counts them. Other systems report no losses.
-
-
 class TcpCounters:
-    """The counters of one connection."""
+    """The packets that one TCP connection has sent and lost, as Linux counts them. Other systems report none."""
 
     def __init__(self) -> None:
         self._before = (0, 0, 0)
 
     def take(self, transport: BaseTransport | None) -> Packets:
-        """The packets since the last call.
+        """Return the packets sent and lost since the last call.
 
-        Nothing counts while TCP is still repeating a packet: a link that is cut isn't lossy once it is back.
+        Nothing is counted while a retransmission is outstanding, so that a link that was cut doesn't look lossy once
+        it has recovered.
         """
         info = _read(transport)
         if len(info) < _TCP_INFO.size:
@@ -85,13 +83,14 @@ class TcpCounters:
         if timeouts:
             return Packets()
         pairs = zip(counters, self._before, strict=True)
-        repeated, sent, needless = ((now - before) % _WRAP for now, before in pairs)
+        retransmitted, sent, spurious = ((now - before) % _WRAP for now, before in pairs)
         self._before = counters[0], counters[1], counters[2]
-        # A busy peer confirms late, and then says that it got the packet twice.
-        return Packets(sent, repeated - needless)
+        # A busy peer acknowledges late, and then reports the retransmission as a duplicate (D-SACK).
+        return Packets(sent, retransmitted - spurious)
 
 
 def _read(transport: BaseTransport | None) -> bytes:
+    """Return the socket's `struct tcp_info`, or no bytes if it isn't available."""
     found = None if transport is None else transport.get_extra_info("socket")
     if found is None or sys.platform != "linux":
         return b""

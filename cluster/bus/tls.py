@@ -1,7 +1,7 @@
-"""TLS 1.3 for the bus. Both ends prove themselves with the cluster's certificate (cluster/bus/certificate.py).
+"""TLS 1.3 for the bus. Both ends authenticate with the cluster's certificate (cluster/bus/certificate.py).
 
 A port speaks only TLS, unless its address in the configuration is a loopback address. Both ends know that address, so
-they negotiate nothing, and nobody can talk them out of it.
+they negotiate nothing, and no downgrade is possible.
 
 Bytes are encrypted in memory, not by asyncio's transport. That would hide a connection until its handshake is over,
 and keep a buffer of its own. This way, the bus's limits on handshakes and on unsent bytes hold for TLS, too.
@@ -19,9 +19,9 @@ from typing import Final
 from quarkparsec.wire.session import HandshakeRefused
 
 _RECORD_BYTES: Final = 2**14
-"""The most that a record of TLS holds."""
+"""The maximum payload of a TLS record."""
 _PIECE_BYTES: Final = 2**18
-"""Encrypted at once. OpenSSL's buffer never shrinks."""
+"""The bytes that are encrypted at once. They are limited because OpenSSL's buffer never shrinks."""
 
 _ADVICE: Final = "every host needs the same `secret` file"
 _REASONS: Final = {
@@ -42,20 +42,20 @@ class Tunnel:
     """One end of an encrypted connection. It has no socket: bytes go in and come out."""
 
     def __init__(self, *secrets: bytes, initiator: bool) -> None:
-        """This end has the certificate of the first secret, and accepts those of all."""
+        """Present the certificate of the first of the `secrets`, and accept those of all."""
         self.is_open = False
-        """Whether the peer has proved itself."""
+        """Whether the TLS handshake has succeeded."""
         self._incoming: Final = ssl.MemoryBIO()
         self._outgoing: Final = ssl.MemoryBIO()
         self._tls: Final = tls_context(*secrets, initiator=initiator).wrap_bio(
             self._incoming, self._outgoing, server_side=not initiator
         )
         self._early = b""
-        """The hello of the session, which waits until the peer has proved itself."""
+        """Plaintext that waits for the end of the handshake: the session's hello."""
         self.decrypt(b"")  # an initiator begins
 
     def encrypt(self, plain: bytes) -> bytes:
-        """The bytes to send for `plain`, after those that TLS itself has to send."""
+        """Return the bytes to send: TLS's own pending output, then `plain` encrypted, once the handshake is over."""
         pieces = [self._outgoing.read()]
         self._early += plain
         if self.is_open:
@@ -66,7 +66,8 @@ class Tunnel:
         return b"".join(pieces)
 
     def decrypt(self, received: bytes) -> bytes:
-        """What the peer has sent, as far as it is complete. Raises HandshakeRefused, which closes the tunnel."""
+        """Feed `received` to TLS, and return the plaintext of all complete records. Raises HandshakeRefused, which
+        closes the tunnel."""
         self._incoming.write(received)
         pieces = []
         try:
@@ -86,7 +87,7 @@ class Tunnel:
 
 @cache
 def tls_context(secret: bytes, *also_accepted: bytes, initiator: bool) -> ssl.SSLContext:
-    """The settings of one end. The key is never written to a disk."""
+    """Return the TLS context for one end of the bus. The key is never written to a disk."""
     # The import takes time, which a cluster on one machine doesn't have to spend.
     from cluster.bus.certificate import certificate_with_key
 
@@ -95,12 +96,12 @@ def tls_context(secret: bytes, *also_accepted: bytes, initiator: bool) -> ssl.SS
     context.check_hostname = False
     context.verify_mode = ssl.CERT_REQUIRED
     if not initiator:
-        context.num_tickets = 0  # every connection is proved anew
+        context.num_tickets = 0  # no session resumption: every connection is authenticated
     both = certificate_with_key(secret)
     with piped(both) as certificate, piped(both) as key:
         context.load_cert_chain(certificate, key)
-    for each in (both, *map(certificate_with_key, also_accepted)):
-        context.load_verify_locations(cadata=each.decode())
+    for accepted in (both, *map(certificate_with_key, also_accepted)):
+        context.load_verify_locations(cadata=accepted.decode())
     if also_accepted:  # all have one name. Without this, OpenSSL tries only one of them
         context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
     return context
@@ -108,7 +109,7 @@ def tls_context(secret: bytes, *also_accepted: bytes, initiator: bool) -> ssl.SS
 
 @contextlib.contextmanager
 def piped(text: bytes) -> Iterator[str]:
-    """A path from which a short text can be read once. `ssl` reads keys only from paths."""
+    """Yield a path from which the short `text` can be read once, because `ssl` reads keys only from paths."""
     reading, writing = os.pipe()
     try:
         try:

@@ -1,4 +1,5 @@
-"""What each process tells the leading master about things that an operator must look after in time."""
+"""Maintenance reports: each process tells the leading master about its disk space, last backup, certificate and
+keys."""
 
 from __future__ import annotations
 
@@ -26,7 +27,8 @@ def read_upkeep(
     certificate_until_s: int | None = None,
     producers: tuple[bytes, ...] | None = None,
 ) -> Upkeep:
-    """`name`: the folder of a process with databases, which may be on another disk."""
+    """Collect this process's maintenance report. `name` is its folder if it has databases, which may be on another
+    disk."""
     free, is_full = None, False
     with contextlib.suppress(OSError):  # the folder is gone, which its process reports
         own = free_bytes(data_dir / name)
@@ -36,16 +38,16 @@ def read_upkeep(
 
 
 def tell_upkeep(master: Connection | None, upkeep: Upkeep) -> None:
-    """Send the notice, unless the master is away."""
+    """Send the report `upkeep` to `master`, unless that is disconnected (None)."""
     if master is not None:
         master.notify(upkeep)
 
 
 def report_disk_fault(identity: Identity, name: str) -> None:
-    """Tell the leading master of the faulty disk of the process `name`, and return when the fault is over.
+    """Report the disk fault of the process `name` to the leading master, and return when the fault is over.
 
     This has an event loop and connections of its own. The usual ones may hang on the disk, or be closed, and the
-    master would only see a process that is away.
+    master would only see a disconnected process.
     """
     asyncio.run(_FaultReporter().run(identity, name))
 
@@ -71,7 +73,7 @@ class _FaultReporter:
         raise InvalidInput(f"{type(message).__name__} isn't answered on this connection")
 
     def notice(self, connection: Connection, message: Message) -> None:
-        """The master's term doesn't matter here."""
+        """Ignore the notice: the master's term doesn't matter here."""
 
     def closed(self, connection: Connection) -> None:
-        """The bus cancels `opened`, and connects again."""
+        """Do nothing: the bus cancels `opened`, and reconnects."""

@@ -47,10 +47,10 @@ from quarkparsec.wire.session import SECRET_BYTES
 CONFIG_FILE: Final = "cluster.json"
 
 GATEWAY_PROCESSES_MAX: Final = 32
-"""Behind one port. Each is sent every root block, and has a connection to every slave."""
+"""The gateway processes behind one port. Each is sent every root block, and has a connection to every slave."""
 
 SECRETS_MAX: Final = 4
-"""In one file. A replacement needs two, and one that was given up may have left others."""
+"""The secrets in one file. A rotation needs two, and an aborted rotation may have left more."""
 
 _PORTS: Final = range(1, 65_536)
 _NAME: Final = re.compile(r"[^\x00-\x1f\x7f-\x9f]+")
@@ -95,7 +95,8 @@ def _list_in_force(
     *,
     is_socket: bool,
 ) -> tuple[str, ...] | None:
-    """The list for HTTP or for WebSockets. If only one of them has a list, that holds for both."""
+    """Return the effective list for WebSockets (`is_socket`) or for HTTP. If only one list is set, it applies to
+    both."""
     if of_sockets is msgspec.UNSET:
         return of_http
     return of_sockets if is_socket or of_http is None else of_http
@@ -124,7 +125,7 @@ class GatewayConfig(ProcessConfig, frozen=True, forbid_unknown_fields=True):
     """If `true`, a single master serves only this gateway's admin port, and `python -m cluster gateway` serves the
     other one."""
     trusted_proxies: tuple[str, ...] | msgspec.UnsetType = msgspec.UNSET
-    """The addresses or networks whose `X-Forwarded-For` is believed, such as `["10.0.0.0/24"]`."""
+    """The addresses or networks whose `X-Forwarded-For` is trusted, such as `["10.0.0.0/24"]`."""
     allow_unprotected_txs: bool | msgspec.UnsetType = msgspec.UNSET
     """Whether it accepts transactions without a chain id."""
     processes: int | msgspec.UnsetType = msgspec.UNSET
@@ -135,7 +136,7 @@ class GatewayConfig(ProcessConfig, frozen=True, forbid_unknown_fields=True):
     """The namespaces that it serves over WebSockets. If it is left out, they are the `apis`."""
 
     def namespaces(self, *, is_socket: bool) -> tuple[str, ...] | None:
-        """What it serves over WebSockets, or over HTTP. None is all."""
+        """Return the namespaces that are served over WebSockets (`is_socket`) or HTTP. None means all."""
         return _list_in_force(self.apis, self.ws_apis, is_socket=is_socket)
 
     @property
@@ -157,16 +158,19 @@ class GatewayConfig(ProcessConfig, frozen=True, forbid_unknown_fields=True):
     def has_page(self) -> bool:
         """Whether it serves the live page."""
         lists = self.namespaces(is_socket=False), self.namespaces(is_socket=True)
-        return self.page and all(each is None or "qp" in each for each in lists)
+        return self.page and all(apis is None or "qp" in apis for apis in lists)
 
     @property
     def policy(self) -> AccessPolicy:
         """Who may use the JSON-RPC server. Raises InvalidInput."""
         pages, of_sockets = (
             frozenset(
-                map(str.lower, _list_in_force(self.origins, self.ws_origins, is_socket=each) or ())
+                map(
+                    str.lower,
+                    _list_in_force(self.origins, self.ws_origins, is_socket=is_socket) or (),
+                )
             )
-            for each in (False, True)
+            for is_socket in (False, True)
         )
         return AccessPolicy(
             frozenset(map(str.lower, (*self.hosts, self.host))),
@@ -189,7 +193,7 @@ class EtcdConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     endpoints: tuple[Endpoint, ...]
     """The `host` and the `port` of each etcd member."""
     ca: str | None = None
-    """The path of the certificate that vouches for the etcd members; `null` without TLS."""
+    """The path of the certificate authority of the etcd members; `null` without TLS."""
     cert: str | None = None
     """The path of the masters' certificate; `null` without TLS."""
     key: str | None = None
@@ -218,7 +222,7 @@ class Authentication(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     withdrawn: str = "withdrawn-tokens.txt"
     """The path of the list that `quarkparsec withdraw-token` writes."""
     public_key: str | None = None
-    """The path of somebody else's public key in PEM, whose tokens are accepted, too."""
+    """The path of an external public key in PEM, whose tokens are accepted, too."""
     algorithm: Algorithm = "RS256"
     """The algorithm of that key's tokens: `RS256`, `RS384`, `RS512`, `ES256`, `ES384` or `ES512`."""
     open_methods: tuple[str, ...] = ()
@@ -246,7 +250,7 @@ class Backup(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     keep: int = 3
     """How many full backups stay, with all blocks since the oldest of them."""
     wait: str = "1d"
-    """Pruning spares a block that isn't stored yet until the block is this old."""
+    """Pruning keeps a block that isn't backed up yet until the block is this old."""
 
 
 class ClusterConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -311,24 +315,24 @@ class ClusterConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     def hosts(self) -> set[str]:
         """The hosts that have a master or a slave."""
         every = *self.masters, *self.slaves
-        return {each.host for each in every if each.name not in (self.vacant or ())}
+        return {process.host for process in every if process.name not in (self.vacant or ())}
 
     def zone_of(self, host: str) -> str:
-        """The zone of a host; "" if it has none."""
+        """Return the zone of `host`, or "" if it has none."""
         return (self.zones or {}).get(host, "")
 
     @property
     def scheme(self) -> str:
-        """How the URLs of the gateways begin."""
+        """The scheme of the gateways' URLs."""
         return "https" if self.tls else "http"
 
     def url_of(self, place: GatewayConfig | Endpoint) -> str:
-        """The URL of a gateway or of its admin port, as people are told it."""
+        """Return the URL of a gateway or of its admin port, with the right scheme and without a token."""
         return self.scheme + place.url.removeprefix("http")
 
     @property
     def limits_in_force(self) -> Limits:
-        """All limits that an operator can set. Raises InvalidInput."""
+        """The operator's limits, with defaults for those that aren't set. Raises InvalidInput."""
         return read_limits(self.limits or {})
 
     @property
@@ -354,22 +358,22 @@ class ClusterConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         )
 
     def master(self, name: str) -> MasterConfig:
-        """The master of that name. Raises InvalidInput."""
+        """Return the master called `name`. Raises InvalidInput."""
         return _find("master", self.masters, name)
 
     def slave(self, name: str) -> SlaveConfig:
-        """The slave of that name. Raises InvalidInput."""
+        """Return the slave called `name`. Raises InvalidInput."""
         return _find("slave", self.slaves, name)
 
     def gateway(self, name: str) -> GatewayConfig:
-        """The gateway that has a process of that name. Raises InvalidInput."""
-        sharing = (one for one in self.gateways if name in one.process_names)
+        """Return the gateway that has a process called `name`. Raises InvalidInput."""
+        sharing = (gateway for gateway in self.gateways if name in gateway.process_names)
         return next(sharing, None) or _find("gateway", self.gateways, name)
 
     @property
     def gateway_names(self) -> list[str]:
         """The names of the processes of all gateways."""
-        return [name for one in self.gateways for name in one.process_names]
+        return [name for gateway in self.gateways for name in gateway.process_names]
 
     @property
     def gateway_in_master(self) -> GatewayConfig | None:
@@ -381,7 +385,9 @@ class ClusterConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     def own_gateways(self) -> list[GatewayConfig]:
         """The gateways that are processes of their own."""
         return [
-            one for one in self.gateways if one is not self.gateway_in_master or one.own_process
+            gateway
+            for gateway in self.gateways
+            if gateway is not self.gateway_in_master or gateway.own_process
         ]
 
     @property
@@ -391,9 +397,10 @@ class ClusterConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         return min(self.replicas, len(self.slaves)) if self.host_changes else self.replicas
 
     def places(self) -> tuple[SlavePlace, ...]:
-        """The slaves that a new chain begins with."""
+        """Return the addresses and zones of the slaves in a new chain's topology."""
         return tuple(
-            SlavePlace(it.name, it.host, it.port, self.zone_of(it.host)) for it in self.slaves
+            SlavePlace(slave.name, slave.host, slave.port, self.zone_of(slave.host))
+            for slave in self.slaves
         )
 
 
@@ -401,9 +408,9 @@ Process = TypeVar("Process", bound=ProcessConfig)
 
 
 def _find(kind: str, processes: list[Process], name: str) -> Process:
-    for one in processes:
-        if one.name == name:
-            return one
+    for process in processes:
+        if process.name == name:
+            return process
     raise InvalidInput(f"the configuration has no {kind} named {name}")
 
 
@@ -431,9 +438,10 @@ def load_config(path: Path) -> ClusterConfig:
 
 
 def check_config(config: ClusterConfig, *, has_begun: bool = False) -> None:
-    """Raise InvalidInput if no cluster can run like this.
+    """Raise InvalidInput if `config` is inconsistent.
 
-    Once a chain on several hosts `has_begun`, one host's file needn't list the slaves that have joined on others.
+    `has_begun` says that the chain exists. On several hosts, one host's file then needn't list the slaves that have
+    joined on others.
     """
     for gateway in config.gateways:
         count = gateway.processes
@@ -467,22 +475,23 @@ def check_config(config: ClusterConfig, *, has_begun: bool = False) -> None:
 
 
 def _check_names(config: ClusterConfig, folder: Path) -> None:
-    """Names go into paths, logs and metrics. One under which an older release has stored data in `folder` stays."""
-    for one in (*config.masters, *config.slaves, *config.gateways):
-        own = folder / one.name
+    """Raise InvalidInput if a process name is unfit for paths, logs and metrics. A name is exempt if an older release
+    has stored data under it in `folder`."""
+    for process in (*config.masters, *config.slaves, *config.gateways):
+        own = folder / process.name
         if not (
-            _NAME.fullmatch(one.name)
+            _NAME.fullmatch(process.name)
             or is_database(own)
             or (own.is_dir() and any(own.glob("shard-*")))
         ):
             raise InvalidInput(
-                f"the process at port {one.port} is named {one.name!r}, but a name can't be empty "
+                f"the process at port {process.port} is named {process.name!r}, but a name can't be empty "
                 "or have control characters"
             )
 
 
 def _has_several_hosts(config: ClusterConfig) -> bool:
-    hosts = (one.host for one in (*config.masters, *config.slaves))
+    hosts = (process.host for process in (*config.masters, *config.slaves))
     return len({LOCALHOST if is_loopback(host) else host for host in hosts}) > 1
 
 
@@ -523,9 +532,9 @@ def _check_ports(config: ClusterConfig) -> None:
 
 
 def _listeners(config: ClusterConfig) -> Iterator[tuple[str, str, int]]:
-    """Who listens at which address and port."""
-    for one in (*config.masters, *config.slaves, *config.gateways):
-        yield one.name, one.host, one.port
+    """Yield the name, host and port of everything that listens."""
+    for process in (*config.masters, *config.slaves, *config.gateways):
+        yield process.name, process.host, process.port
     for gateway in config.gateways:
         yield f"the admin port of {gateway.name}", gateway.admin.host, gateway.admin.port
     if config.etcd is not None:

@@ -64,27 +64,31 @@ class Summary(msgspec.Struct, frozen=True):
     alloc: AllocSummary
 
     def genesis(self, path: Path, track: Track = untracked) -> Genesis:
-        """The chain. If its accounts are needed, they are read from `path`. Raises InvalidInput."""
-        read, read_some = partial(self._accounts, path, track), partial(self._some, path, track)
+        """Return the parsed genesis, which reads its accounts from `path` only if they are needed. Raises
+        InvalidInput."""
+        read, read_some = (
+            partial(self._read_accounts, path, track),
+            partial(self._read_some_accounts, path, track),
+        )
         return parse_genesis(self.fields, Alloc(self.alloc, read, track, read_some))
 
-    def _accounts(self, path: Path, track: Track) -> Entries:
+    def _read_accounts(self, path: Path, track: Track) -> Entries:
         text = read_genesis(path)
-        self._check(path, text)
+        self._check_unchanged(path, text)
         return parse_accounts(text, track)
 
-    def _some(self, path: Path, track: Track, wanted: Wanted) -> Entries:
-        """The file is mapped, so the slaves of a host share one copy of it."""
+    def _read_some_accounts(self, path: Path, track: Track, wanted: Wanted) -> Entries:
+        """Read the `wanted` accounts. The file is memory-mapped, so the slaves of a host share one copy."""
         try:
             with path.open("rb") as file:
                 text = mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ)
         except (OSError, ValueError) as error:
             raise InvalidInput(f"cannot read {path}: {error}") from error
         with text:
-            self._check(path, text)
+            self._check_unchanged(path, text)
             return parse_some_accounts(text, wanted, track)
 
-    def _check(self, path: Path, text: bytes | mmap.mmap) -> None:
+    def _check_unchanged(self, path: Path, text: bytes | mmap.mmap) -> None:
         if hashlib.sha256(text).digest() != self.sha256:
             raise InvalidInput(
                 f"{path} has changed since this process started; restore it, or restart the cluster"
@@ -105,14 +109,15 @@ def load_genesis(path: Path, track: Track = untracked) -> Genesis:
 
 
 def takes_unprotected(genesis: Genesis, gateway: GatewayConfig) -> bool:
-    """By default, only chains whose money is worth nothing take transactions that were signed for any chain."""
+    """Return whether `gateway` accepts transactions without a chain id. By default, only development chains and the
+    devnet do."""
     if isinstance(gateway.allow_unprotected_txs, bool):
         return gateway.allow_unprotected_txs
     return genesis.development or genesis.chain_id == DEVNET_CHAIN_ID
 
 
 def is_large(path: Path) -> bool:
-    """Whether it takes long to read a genesis file's accounts, and to store them."""
+    """Return whether the genesis file at `path` is so large that reading and storing its accounts is slow."""
     with contextlib.suppress(OSError):  # reading the accounts will say what is wrong
         return path.stat().st_size >= LARGE_GENESIS_BYTES
     return False
@@ -125,7 +130,7 @@ def save_genesis(path: Path, text: bytes, genesis: Genesis) -> None:
 
 
 def read_genesis(path: Path) -> bytes:
-    """The text of a genesis file. Raises InvalidInput."""
+    """Return the contents of a genesis file. Raises InvalidInput."""
     try:
         return bounded.read_file(path, bounded.GENESIS_TEXT)
     except OSError as error:
@@ -136,7 +141,7 @@ def read_genesis(path: Path) -> bytes:
 
 
 def usual_template() -> dict[str, Any]:
-    """The fields that a new chain has where another node's file says nothing: the devnet's."""
+    """Return the devnet's fields, which are the defaults for what another client's genesis file leaves out."""
     return plain_fields(without_producer(read_genesis(DEVNET)))
 
 
@@ -150,15 +155,16 @@ def import_file(
     as_before_0_7: bool = False,
     is_base: bool = False,
 ) -> Imported:
-    """Read a file of any format for a new chain. By default, the devnet has what it doesn't say.
+    """Convert a genesis file or state dump of any known format. Missing fields come from `template`, by default the
+    devnet.
 
-    With `dev`, the devnet's accounts stay beside a state dump. `as_before_0_4` and `as_before_0_7` read the file as
-    older releases did, and `is_base` for a new file. Raises InvalidInput.
+    With `dev`, the devnet's accounts are added to a state dump. `as_before_0_4` and `as_before_0_7` read the file as
+    older releases did. `is_base` reads it as the base of a new genesis file. Raises InvalidInput.
     """
 
     def read_named(name: str) -> bytes | None:
         places = (path.parent / name, Path(name))  # pyquarkchain itself looks in the latter
-        return next((read_genesis(each) for each in places if each.is_file()), None)
+        return next((read_genesis(candidate) for candidate in places if candidate.is_file()), None)
 
     template = template or usual_template()
     funded = parse_accounts(read_genesis(DEVNET)) if dev and not as_before_0_4 else None
@@ -175,7 +181,7 @@ def import_file(
 
 
 def check_timestamp(genesis: Genesis, advice: str) -> None:
-    """Raise InvalidInput if a new chain would begin in the future: the time of its blocks could never go back."""
+    """Raise InvalidInput, with `advice`, if `genesis` is dated in the future: block times can never go back."""
     now = int(time.time())
     if genesis.timestamp > now + FUTURE_S_MAX:
         is_ms = now // 2 < genesis.timestamp // 1000 < 2 * now
@@ -187,18 +193,18 @@ def check_timestamp(genesis: Genesis, advice: str) -> None:
 
 
 def start_warnings(genesis: Genesis) -> list[str]:
-    """A warning if a new chain can't go on to its `start_block`."""
+    """Return a warning if a new chain can't be advanced to its `start_block`."""
     if genesis.empty_until == genesis.start_block:
         return []
     return [
         f"Warning: the accounts are from block {genesis.start_block:,}, but the chain begins at block 0, so "
-        "contracts that have stored block numbers may fail. A chain goes on to at most block "
+        "contracts that have stored block numbers may fail. A new chain can be advanced to at most block "
         f"{START_BLOCK_MAX:,}, or with --dev to {MINED_BLOCKS_MAX:,}"
     ]
 
 
 def is_included(path: Path) -> bool:
-    """Whether a genesis file is one that comes with the node."""
+    """Return whether `path` is one of the genesis files that come with the node."""
     return path.resolve().parent == GENESIS_FILES.resolve()
 
 
@@ -206,12 +212,12 @@ def is_included(path: Path) -> bool:
 
 
 def summary_of(text: bytes, genesis: Genesis) -> Summary:
-    """The summary of a genesis file. `genesis` is the parsed `text`."""
+    """Build the summary of a genesis file. `genesis` is the parsed `text`."""
     return Summary(hashlib.sha256(text).digest(), without_accounts(text), genesis.alloc.summary)
 
 
 def load_summary(path: Path) -> Summary | None:
-    """The summary of the genesis file at `path`; None if there is none for its present contents."""
+    """Load the summary of the genesis file at `path`. Returns None if it is missing or doesn't match the file."""
     with contextlib.suppress(OSError, *MALFORMED), path.open("rb") as file:
         held = read_typed_json(
             bounded.read_file(path.with_suffix(".summary"), bounded.GENESIS_TEXT),
@@ -225,5 +231,5 @@ def load_summary(path: Path) -> Summary | None:
 
 
 def save_summary(path: Path, summary: Summary) -> None:
-    """Write it beside the genesis file at `path`. Raises OSError."""
+    """Write `summary` beside the genesis file at `path`. Raises OSError."""
     write_file(path.with_suffix(".summary"), msgspec.json.encode(summary))

@@ -8,7 +8,7 @@ from cluster.configuration.cluster_file import Endpoint, EtcdConfig
 
 
 def etcd_of_hosts(members: Sequence[Endpoint]) -> EtcdConfig:
-    """An etcd with the files that a new cluster gets."""
+    """Return the etcd configuration of a new cluster with these `members`."""
     return EtcdConfig(
         endpoints=tuple(members),
         ca="etcd/cert.pem",
@@ -20,5 +20,6 @@ def etcd_of_hosts(members: Sequence[Endpoint]) -> EtcdConfig:
 
 
 def is_of_new_cluster(config: EtcdConfig) -> bool:
-    """Whether `quarkparsec new-cluster` has set an etcd up. Otherwise it is the launcher's, or the operator's own."""
+    """Return whether `quarkparsec new-cluster` has set up this etcd. Otherwise it is the launcher's, or the
+    operator's own."""
     return config == etcd_of_hosts(config.endpoints)

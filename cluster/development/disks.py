@@ -23,7 +23,7 @@ REVERTS_PER_FLUSH: Final = 200
 
 
 class MemoryDisks:
-    """`Disks` that end with the process."""
+    """`Disks` in memory, which are lost when the process ends."""
 
     def __init__(self) -> None:
         self.root: Final = MemoryStore()
@@ -33,14 +33,14 @@ class MemoryDisks:
         if not self._shards:
             self._shards = [MemoryStore() for _ in range(topology.shard_count)]
         elif len(self._shards) < topology.shard_count:
-            self._shards += [each.snapshot() for each in self._shards]
+            self._shards += [store.snapshot() for store in self._shards]
         return list(self._shards)
 
-    def check_room(self) -> None:
-        """There is no disk that could be full."""
+    def check_free_space(self) -> None:
+        """Do nothing, because there is no disk that could be full."""
 
     def went_back(self) -> None:
-        """Deleted rows leave no trace."""
+        """Do nothing, because deleted rows leave no tombstones in memory."""
 
     def close(self) -> None:
         """Do nothing, because nothing is open."""
@@ -58,15 +58,16 @@ class FolderDisks:
         self._open: Final[dict[ShardId, LevelDBStore]] = {}
 
     def shards(self, topology: Topology) -> Sequence[LevelDBStore]:
-        """A shard that has moved is renamed into its new slave's folder. Raises Unavailable, Corrupt."""
-        for path in {self._data_dir / each.name for each in topology.slaves}:
+        """Open and return the shards' databases where `topology` places them, moving or splitting folders as needed.
+        Raises Unavailable, Corrupt."""
+        for path in {self._data_dir / slave.name for slave in topology.slaves}:
             ShardFolders(path)
         for shard_id in map(ShardId, range(topology.shard_count)):
             path = self._data_dir / topology.holder(shard_id) / shard_folder(shard_id)
             if shard_id in self._open and self._open[shard_id].path != path:
                 self._open.pop(shard_id).close()
             if not path.exists():
-                self._bring(topology, shard_id, path)
+                self._complete_move_or_split(topology, shard_id, path)
             if shard_id not in self._open:
                 self._open[shard_id] = open_database(path, shard_id, Sharers(topology.shard_count))
                 self._open[shard_id].expect_small_writes()
@@ -76,12 +77,13 @@ class FolderDisks:
         self._discard_leftovers(topology)
         return [store for _, store in sorted(self._open.items())]
 
-    def check_room(self) -> None:
-        """Raise DiskFault if the disk has no room, or takes no writes."""
+    def check_free_space(self) -> None:
+        """Raise DiskFault if the disk is nearly full, or refuses writes."""
         disk_monitor.check_usable(self.root.path)
 
     def went_back(self) -> None:
-        """Keep reverts from getting slower. Raises DiskFull, Damaged."""
+        """Count a revert, and flush the databases now and then, so that reverts don't get slower. Raises DiskFull,
+        Damaged."""
         self._reverts += 1
         if self._reverts % REVERTS_PER_FLUSH == 0:
             for store in (*self._open.values(), self.root):
@@ -91,7 +93,7 @@ class FolderDisks:
         for store in (*self._open.values(), self.root):
             store.close()
 
-    def _bring(self, topology: Topology, shard_id: ShardId, path: Path) -> None:
+    def _complete_move_or_split(self, topology: Topology, shard_id: ShardId, path: Path) -> None:
         """Complete the move or the split that puts a shard's database at `path`. Raises Corrupt."""
         name, folder = path.name, path.parent
         for moved in (*folder.glob(f"{name}.whole-*"), *self._data_dir.glob(f"*/{name}")):
@@ -110,7 +112,8 @@ class FolderDisks:
             )
 
     def _discard_leftovers(self, topology: Topology) -> None:
-        """Slaves of older releases may have been stopped before they deleted a shard that had moved away."""
+        """Delete shards that have moved to another slave. Slaves of older releases may have stopped before doing
+        so."""
         for slave in topology.slaves:
             folders = ShardFolders(self._data_dir / slave.name)
             for shard_id in set(folders.shards()) - set(topology.held_by(slave.name)):

@@ -1,4 +1,5 @@
-"""The processes of a development chain: the master's does everything."""
+"""The processes of a development chain. The master's process does all the work, and listens on the slaves' ports,
+too."""
 
 from __future__ import annotations
 
@@ -46,7 +47,7 @@ async def run_chain(
     with closing(disks), closing(ChainService(identity, disks, print_at_launcher)) as service:
         gateway = serve(identity, config, stop, has_public=not config.own_process, local=service)
         await until_one_ends(
-            [gateway, keep_listening(identity, service), _failure(service), service.watch_disk()]
+            [gateway, serve_bus_ports(identity, service), _failure(service), service.watch_disk()]
         )
 
 
@@ -54,13 +55,13 @@ async def _failure(service: ChainService) -> None:
     await service.failed
 
 
-async def stand_by(identity: Identity, name: str, stop: asyncio.Event) -> None:
-    """What a slave does if somebody starts one: nothing, until `stop`. Raises Removed if the topology loses it."""
+async def run_idle_slave(identity: Identity, name: str, stop: asyncio.Event) -> None:
+    """Idle as a slave of a development chain until `stop`. Raises Removed once the topology drops the slave."""
     identity.config.slave(name)
     path = identity.folder / name / TOPOLOGY_FILE
 
     def has_left() -> bool:
-        """A slave gets this file when it joins, and keeps it."""
+        """Return whether the slave's topology file lacks it. A slave gets that file when it joins, and keeps it."""
         topology = load_topology(path)
         return topology is not None and topology.slave(name) is None
 
@@ -76,11 +77,9 @@ async def stand_by(identity: Identity, name: str, stop: asyncio.Event) -> None:
                 await stop.wait()
 
 
-# The bus ports of the master and of all slaves, for gateways in other processes.
-
-
-async def keep_listening(identity: Identity, service: ChainService) -> None:
-    """Listen wherever the topology says, until the task is cancelled."""
+async def serve_bus_ports(identity: Identity, service: ChainService) -> None:
+    """Serve the bus ports of the master and all slaves for gateways in other processes, until the task is
+    cancelled."""
     master, changed = identity.config.masters[0], asyncio.Event()
     service.subscribe(
         lambda message: changed.set() if isinstance(message, TopologyChanged) else None
@@ -113,7 +112,7 @@ async def _listen(
 
 
 class _Port:
-    """A `PeerHandler` in the name of the master or of one slave."""
+    """A `PeerHandler` that answers on behalf of the master or of one slave."""
 
     def __init__(self, service: ChainService, role: Role, name: str) -> None:
         self._service, self._role, self._name = service, role, name

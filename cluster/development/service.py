@@ -1,7 +1,7 @@
 """Answers what gateways send to the master and the slaves, from one development chain.
 
-Everything happens in the event loop's thread, and is complete when the answer is returned. Followers of the chain
-have heard of its blocks by then.
+Everything happens in the event loop's thread, and is complete when the answer is returned. Subscribers have been
+notified of new blocks by then.
 """
 
 from __future__ import annotations
@@ -109,15 +109,15 @@ log = logging.getLogger("master")
 Subscriber = Callable[[Message], None]
 _Change = queries.Admit | wire.Order | wire.Drop | Reshard | ChangeRules | Operation
 
-REST_S: Final = 0.02
-"""The pause between two batches while there is more to do. Requests are answered meanwhile."""
+INDEX_PAUSE_S: Final = 0.02
+"""The pause between two batches of indexing while there is more to do. Requests are answered meanwhile."""
 
 MOVES_SHOWN: Final = 16
-"""The latest moves, of which an operator is told."""
+"""How many of the latest shard moves are reported to operators."""
 
 
 class ChainService:
-    """Serves one development chain as a master and its slaves would, and listens to what it does."""
+    """Serves one development chain as a master and its slaves would, and notifies gateways of its blocks."""
 
     def __init__(
         self, identity: Identity, disks: FolderDisks | MemoryDisks, console: Callable[[str], None]
@@ -125,7 +125,7 @@ class ChainService:
         """`console` gets the lines that contracts print. Raises Corrupt, Incompatible."""
         open_root_chain(disks.root, identity.genesis, identity.config.places())
         self.failed: Final[asyncio.Future[None]] = asyncio.get_running_loop().create_future()
-        """Gets the error after which the chain must be opened anew."""
+        """Set to the error after which the chain must be reopened."""
         self.subscribers: Final[list[Subscriber]] = []
         self._disks: Final = disks
         self._console: Final = console
@@ -135,7 +135,9 @@ class ChainService:
         )
         if (kept := self._chain.head.number) < stored:
             log.warning(
-                "a shard has lost writes, so the chain goes back from block %d to %d", stored, kept
+                "a shard has lost writes, so the chain is rewound from block %d to %d",
+                stored,
+                kept,
             )
         databases = self._chain.databases
         for place in identity.config.places():
@@ -143,7 +145,7 @@ class ChainService:
                 databases.rearrange(databases.topology.readdressed(place))
         self._status: Final = Status(identity, self._chain)
         self._reading: Final = Reading(self._chain, _start_timer, self._print)
-        self._placing: Final = Placing(self._chain.databases)
+        self._placement: Final = _ShardPlacement(self._chain.databases)
         self._arrivals: Final = defaultdict[str, Arrivals](lambda: Arrivals(0))
         self._filters: Final = FilterStore()
         self._failures = Cache[bytes, queries.CallResponse](FAILURES_KEPT)
@@ -164,7 +166,7 @@ class ChainService:
             lambda query: self.answer("", query),
             is_enabled=not identity.config.limits_in_force.is_index_disabled,
         )
-        self._keep_time()
+        self._update_interval_mining()
 
     def close(self) -> None:
         """Stop mining, and make everything durable unless the chain has failed."""
@@ -190,34 +192,34 @@ class ChainService:
         return not (has_blocks or any(chain.amended_rows) or chain.pools)
 
     def subscribe(self, subscriber: Subscriber) -> None:
-        """Tell a gateway how things are, and from now on what changes."""
+        """Send `subscriber` the current topology, head and health, and from now on every change."""
         self.subscribers.append(subscriber)
         subscriber(TopologyChanged(self.topology.encode()))
         subscriber(RootCommitted(self._chain.head.encode(), 0))
-        subscriber(self._trouble())
+        subscriber(self._disk_status())
         subscriber(self._status.health())
 
     async def watch_disk(self) -> None:
-        """Tell the gateways whenever the disk ceases to take new work, or takes it again."""
-        told = self._trouble()
+        """Notify the subscribers whenever the disk becomes unusable or recovers, until the task is cancelled."""
+        reported = self._disk_status()
         while True:
             await asyncio.sleep(DISK_LOOK_MS / 1000)
-            if told != (told := self._trouble()):
-                self._tell(told)
+            if reported != (reported := self._disk_status()):
+                self._notify(reported)
 
     async def ask(self, name: str, message: Message) -> Message:
-        """Answer a message, but let one that makes blocks wait until `min_epoch_ms` have passed since the last
-        block."""
+        """Answer `message` like `answer`. If it makes a block, first wait until `min_epoch_ms` have passed since the
+        last one."""
         while (  # noqa: ASYNC110 - another request may have mined meanwhile
             self._pause_s
-            and self._mines(message)
+            and self._makes_block(message)
             and (left_s := self._mined_s + self._pause_s - time.monotonic()) > 0
         ):
             await asyncio.sleep(left_s)
         return self.answer(name, message)
 
     def answer(self, name: str, message: Message) -> Message:
-        """What the master or the slave with this name would answer. Raises their errors."""
+        """Answer `message` as the master or the slave called `name` would. Raises the same errors."""
         if self.failed.done():
             raise Unavailable("the chain has stopped")
         if isinstance(message, ShardMessage):
@@ -240,20 +242,21 @@ class ChainService:
             self._print(call)
         self._mined_s = time.monotonic()
         self._status.count(sealed)
-        self._tell_topology()
-        self._tell(RootCommitted(sealed.root.encode(), 0))
+        self._notify_topology()
+        self._notify(RootCommitted(sealed.root.encode(), 0))
 
     def went_back(self, head: RootBlock, removed: list[RemovedLogs]) -> None:
         self._failures = Cache(FAILURES_KEPT)
         self._disks.went_back()
-        self._forget_dropped()
-        self._tell(WentBack(head.encode(), tuple(removed)))
+        self._save_journal()
+        self._notify(WentBack(head.encode(), tuple(removed)))
 
-    # --- within
+    # --- internals
 
-    def _trouble(self) -> TroubleChanged:
+    def _disk_status(self) -> TroubleChanged:
+        """Return the notice that reports the disk's fault, or that there is none."""
         try:
-            self._disks.check_room()
+            self._disks.check_free_space()
         except DiskFault as fault:
             return TroubleChanged(str(fault), {})
         return TroubleChanged("", {})
@@ -263,7 +266,10 @@ class ChainService:
         return self.failed.done() and not self.failed.cancelled()
 
     def _open_journal(self, identity: Identity) -> JournalFile:
-        """A chain that has failed saves nothing: the transaction that has stopped it would do so again."""
+        """Open the txpool journal, and restore its transactions.
+
+        A chain that has failed saves nothing, because the transaction that stopped it would do so again.
+        """
         journal = JournalFile(
             identity.folder,
             identity.genesis,
@@ -278,12 +284,13 @@ class ChainService:
         journal.start()
         return journal
 
-    def _forget_dropped(self) -> None:
-        """A kill must not undo what the chain's owner has taken out of the pools, or put back."""
+    def _save_journal(self) -> None:
+        """Save the journal now, so that a kill doesn't undo the user's changes to the pools."""
         if self._journal is not None:
             self._journal.save_now()
 
-    def _mines(self, message: Message) -> bool:
+    def _makes_block(self, message: Message) -> bool:
+        """Return whether `message` makes a block."""
         is_mined = isinstance(message, queries.Admit) and self._chain.settings.at_once
         return is_mined or isinstance(message, wire.Mine | wire.Drain)
 
@@ -312,21 +319,25 @@ class ChainService:
                 return self._status.measure(name)
             case ClearPools():
                 count = self._chain.clear_pools(message.sender)
-                self._forget_dropped()
-                self._tell(PoolsCleared(message.sender))
+                self._save_journal()
+                self._notify(PoolsCleared(message.sender))
                 return Cleared(count)
         if isinstance(message, ClockOrder):
             raise Rejected(
-                "a development chain doubts no clock; evm_setNextBlockTimestamp sets its time"
+                "a development chain has no clock check; evm_setNextBlockTimestamp sets its time"
             )
         if isinstance(message, NetworkQuery | NetworkOrder | ShowSuccession):
-            raise Rejected("a development chain can go back, so it can't be followed")
+            raise Rejected("a development chain can be reverted, so it can't be followed")
         databases = self._chain.databases
         return read_root(databases.root, databases.chain, databases.directory, message)
 
     def _change(self, name: str, message: _Change) -> Message:
-        """A refusal has changed nothing. After any other error, memory and disk may disagree."""
-        self._disks.check_room()
+        """Apply a message that changes the chain.
+
+        Rejected means that nothing has changed. Any other error stops the chain, because memory and disk may
+        disagree.
+        """
+        self._disks.check_free_space()
         try:
             return (
                 self._admit(name, message)
@@ -345,20 +356,20 @@ class ChainService:
             return queries.Admitted([None] * len(message.submissions), [])
         verdicts: list[str | None] = []
         acks = []
-        for each in message.submissions:
+        for submission in message.submissions:
             clock_ms, epoch = _clock_ms(), Epoch(chain.head.number + 1)
             try:
-                hashes = (chain.admit(clock_ms, each),)
+                hashes = (chain.admit(clock_ms, submission),)
             except Rejected as refusal:
                 verdicts.append(str(refusal))
             else:
                 verdicts.append("")
                 acks.append(
                     queries.TransactionAck(
-                        hashes, epoch, clock_ms // 1_000, each.shard_id, Stage.ADMITTED
+                        hashes, epoch, clock_ms // 1_000, submission.shard_id, Stage.ADMITTED
                     )
                 )
-                self._arrivals[slave].note(clock_ms, [each])
+                self._arrivals[slave].note(clock_ms, [submission])
         return queries.Admitted(verdicts, acks)
 
     def _apply(self, order: wire.Order | wire.Drop | Reshard | ChangeRules | Operation) -> Message:
@@ -368,12 +379,12 @@ class ChainService:
             return wire.CarriedOut()
         if isinstance(order, wire.Order):
             value = chain.apply(_clock_ms(), order)
-            self._keep_time()
+            self._update_interval_mining()
             return wire.CarriedOut(value)
         match order:
             case wire.Drop():
                 chain.drop(Hash32(order.hash))
-                self._forget_dropped()
+                self._save_journal()
                 return queries.Nothing()
             case Reshard():
                 return Resharded(chain.split(order.shard_count), order.shard_count)
@@ -381,12 +392,12 @@ class ChainService:
                 wanted = RuleChange.from_item(rlp.decode(order.change))
                 block, before, after, *_ = chain.change_rules(wanted, is_dry_run=order.is_dry_run)
                 return RulesChanged(block, before.encode(), after.encode())
-        moves = self._placing.apply(order)
-        self._tell_topology()
+        moves = self._placement.apply(order)
+        self._notify_topology()
         return moves
 
-    def _keep_time(self) -> None:
-        """Begin or end interval mining, as the settings say."""
+    def _update_interval_mining(self) -> None:
+        """Start, stop or reschedule interval mining, if its setting has changed."""
         if self._interval_ms != self._chain.settings.interval_ms:
             self._interval_ms = self._chain.settings.interval_ms
             self._wait_for_next_block()
@@ -396,23 +407,23 @@ class ChainService:
             self._timer.cancel()
         if self._interval_ms:
             self._timer = asyncio.get_running_loop().call_later(
-                max(self._interval_ms / 1000, self._pause_s), self._mine_in_time
+                max(self._interval_ms / 1000, self._pause_s), self._mine_on_interval
             )
 
-    def _mine_in_time(self) -> None:
+    def _mine_on_interval(self) -> None:
         self._wait_for_next_block()
         try:
             self.answer("", wire.Mine(1, 1))
         except (Rejected, Unavailable) as refusal:
             log.warning("no block was mined: %s", refusal)
 
-    def _tell_topology(self) -> None:
+    def _notify_topology(self) -> None:
         if self.topology != self._chain.databases.topology:
             self.topology = self._chain.databases.topology
-            self._tell(TopologyChanged(self.topology.encode()))
-            self._tell(self._status.health())
+            self._notify(TopologyChanged(self.topology.encode()))
+            self._notify(self._status.health())
 
-    def _tell(self, message: Message) -> None:
+    def _notify(self, message: Message) -> None:
         for subscriber in self.subscribers:
             subscriber(message)
 
@@ -426,16 +437,14 @@ def _clock_ms() -> int:
 
 
 def _start_timer(time_ms: int) -> Callable[[], bool]:
-    """Begin to count CPU time: this thread's alone, because the others may be a test's."""
+    """Return a function that tells whether `time_ms` of CPU time are used up. Only this thread counts, because the
+    others may be a test's."""
     end_s = time.thread_time() + time_ms / 1000
     return lambda: time.thread_time() > end_s
 
 
-# Keeps the history index of a development chain up to date, one batch between two requests.
-
-
 class DevIndexing:
-    """The indexing of all shards. It begins at once."""
+    """Keeps the history index of all shards up to date, one batch between two requests. It starts when created."""
 
     def __init__(
         self,
@@ -448,23 +457,24 @@ class DevIndexing:
         self._trace: Final = trace
         self._is_enabled: Final = is_enabled
         self._indexers: dict[Store, Indexer] = {}
-        self._timer = asyncio.get_running_loop().call_later(INDEX_LOOK_MS / 1000, self._look)
+        self._timer = asyncio.get_running_loop().call_later(INDEX_LOOK_MS / 1000, self._tick)
 
     def close(self) -> None:
         self._timer.cancel()
 
-    def _look(self) -> None:
+    def _tick(self) -> None:
         self._indexers = {
-            each: self._indexers.get(each) or Indexer(is_enabled=self._is_enabled)
-            for each in self._databases.stores
+            store: self._indexers.get(store) or Indexer(is_enabled=self._is_enabled)
+            for store in self._databases.stores
         }
         has_worked = False
         with suppress(QuarkparsecError):  # the next block reports a full or damaged disk
-            has_worked = any(self._work(*each) for each in self._indexers.items())
-        pause_s = REST_S if has_worked else INDEX_LOOK_MS / 1000
-        self._timer = asyncio.get_running_loop().call_later(pause_s, self._look)
+            has_worked = any(self._index_batch(*entry) for entry in self._indexers.items())
+        pause_s = INDEX_PAUSE_S if has_worked else INDEX_LOOK_MS / 1000
+        self._timer = asyncio.get_running_loop().call_later(pause_s, self._tick)
 
-    def _work(self, store: Store, indexer: Indexer) -> bool:
+    def _index_batch(self, store: Store, indexer: Indexer) -> bool:
+        """Index one batch of `store`, and return whether there was any work."""
         if batch := finish(indexer.next_batch(store)):
             store.write(batch, sync=False)
             return True
@@ -479,11 +489,8 @@ class DevIndexing:
         return bool(tried)
 
 
-# Moves of shards, and slaves that join and leave, on a development chain. Each is done at once.
-
-
-class Placing:
-    """Which slave's folder has which shard."""
+class _ShardPlacement:
+    """Moves shards, and adds and removes slaves, on a development chain. Each operation completes at once."""
 
     def __init__(self, databases: DevDatabases) -> None:
         self._databases: Final = databases
@@ -514,22 +521,20 @@ class Placing:
 
     def _remove(self, name: str) -> None:
         databases = self._databases
-        others = [each.name for each in databases.topology.slaves if each.name != name]
+        others = [slave.name for slave in databases.topology.slaves if slave.name != name]
         if not others:
             raise Rejected(f"{name} is the only slave")
         for shard_id in databases.topology.held_by(name):
             self._move(
-                shard_id, min(others, key=lambda each: len(databases.topology.held_by(each)))
+                shard_id, min(others, key=lambda slave: len(databases.topology.held_by(slave)))
             )
         databases.rearrange(databases.topology.left(name))
         self._drain = DrainView(name, True, "")
 
 
-# What operators see of a development chain: its processes and its metrics.
-
-
 class Status:
-    """Everybody is always there, because one process answers for all."""
+    """The health and the metrics of a development chain. All processes are reported as up, because one answers for
+    all."""
 
     def __init__(self, identity: Identity, chain: DevChain) -> None:
         self._identity: Final = identity
@@ -539,18 +544,21 @@ class Status:
     def health(self) -> ClusterHealth:
         config, topology = self._identity.config, self._chain.databases.topology
         processes = [
-            *(ProcessView("master", each.name, True, 0, None, RELEASE) for each in config.masters),
             *(
-                ProcessView("gateway", each.name, False, 0, None, RELEASE)
-                for each in config.gateways
+                ProcessView("master", master.name, True, 0, None, RELEASE)
+                for master in config.masters
             ),
             *(
-                ProcessView("slave", each.name, False, 0, None, RELEASE)
-                for each in topology.slaves
+                ProcessView("gateway", gateway.name, False, 0, None, RELEASE)
+                for gateway in config.gateways
+            ),
+            *(
+                ProcessView("slave", slave.name, False, 0, None, RELEASE)
+                for slave in topology.slaves
             ),
         ]
         replicas = [
-            [ReplicaView(each, ReplicaStage.LEADING, 0, None, "")] for each in topology.holders
+            [ReplicaView(holder, ReplicaStage.LEADING, 0, None, "")] for holder in topology.holders
         ]
         return ClusterHealth(processes, replicas)
 
@@ -562,14 +570,14 @@ class Status:
             meter.count_faults(shard_id, RunsUndone(built.faults))
 
     def measure(self, name: str) -> Measurements:
-        """The metrics of a slave's shards. The master has those of the process."""
+        """Return the metrics of the shards of the slave `name`. For any other name, return those of the process."""
         databases = self._chain.databases
         if databases.topology.slave(name) is None:
             master = self._identity.folder / self._identity.config.masters[0].name
             return Measurements(list(MasterMeter(master).measure()))
         held = databases.topology.held_by(name)
-        sizes_bytes = {each: databases.stores[each].size_bytes() for each in held}
-        pools = {each: self._chain.pools.of_shard[each] for each in held}
+        sizes_bytes = {shard_id: databases.stores[shard_id].size_bytes() for shard_id in held}
+        pools = {shard_id: self._chain.pools.of_shard[shard_id] for shard_id in held}
         return Measurements(list(self._meter(name).measure_shards(sizes_bytes, pools)))
 
     def _meter(self, slave: str) -> SlaveMeter:

@@ -1,6 +1,6 @@
 """Reads files and pipes up to a limit. A wrong path may name a backup, or a device without an end.
 
-A file that is past its limit raises OSError, so callers tell that like any other reason why a file can't be read.
+A file that is past its limit raises OSError, so callers report that like any other reason why a file can't be read.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ _GZIP_MAGIC: Final = b"\x1f\x8b"
 
 
 class FileKind(NamedTuple):
-    """What a file should hold, as errors name that, and the most bytes that such a file may have."""
+    """A kind of file: its name in error messages, and its maximum size."""
 
     name: str
     bytes_max: int
@@ -94,7 +94,7 @@ def checked_path(path: Path | str, kind: FileKind) -> str:
 
 
 def check_size(name: Path | str, size_bytes: int, kind: FileKind) -> None:
-    """Raise UnfitFile if a file of this kind can't have so many bytes."""
+    """Raise UnfitFile if `size_bytes` exceeds the limit for this `kind` of file. The error calls the file `name`."""
     if size_bytes > kind.bytes_max:
         raise UnfitFile(
             name, f"it is too large for {kind.name}, with more than {kind.bytes_max:,} bytes"

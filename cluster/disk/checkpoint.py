@@ -35,13 +35,14 @@ BORN: Final = "born"
 
 
 def is_database(path: Path) -> bool:
-    """Whether a folder is a database. One that was just split off has no lock file before it is first opened."""
+    """Return whether `path` is a LevelDB folder. One that was just split off has no lock file until it is first
+    opened."""
     return (path / LOCK).exists() or (path / CURRENT).exists()
 
 
 @contextmanager
 def still(database: Path) -> Iterator[bool]:
-    """Lock a database, so that no process opens it. Yields whether it is locked: not if a process has it open."""
+    """Try to lock `database`, so that no process can open it. Yields False if a process already has it open."""
     if not is_database(database):
         raise InvalidInput(f"{database} is not a database")
     if not (database / LOCK).exists():
@@ -87,7 +88,7 @@ def copy_database(database: Path, copy: Path) -> None:
         except FileNotFoundError:
             pass  # a compaction has replaced it, unless the manifest is still the same
         if _manifest_if_there(database) == before:
-            raise Corrupt(f"{database} lacks its manifest, or a file that this names")
+            raise Corrupt(f"{database} lacks its manifest, or a file that the manifest lists")
     raise Unavailable(f"{database} changes faster than it can be copied, try again later")
 
 
@@ -99,7 +100,8 @@ def _manifest_if_there(database: Path) -> Manifest | None:
 
 
 def _try_copy(database: Path, copy: Path, manifest: Manifest) -> bool:
-    """Copy the files of a manifest. Returns False if a log has become a table meanwhile, and may be gone."""
+    """Copy the files that `manifest` lists. Returns False if a log was flushed to a table meanwhile, and may be
+    deleted."""
     logs = logs_of(database, manifest.log_number)
     if read_manifest(database).log_number != manifest.log_number:
         return False
@@ -128,19 +130,15 @@ def _share_table(table: Path, folder: Path, size: int) -> None:
     copy_file(table, folder / table.name, share=True)
 
 
-# The database of a shard's new half: a checkpoint of the old one, made while nothing writes to that.
-#
-# The copy is made in a draft folder, which is renamed when it is complete and durable. So the copy exists completely
-# or not at all. A draft that was left over is deleted. The old shard, and with it the whole cluster, pauses until the
-# copy is made, so the copy isn't opened then. Instead, a file in its folder says which root block created the new
-# half. The first start reads that file and stores in the database which shard it belongs to.
-
-
 def split_database(database: Path, half: Path, born: Epoch) -> None:
     """Copy a database durably to `half`, for the shard that root block `born` split off.
 
     The database may be open, but nothing may write to it meanwhile. If `half` exists, it stays unchanged. Raises
     Unavailable, Corrupt.
+
+    The copy is made in a draft folder, and renamed when it is durable, so it exists completely or not at all. The
+    whole cluster pauses meanwhile, so the copy isn't opened. Instead, the file BORN in its folder names the root
+    block, and `open_database` completes the split.
     """
     if half.exists():
         sync_folder(half.parent)  # whoever renamed it may have been killed before that

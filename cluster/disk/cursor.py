@@ -24,14 +24,15 @@ from typing import Any, Final
 from cluster.disk.binding import plyvel
 
 SEEK_US: Final = 40
-"""What a seek in a database may take on average. It usually takes 10; LevelDB's own lookup, with the compactions that
-it causes, up to 50."""
+"""The budget for an average seek. A seek usually takes 10 µs; LevelDB's own lookup, with its compactions, up to
+50."""
 
 SEEK_DELAY_US_MAX: Final = 2_000
-"""By how much seeks may be late in all. Beyond that, they aren't just meeting cold tables."""
+"""How far seeks may exceed their budget in total. Cold tables alone don't explain more."""
 
-SEEK_REST_FACTOR: Final = 20
-"""For how many times their delay lookups do without seeks. So the delays take at most 5 % of the time."""
+SEEK_BACKOFF_FACTOR: Final = 20
+"""After slow seeks, seeking is suspended for this multiple of their delay. So the delays take at most 5 % of the
+time."""
 
 
 class Cursor:
@@ -40,21 +41,25 @@ class Cursor:
     def __init__(self, database: Any) -> None:
         self._database: Final = database
         self._iterator: Any = None
-        """Shows `_source`. Each write drops it, or that of an old snapshot would keep merged tables on the disk."""
+        """The cached iterator over `_source`. Each write drops it, because an old iterator keeps compacted tables on
+        the disk."""
         self._source: Any = None
         self._lock: Final = threading.Lock()
         self._delay_us = 0.0
-        """By how much the latest seeks have taken longer than they may."""
-        self._rests_until_s = 0.0
+        """A leaky bucket of the time by which seeks have exceeded SEEK_US. Invariant: 0 ≤ `_delay_us` ≤
+        SEEK_DELAY_US_MAX."""
+        self._suspended_until_s = 0.0
+        """Until this time, LevelDB's own lookup is used instead of seeks."""
 
     def __del__(self) -> None:
         # Left to itself, the garbage collector may free an open database before its iterator, which then crashes.
         self._drop()
 
     def get(self, key: bytes, snapshot: Any = None) -> bytes | None:
-        """The value of `key` in a snapshot or else in the database, or None. Raises plyvel's errors."""
+        """Return the value of `key` in `snapshot`, or else in the database; None if it is missing. Raises plyvel's
+        errors."""
         source = self._database if snapshot is None else snapshot
-        if monotonic() >= self._rests_until_s:
+        if monotonic() >= self._suspended_until_s:
             try:
                 return self._look_up(source, key)
             except plyvel.Error:
@@ -64,16 +69,16 @@ class Cursor:
 
     @property
     def is_free(self) -> bool:
-        """Whether no other thread is reading with it, or changing the database."""
+        """Whether no other thread is using the cached iterator, or writing to the database."""
         return not self._lock.locked()
 
     def retire(self) -> None:
-        """Leave all lookups to LevelDB."""
-        self._rests_until_s = float("inf")
+        """Stop seeking for good, and use LevelDB's own lookup."""
+        self._suspended_until_s = float("inf")
 
     @contextmanager
-    def put_away(self) -> Iterator[None]:
-        """Have no iterator while the database changes or closes."""
+    def without_iterator(self) -> Iterator[None]:
+        """Close the cached iterator, and hold its lock while the database is written or closed."""
         with self._lock:
             self._drop()
             yield
@@ -98,7 +103,7 @@ class Cursor:
         iterator.seek(key)
         took_us = (perf_counter() - began_s) * 1e6
         if took_us > SEEK_US:
-            # The clock also counts the turns of other threads. The thread's own time doesn't, but takes two system
+            # The clock also counts the time of other threads. The thread's own time doesn't, but takes two system
             # calls, which cost half a seek. So only a seek that seems slow is repeated with it.
             began_s = thread_time()
             iterator.seek(key)
@@ -108,9 +113,10 @@ class Cursor:
         return iterator.value() if iterator.valid() and iterator.key() == key else None
 
     def _charge(self, took_us: float) -> None:
+        """Account for a seek of `took_us`, and suspend seeking if the total delay is too high."""
         self._delay_us = max(0.0, self._delay_us + took_us - SEEK_US)
         if self._delay_us > SEEK_DELAY_US_MAX:
-            self._rests_until_s = monotonic() + self._delay_us * SEEK_REST_FACTOR / 1e6
+            self._suspended_until_s = monotonic() + self._delay_us * SEEK_BACKOFF_FACTOR / 1e6
             self._delay_us = 0.0
 
     def _drop(self) -> None:

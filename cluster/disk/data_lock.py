@@ -1,11 +1,11 @@
-"""Which processes use a data directory.
+"""File locks that show which processes use a data directory.
 
 The launcher and the master share a lock on the file `lock`, and each slave locks a file of its own. The system
 releases a lock when its process ends, however it ends.
 
-A launcher that starts needs `lock` for itself, so it cannot start beside a running cluster. Slaves of run_slave.py
-may outlive their launcher: the next start leaves them alone, and they rejoin. To delete the contents of the
-directory, a process needs all locks for itself.
+A launcher that starts needs `lock` for itself, so it cannot start beside a running cluster. Slaves of `quarkparsec
+run-slave` may outlive their launcher: the next start leaves them alone, and they rejoin. To delete the contents of
+the directory, a process needs all locks for itself.
 """
 
 from __future__ import annotations
@@ -32,12 +32,12 @@ _POLL_S: Final = 0.05
 
 
 def slave_lock(slave: str) -> str:
-    """The name of the lock that a slave holds."""
+    """Return the name of the lock file of `slave`."""
     return f"{SLAVE_LOCK_PREFIX}{slave}"
 
 
 def running_slaves(folder: Path, slaves: Iterable[str]) -> set[str]:
-    """The slaves that are already running. One that was just killed may hold its lock for another moment."""
+    """Return those of `slaves` that hold their lock in `folder`. Waits a moment for ones that were just killed."""
     deadline = time.monotonic() + LAST_BREATH_MS / 1000
     running = {slave for slave in slaves if is_held(folder / slave_lock(slave))}
     while running and time.monotonic() < deadline:
@@ -47,12 +47,12 @@ def running_slaves(folder: Path, slaves: Iterable[str]) -> set[str]:
 
 
 def is_in_use(folder: Path) -> bool:
-    """Whether a launcher or a master runs in a data directory."""
+    """Return whether a launcher or a master runs in the data directory `folder`."""
     return is_held(folder / LOCK_FILE)
 
 
 def is_held(path: Path) -> bool:
-    """Whether a process has locked a file."""
+    """Return whether any process holds a lock on `path`."""
     if not path.is_file():
         return False
     with path.open("rb") as file:
@@ -84,15 +84,15 @@ class DataLock:
         os.close(self._descriptor)
 
     def take_alone(self) -> None:
-        """Keep all other processes out. Raises Rejected while one of them uses the directory."""
+        """Take the lock exclusively. Raises Rejected while another process holds it."""
         self._take(fcntl.LOCK_EX)
 
     def share(self) -> None:
-        """Share the directory with others that share it. Raises Rejected while a process has it for itself."""
+        """Take the lock in shared mode. Raises Rejected while another process holds it exclusively."""
         self._take(fcntl.LOCK_SH)
 
     def _take(self, kind: int) -> None:
-        """A process that was just killed may hold the lock for another moment."""
+        """Take the lock in the mode `kind`, retrying for a moment, because a killed process may still hold it."""
         deadline = time.monotonic() + LAST_BREATH_MS / 1000
         while True:
             with contextlib.suppress(BlockingIOError):
@@ -112,7 +112,7 @@ class DataLock:
         )
 
     def _holders(self) -> list[int]:
-        """The processes that have the lock's file open, as far as we may see them. The oldest comes first."""
+        """Return the ids of the visible processes that have the lock file open, the oldest first."""
         ours = os.fstat(self._descriptor)
         found = []
         for process in psutil.process_iter():

@@ -41,7 +41,7 @@ def write_file(
 
 
 def is_private(path: Path) -> bool:
-    """Whether only its owner can use a file."""
+    """Return whether only its owner has permissions on `path`."""
     return not path.stat().st_mode & 0o077
 
 
@@ -117,7 +117,7 @@ def sync_tree(folder: Path) -> None:
 
 
 def put_aside(folder: Path) -> None:
-    """Rename a damaged folder. It replaces the one that was put aside before."""
+    """Rename a damaged `folder` to `NAME.damaged`, replacing an earlier folder of that name."""
     aside = folder.with_name(f"{folder.name}.damaged")
     shutil.rmtree(aside, ignore_errors=True)
     rename(folder, aside)

@@ -1,4 +1,9 @@
-"""Tells a disk that refuses writes from other errors of the system, and tries whether a disk takes a write."""
+"""Disk health checks: classifies write errors, probes a disk with a write, and checks its free space.
+
+A process checks the free space before it accepts new work. So it stops accepting while everything that it has
+accepted still fits, and reads continue. If other programs fill the disk completely, LevelDB fails to write. Its
+database must then be reopened, which also needs space.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +26,7 @@ _REFUSING: Final = (
 )
 
 DISK_RESERVE_BYTES: Final = 128 * 2**20
-"""A process refuses new work when its disk has less room than this. What it has accepted still fits, and so do
+"""A process refuses new work when its disk has less free space than this. What it has accepted still fits, and so do
 LevelDB's compactions: the pools of two shards, or the tables that four databases merge at once."""
 
 _MEGABYTE: Final = 2**20
@@ -40,8 +45,9 @@ def disk_fault(owner: str, message: str) -> DiskFault | None:
     return None
 
 
-def refusal_of(folder: Path) -> str:
-    """Return the system's message if the file system of `folder` is read-only, or "". This writes nothing."""
+def find_read_only_error(folder: Path) -> str | None:
+    """Return the system's error message if the file system of `folder` is read-only, else None. This writes
+    nothing."""
     with suppress(OSError):
         status = folder.stat()
         device = f" {os.major(status.st_dev)}:{os.minor(status.st_dev)} "
@@ -53,11 +59,11 @@ def refusal_of(folder: Path) -> str:
         ):
             if device in mount and {"abort", "emergency_ro"} & {*mount.split()[-1].split(",")}:
                 return os.strerror(errno.EROFS)
-    return ""
+    return None
 
 
 def probe(folder: Path) -> DiskFault | None:
-    """Write and sync a file without a name in `folder`. Returns the disk's refusal, if any. This may hang."""
+    """Write and sync a temporary file in `folder`. Returns the disk's fault, if any. This may hang."""
     try:
         with tempfile.TemporaryFile(dir=folder, buffering=0) as file:
             file.write(b"probe")
@@ -67,20 +73,14 @@ def probe(folder: Path) -> DiskFault | None:
     return None
 
 
-# Checks whether the disk of a folder has enough free space for new work.
-#
-# A process checks before it accepts new work. So it stops accepting while there is still room to write everything
-# that it has accepted, and reads continue. If other programs fill the disk completely, LevelDB fails to write. Then
-# its database has to be reopened, which also needs room.
-
-
 def free_bytes(folder: Path) -> int:
-    """The free space on the disk of a folder. It is in whole megabytes, so that not every write changes it."""
+    """Return the free space on the disk of `folder`, rounded down to megabytes so that not every write changes it."""
     return shutil.disk_usage(folder).free // _MEGABYTE * _MEGABYTE
 
 
 def shortage(folder: Path) -> str:
-    """An error message if the disk has too little room for new work, otherwise "".
+    """Return an error message if the disk of `folder` is too full for new work, else "", as reports to the master
+    carry it.
 
     Clients see this message, too, so it has no paths.
     """
@@ -95,8 +95,8 @@ def shortage(folder: Path) -> str:
     return f"the disk of {folder.name} is nearly full: new work needs {needed} MB of free space"
 
 
-def check_room(folder: Path) -> None:
-    """Raise DiskFull unless there is room for new work."""
+def check_free_space(folder: Path) -> None:
+    """Raise DiskFull if the disk of `folder` is too full for new work."""
     reason = shortage(folder)
     if reason:
         raise DiskFull(reason)

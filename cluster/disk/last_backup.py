@@ -14,13 +14,13 @@ LAST_BACKUP_FILE: Final = "last-backup.txt"
 
 
 def note_backup(data_dir: Path) -> None:
-    """A backup has just been made and verified."""
+    """Record that a backup of `data_dir` has just been made and verified."""
     with contextlib.suppress(OSError):
         write_file(data_dir / LAST_BACKUP_FILE, b"%d\n" % time.time())
 
 
 def last_backup_s(data_dir: Path) -> int:
-    """The time of the last backup, in seconds since 1970; 0 if there was none."""
+    """Return the Unix time of the last backup of `data_dir`, or 0 if there was none."""
     try:
         noted_s = int(bounded.read_file(data_dir / LAST_BACKUP_FILE, bounded.NOTE))
     except (OSError, ValueError):

@@ -53,7 +53,7 @@ def read_manifest(database: Path) -> Manifest:
 
 
 def logs_of(database: Path, first: int = 0) -> list[Path]:
-    """The logs in a database's folder from number `first` on, the oldest first."""
+    """Return the log files of `database` from number `first` on, the oldest first."""
     numbered = sorted(
         (int(log.stem), log) for log in database.glob("*.log") if log.stem.isdecimal()
     )

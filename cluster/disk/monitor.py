@@ -1,7 +1,8 @@
-"""Disk monitor: whether the disk of this master or slave takes writes. quarkparsec/root/failover/stalls.py judges.
+"""Disk monitor: whether the disk of this master or slave takes writes. The logic is in
+quarkparsec/root/failover/stalls.py.
 
 A hanging disk blocks every thread that touches it, perhaps the event loop, too. So one thread writes the probes, and
-another one, which never touches the disk, keeps the verdict up to date.
+another one, which never touches the disk, evaluates them.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
-from cluster.disk.faults import check_room, probe, shortage
+from cluster.disk.faults import check_free_space, probe, shortage
 from cluster.limits import DISK_LOOK_MS
 from quarkparsec.errors import DiskFault
 from quarkparsec.root.failover.stalls import PROBE_MS, DiskWatch
@@ -25,7 +26,7 @@ log = logging.getLogger("disk")
 
 
 class DiskMonitor:
-    """The verdict on a process's disk. Until `start`, the disk counts as sound."""
+    """The state of a process's disk. Until `start`, the disk counts as healthy."""
 
     def __init__(self) -> None:
         self.state = DiskState()
@@ -37,11 +38,11 @@ class DiskMonitor:
         """Watch the disk of `folder` until the process ends. `on_fault` runs in a new thread when a fault begins."""
         watch = DiskWatch(folder.name, _now_ms())
         _start_thread("disk-probe", lambda: self._keep_probing(folder, watch))
-        _start_thread("disk-monitor", lambda: self._keep_judging(folder, watch, on_fault))
+        _start_thread("disk-monitor", lambda: self._keep_evaluating(folder, watch, on_fault))
 
     @contextmanager
     def timing(self, database: object) -> Iterator[None]:
-        """Watch a write to `database`, which may hang although the probes don't."""
+        """Time a write to `database`, which may hang although the probes don't."""
         self._writes_began_ms[database] = _now_ms()
         try:
             yield
@@ -56,7 +57,7 @@ class DiskMonitor:
         """Raise DiskFault unless the disk of `folder` can take new work."""
         if fault := self.state.fault:
             raise DiskFault(fault)
-        check_room(folder)
+        check_free_space(folder)
 
     async def until_usable(self, folder: Path) -> None:
         """Pause after a failed write, and then wait until the disk of `folder` can take new work."""
@@ -75,7 +76,10 @@ class DiskMonitor:
             pause_ms = DISK_LOOK_MS if refusal else began_ms + PROBE_MS - _now_ms()
             time.sleep(max(0, pause_ms) / 1000)
 
-    def _keep_judging(self, folder: Path, watch: DiskWatch, on_fault: Callable[[], None]) -> None:
+    def _keep_evaluating(
+        self, folder: Path, watch: DiskWatch, on_fault: Callable[[], None]
+    ) -> None:
+        """Update `state` regularly, log its changes, and start `on_fault` when a fault begins."""
         while True:
             time.sleep(DISK_LOOK_MS / 1000)
             before = self.state.fault
@@ -86,7 +90,7 @@ class DiskMonitor:
                 log.error("%s; check the disk that holds %s", self.state.fault, folder)
                 _start_thread("disk-fault", on_fault)
             elif before and not self.state.fault:
-                log.info("the disk of %s takes writes again", folder.name)
+                log.info("the disk of %s accepts writes again", folder.name)
 
 
 def _now_ms() -> int:

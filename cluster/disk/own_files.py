@@ -47,7 +47,7 @@ _IN_FOLDERS: Final = {
 
 
 def has_cluster(folder: Path) -> bool:
-    """Whether a folder has something that only a cluster writes. A name alone proves nothing."""
+    """Return whether `folder` holds something that only a cluster writes. A file name alone proves nothing."""
     has_secrets = all(
         (folder / name).is_file() and (folder / name).stat().st_size == size
         for name, size in _SECRET_SIZES.items()
@@ -62,43 +62,44 @@ def has_cluster(folder: Path) -> bool:
 
 
 def configured_names(folder: Path) -> set[str]:
-    """The processes that the cluster.json of any release names. Empty if the folder has no such file."""
+    """Return the process names in the cluster.json of `folder`, of any release. Empty if there is no such file."""
     with contextlib.suppress(
         OSError, InvalidInput, ValueError, TypeError, AttributeError, *MALFORMED
     ):
         config: Any = read_json(plain_json(bounded.read_file(folder / _CONFIG, bounded.JSON_TEXT)))
         if {"genesis", "secret", "slaves"} <= config.keys():
             kinds = (config.get(kind, ()) for kind in ("masters", "slaves", "gateways"))
-            return {str(each.get("name")) for kind in kinds for each in kind}
+            return {str(process.get("name")) for kind in kinds for process in kind}
     return set()
 
 
 def keys_in(folder: Path) -> list[Path]:
-    """The files that have the name of a cluster's secret or key."""
+    """Return the files in `folder` that are named like a cluster's secret or key."""
     return [folder / name for name in _KEYS if (folder / name).exists()]
 
 
 def own_paths(folder: Path) -> list[Path]:
-    """What the node has written into a data directory, without its lock, in the order for `delete_all`.
+    """Return what the node has written into the data directory `folder`, except its lock, in a safe order for
+    `delete_all`.
 
     The configuration comes first, so that nothing starts with half of the data. The root chains come late, because
     no other chain is created beside one. The secrets come last: they show that the rest was a cluster's.
     """
-    locks = [path for path in _named(folder, "lock-.+") if _is_lock(path)]
+    locks = [path for path in _named(folder, "lock-.+") if _is_lock_file(path)]
     known = configured_names(folder) | {path.name.removeprefix("lock-") for path in locks}
     name = "|".join([_NUMBERED, *map(re.escape, known)])
     found = [path for path in _named(folder, f"({_FILES}){_DRAFT}") if not path.is_dir()]
     found += _named(folder, _DRAFT_FOLDERS)
-    found += filter(_has_only_work, _named(folder, _DATABASE_FOLDERS))
+    found += filter(_is_working_folder, _named(folder, _DATABASE_FOLDERS))
     in_folders = {
         "logs": rf"({name})(-\d+)?\.log(\.1)?",
         "run": rf"({name})(-\d+)?\.(pid|start\.json)|start\.json",
     }
-    for each, pattern in (_IN_FOLDERS | in_folders).items():
-        ours = [*_named(folder / each, f"({pattern}){_DRAFT}")]
-        if each == "etcd":
-            ours += filter(_configures_member, _named(folder / each, rf".+\.yml{_DRAFT}"))
-        found += _within(folder / each, ours)
+    for subfolder, pattern in (_IN_FOLDERS | in_folders).items():
+        ours = [*_named(folder / subfolder, f"({pattern}){_DRAFT}")]
+        if subfolder == "etcd":
+            ours += filter(_configures_member, _named(folder / subfolder, rf".+\.yml{_DRAFT}"))
+        found += _within(folder / subfolder, ours)
     for follower in _named(folder, r"follower-\d+"):
         if has_cluster(follower):
             found += _within(follower, [*own_paths(follower), *_named(follower, "lock")])
@@ -110,7 +111,8 @@ def own_paths(folder: Path) -> list[Path]:
 
 
 def process_paths(folder: Path) -> list[Path]:
-    """What a master, a slave or an etcd member has written into its folder, in the order for `delete_all`."""
+    """Return what a master, a slave or an etcd member has written into its `folder`, in the order for
+    `delete_all`."""
     if is_database(folder) or folder.is_symlink():
         return [folder]
     return _within(folder, _named(folder, f"({_IN_PROCESS}){_DRAFT}"))
@@ -131,22 +133,23 @@ def _named(folder: Path, pattern: str) -> Iterator[Path]:
 
 
 def _within(folder: Path, ours: Iterable[Path]) -> list[Path]:
-    """The node's paths in a folder, followed by the folder itself if it holds nothing else."""
+    """Return the paths `ours`, followed by `folder` itself if it holds nothing else."""
     found = list(ours)
     is_all = folder.is_dir() and not folder.is_symlink() and set(folder.iterdir()) <= set(found)
     return [*found, folder] if is_all else found
 
 
 def _configures_member(path: Path) -> bool:
-    """Whether the node has written a configuration file of etcd. Its name is only an address."""
+    """Return whether `path` is an etcd configuration that the node has written. Its name, an address, doesn't show
+    that."""
     return path.is_file() and b"\ndata-dir: etcd/member\n" in bounded.read_file(path, bounded.NOTE)
 
 
-def _is_lock(path: Path) -> bool:
+def _is_lock_file(path: Path) -> bool:
     return path.is_file() and not path.stat().st_size
 
 
-def _has_only_work(folder: Path) -> bool:
-    """Whether a folder is empty, or has databases."""
+def _is_working_folder(folder: Path) -> bool:
+    """Return whether `folder` is empty or contains databases, as the node's working folders do."""
     inside = list(folder.rglob("*"))
     return folder.is_dir() and (not inside or any(map(is_database, filter(Path.is_dir, inside))))

@@ -16,8 +16,9 @@ from cluster.limits import DISK_LOOK_MS
 from quarkparsec.primitives.duty_cycle import rest_s
 from quarkparsec.primitives.store import WriteBatch
 
-REST_FACTOR: Final = 2
-"""After each piece, the pruner rests this many times as long: blocks need the same interpreter."""
+PAUSE_FACTOR: Final = 2
+"""After each step, the pruner pauses for this multiple of the step's time, because blocks need the same
+interpreter."""
 
 IDLE_MS: Final = 3_000
 """A database without a new block of transactions for this long is idle."""
@@ -35,10 +36,10 @@ class Pruner(Protocol):
     """Decides what to delete."""
 
     def next_batch(self) -> WriteBatch:
-        """The next rows to delete; empty if there are none at present."""
+        """Return the next rows to delete; empty if there are none at present."""
 
     def last_work(self) -> int:
-        """A number that changes with each block that has transactions."""
+        """Return a number that changes with each block that has transactions."""
 
 
 class Pruning:
@@ -49,15 +50,16 @@ class Pruning:
         self._pruner: Final = pruner
         self._freed_bytes = 0
         self._compacted_to: bytes | None = None
-        """Where the compaction goes on, if one has begun."""
+        """The key at which the compaction continues; None if none is in progress."""
         self._work = -1, time.monotonic()
-        """The last work that was seen, and since when."""
+        """The last value of `Pruner.last_work`, and when it was first seen."""
 
     async def take_turn(self, in_thread: InThread) -> bool:
-        """Do one piece, and rest. Returns whether there was any. Raises Corrupt, DiskFault."""
+        """Run one step through `in_thread`, then pause. Returns whether there was any work. Raises Corrupt,
+        DiskFault."""
         began_s = time.monotonic()
         has_worked = await in_thread(self._step)
-        await asyncio.sleep(rest_s(time.monotonic() - began_s, REST_FACTOR) if has_worked else 0)
+        await asyncio.sleep(rest_s(time.monotonic() - began_s, PAUSE_FACTOR) if has_worked else 0)
         return has_worked
 
     async def run(self) -> None:
@@ -75,6 +77,8 @@ class Pruning:
                 await asyncio.sleep(DISK_LOOK_MS / 1000)
 
     def _step(self) -> bool:
+        """Delete one batch, or else compact one piece if enough is freed and the database is idle. Returns whether it
+        did either."""
         if batch := self._pruner.next_batch():
             self._store.write(batch, sync=False)
             self._freed_bytes += _ROW_BYTES * len(batch)

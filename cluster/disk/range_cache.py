@@ -18,7 +18,7 @@ RANGES_MAX: Final = 16
 """A revert scans five ranges of a database."""
 
 RANGE_BYTES_MAX: Final = 2**18
-"""A range is forgotten once so much has been read and written there."""
+"""A range is evicted once this many bytes have been read and written in it."""
 
 Row = tuple[bytes, bytes]
 Scan = Callable[[bytes, bytes], Iterator[Row]]
@@ -48,24 +48,24 @@ class RangeCache:
         self._writes = 0
 
     def scan(self, start: bytes, stop: bytes) -> Iterator[Row]:
-        """The rows with start ≤ key < stop, as they are now."""
-        for each in self._ranges:
-            if each.start <= start and stop <= each.stop:
-                return iter(list(each.rows.scan(start, stop)))
+        """Return the current rows with `start` ≤ key < `stop`, from the cache if a cached range covers them."""
+        for cached in self._ranges:
+            if cached.start <= start and stop <= cached.stop:
+                return iter(list(cached.rows.scan(start, stop)))
         return self._scan_and_keep(start, stop)
 
     def follow(self, batch: Mapping[bytes, bytes | None]) -> None:
-        """The database has taken a write batch."""
+        """Apply `batch`, which was just written to the database, to the cached ranges."""
         self._writes += 1
         keys = sorted(batch) if self._ranges else []
-        for each in list(self._ranges):
-            if own := keys[bisect_left(keys, each.start) : bisect_left(keys, each.stop)]:
-                each.take({key: batch[key] for key in own})
-            if each.taken_bytes > RANGE_BYTES_MAX:
-                self._ranges.remove(each)
+        for cached in list(self._ranges):
+            if own := keys[bisect_left(keys, cached.start) : bisect_left(keys, cached.stop)]:
+                cached.take({key: batch[key] for key in own})
+            if cached.taken_bytes > RANGE_BYTES_MAX:
+                self._ranges.remove(cached)
 
     def _scan_and_keep(self, start: bytes, stop: bytes) -> Iterator[Row]:
-        """The range is kept only if the scan is read to its end, and nothing is written meanwhile."""
+        """Scan the database, and cache the range if the scan is read to its end and nothing is written meanwhile."""
         writes, size_bytes, rows = self._writes, 0, {}
         for key, value in self._scan(start, stop):
             size_bytes += len(key) + len(value)

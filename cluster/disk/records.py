@@ -18,7 +18,7 @@ _ONES: Final = 0xFFFFFFFF
 
 
 def read_records(log: bytes, trusted_bytes: int) -> Iterator[tuple[bytes, int]]:
-    """The records of a log, each with its end position, up to the first one that is incomplete or invalid.
+    """Yield the records of `log`, each with its end position, up to the first one that is incomplete or invalid.
 
     Checksums take a tenth of a second per megabyte, so those in the first `trusted_bytes` aren't verified.
     """
@@ -48,7 +48,7 @@ def crc32c(before: int, covered: bytes | memoryview) -> int:
 
 
 def _checksum(covered: bytes) -> bytes:
-    """CRC-32C as LevelDB stores it: rotated, and with an offset."""
+    """Return the masked CRC-32C of `covered`, as LevelDB stores it."""
     crc = crc32c(0, covered)
     return (((crc >> 15 | crc << 17) + _CHECKSUM_OFFSET) & _ONES).to_bytes(4, "little")
 

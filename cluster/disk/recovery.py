@@ -41,7 +41,7 @@ def _has_rows(folder: Path) -> bool:
 
 
 def _live_logs(folder: Path) -> list[Path]:
-    """The logs with writes that aren't in tables yet. Raises Damaged if the first one is missing."""
+    """Return the logs with writes that aren't in tables yet. Raises Damaged if the first one is missing."""
     try:
         first = read_manifest(folder).log_number
     except (Corrupt, FileNotFoundError, IsADirectoryError, ValueError) as error:
@@ -54,7 +54,7 @@ def _live_logs(folder: Path) -> list[Path]:
 
 
 def _drop_torn_tail(log: Path) -> None:
-    """Truncate a log at its first fault. Raises Damaged if that is in the part that was synced."""
+    """Truncate `log` at its first invalid record. Raises Damaged if that is in the part that was synced."""
     synced = synced_bytes(log)
     if synced is None:
         return

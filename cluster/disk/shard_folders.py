@@ -25,11 +25,11 @@ from quarkparsec.wire.moves import MoveId
 
 _SHARD: Final = re.compile(r"shard-([0-9]{4})")
 _WHOLE: Final = re.compile(r"shard-([0-9]{4})\.whole-([0-9]+)-([0-9]+)")
-_WORTHLESS: Final = ("shard-*.copy-*", "shard-*.gone")
+_LEFTOVERS: Final = ("shard-*.copy-*", "shard-*.gone")
 
 
 def shard_folder(shard_id: ShardId) -> str:
-    """The name of the folder with a shard's database."""
+    """Return the name of the folder with a shard's database."""
     return f"shard-{shard_id:04}"
 
 
@@ -40,34 +40,35 @@ class ShardFolders:
         """Create the slave's folder if it doesn't exist. Delete what an earlier process left unfinished."""
         self.path: Final = folder
         make_folder(folder)
-        for pattern in _WORTHLESS:
+        for pattern in _LEFTOVERS:
             for path in folder.glob(pattern):
                 shutil.rmtree(path)
 
     def shard(self, shard_id: ShardId) -> Path:
-        """The folder of a shard's database."""
+        """Return the folder of a shard's database."""
         return self.path / shard_folder(shard_id)
 
     def inode(self, shard_id: ShardId) -> int | None:
-        """What tells a shard's folder from another one of the same name; None if there is none."""
+        """Return the inode of a shard's folder, which changes when the folder is replaced. None if there is no
+        folder."""
         try:
             return self.shard(shard_id).stat().st_ino
         except FileNotFoundError:
             return None
 
     def copy(self, shard_id: ShardId, move: MoveId) -> Path:
-        """The folder of a copy in progress."""
+        """Return the folder of a copy in progress."""
         return self.path / f"{shard_folder(shard_id)}.copy-{move.term}-{move.number}"
 
     def shards(self) -> Iterator[ShardId]:
-        """The shards whose databases are here."""
+        """Yield the shards whose databases are in this slave's folder."""
         for path in self.path.iterdir():
             found = _SHARD.fullmatch(path.name)
             if found is not None:
                 yield ShardId(int(found[1]))
 
     def whole(self) -> Iterator[Whole]:
-        """The complete copies."""
+        """Yield the complete copies that are neither adopted nor discarded yet."""
         for path in self.path.iterdir():
             found = _WHOLE.fullmatch(path.name)
             if found is not None:
@@ -99,7 +100,7 @@ class ShardFolders:
         for path in (self.copy(shard_id, move), self._whole(shard_id, move)):
             self._delete(path)
 
-    # --- within
+    # --- internals
 
     def _whole(self, shard_id: ShardId, move: MoveId) -> Path:
         return self.path / f"{shard_folder(shard_id)}.whole-{move.term}-{move.number}"
@@ -111,15 +112,13 @@ class ShardFolders:
             shutil.rmtree(gone)
 
 
-# Where the databases of each shard are.
-#
-# The topology of the root chain says which slaves have a replica of a shard. After a move, the folder there may still
-# have the name of a finished copy, if the slave stopped before it could rename it. A shard that was just split off
-# may have no folder yet; then the folder of its parent, which has not split yet, holds the entries of both.
-
-
 def candidates(topology: Topology, shard_id: ShardId, name: str, data_dir: Path) -> Iterator[Path]:
-    """Folders that may hold a slave's replica of a shard, relative to the data directory, the most likely first."""
+    """Yield the folders that may hold the replica of a shard on the slave `name`, relative to `data_dir`, the most
+    likely first.
+
+    After a move, the folder may still be named as a complete copy, if the slave stopped before renaming it. A shard
+    that was just split off may have no folder yet; its parent's folder then holds the entries of both.
+    """
     slave = Path(name)
     yield slave / shard_folder(shard_id)
     copies = (data_dir / slave).glob(f"{shard_folder(shard_id)}.whole-*")

@@ -1,4 +1,4 @@
-"""How accounts are shortened on the disk. Nothing outside the database sees that.
+"""Row compression for accounts on the disk. It is invisible outside the database.
 
 Most accounts have neither storage nor code, and the two hashes that say so are most of their bytes: in their own
 rows, in the leaves of the trie, and in the history. So these rows leave the hashes out, and say where they belong:
@@ -26,7 +26,7 @@ _PREFIXES: Final = [MARK + bytes((position,)) for position in range(_NOWHERE + 1
 
 
 def shorten(value: bytes) -> bytes:
-    """The stored form of a value in one of the TABLES."""
+    """Return the stored form of `value`, a row of one of the TABLES."""
     before, hashes, after = value[:_NOWHERE].partition(NO_STORAGE_NO_CODE)
     if hashes:
         return _PREFIXES[len(before)] + before + after + value[_NOWHERE:]
@@ -34,7 +34,7 @@ def shorten(value: bytes) -> bytes:
 
 
 def expand(key: bytes, stored: bytes) -> bytes:
-    """The value of a row whose stored form begins with MARK."""
+    """Return the original value of the row `stored`, which begins with MARK."""
     if len(stored) < 2 or not key.startswith(TABLES):
         return stored
     end = 2 + stored[1]

@@ -1,4 +1,4 @@
-"""The topology as a slave last heard it, in a file with a checksum."""
+"""The last topology that a slave has received, in a file with a checksum."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _DIGEST_BYTES: Final = 8
 
 
 def load_topology(path: Path) -> Topology | None:
-    """The saved topology, or None if there is none. Raises Corrupt."""
+    """Load the topology at `path`. Returns None if the file is missing. Raises Corrupt."""
     if not path.exists():
         return None
     saved = bounded.read_file(path, bounded.NOTE)

@@ -15,7 +15,8 @@ Contents = TypeVar("Contents")
 
 
 def version_of(paths: Sequence[Path]) -> list[object]:
-    """A value that changes whenever one of the files is written, replaced, deleted or given other rights."""
+    """Return a value that changes whenever one of `paths` is written, replaced, deleted or given other
+    permissions."""
     found: list[object] = []
     for path in paths:
         try:
@@ -28,21 +29,22 @@ def version_of(paths: Sequence[Path]) -> list[object]:
 
 
 class Watched(Generic[Contents]):
-    """What some files say. After a mistake in them, their last valid contents stay in force, with one warning."""
+    """The parsed contents of some files. If a change makes them invalid, the last valid contents stay, with one
+    warning."""
 
     def __init__(self, paths: Sequence[Path], read: Callable[[], Contents]) -> None:
-        """`read` returns the contents. If it raises InvalidInput now, so does this."""
+        """`read` parses the files. Its InvalidInput is passed on only by this first call."""
         self._paths: Final = paths
         self._read: Final = read
         self._version = version_of(paths)
         self._contents = read()
 
     def __call__(self) -> Contents:
-        """The present contents. It is the same object for as long as the files are unchanged."""
+        """Return the current contents. The result is the same object for as long as the files are unchanged."""
         if (version := version_of(self._paths)) != self._version:
             try:
                 self._contents = self._read()
             except InvalidInput as mistake:
-                log.warning("%s; this process keeps what it has read before", mistake)
+                log.warning("%s; keeping the last valid contents", mistake)
             self._version = version
         return self._contents

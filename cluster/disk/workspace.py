@@ -29,7 +29,8 @@ ROOT_FOLDER: Final = "root"
 def new_databases(
     folder: Path, shard_count: int
 ) -> Iterator[tuple[LevelDBStore, dict[ShardId, LevelDBStore]]]:
-    """Empty databases for a root chain and its shards. They are closed at the end, and stay in `folder`."""
+    """Create empty databases for a root chain and its shards in `folder`, and close them at the end of the
+    context."""
     allow_open_files()
     leave_room(folder)
     with ExitStack() as open_ones:
@@ -40,17 +41,20 @@ def new_databases(
             )
 
         shard_ids = map(ShardId, range(shard_count))
-        yield create(ROOT_FOLDER), {each: create(shard_folder(each)) for each in shard_ids}
+        yield (
+            create(ROOT_FOLDER),
+            {shard_id: create(shard_folder(shard_id)) for shard_id in shard_ids},
+        )
 
 
 def put(store: LevelDBStore, batch: WriteBatch) -> None:
-    """Write to one of these databases. Raises DiskFull."""
+    """Write `batch` to `store` without a sync, after checking the free space. Raises DiskFull."""
     leave_room(store.path)
     store.write(batch, sync=False)
 
 
 def careful_writer(file: BinaryIO, folder: Path) -> Callable[[bytes], None]:
-    """A function that writes to an open file in this folder, and raises DiskFull like `leave_room`."""
+    """Return a function that writes to `file`, after checking the free space on the disk of `folder`."""
 
     def write(piece: bytes) -> None:
         leave_room(folder)
@@ -60,7 +64,7 @@ def careful_writer(file: BinaryIO, folder: Path) -> Callable[[bytes], None]:
 
 
 def leave_room(folder: Path) -> None:
-    """Raise DiskFull if the rest of the disk should be left to a cluster."""
+    """Raise DiskFull if the disk of `folder` has less than BACKUP_RESERVE_BYTES free."""
     if shutil.disk_usage(folder).free < BACKUP_RESERVE_BYTES:
         raise DiskFull(
             f"the disk of {folder} has less than {BACKUP_RESERVE_BYTES // 2**20} MB left; "

@@ -30,7 +30,7 @@ class WriteLog:
     """The newest log of an open database, for one thread at a time. Raises OSError, and plyvel's errors."""
 
     def __init__(self, database: Any, folder: Path) -> None:
-        """The database has just been opened. This makes everything in it durable."""
+        """Attach to a `database` that has just been opened, and make everything in it durable."""
         self._database: Final = database
         self._folder: Final = folder
         self.size_bytes = 0
@@ -80,7 +80,7 @@ class WriteLog:
 
 
 def synced_bytes(log: Path) -> int | None:
-    """How many bytes of a log were synced at least, or None if the log doesn't say."""
+    """Return a lower bound on the synced bytes of `log`, or None if it has no such attribute."""
     if sys.platform == "linux":
         with contextlib.suppress(OSError):
             return int.from_bytes(os.getxattr(log, _SYNCED_BYTES))

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from . import name_clash
+from . import find_name_clash
 
 if TYPE_CHECKING:
     from cluster.testing import Chain
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 @pytest.fixture(scope="session")
 def quarkparsec_node() -> Iterator[Chain]:
     """One development chain for all tests. Override this fixture to choose its shards or its genesis file."""
-    if clash := name_clash():
+    if clash := find_name_clash():
         pytest.fail(clash, pytrace=False)
     from cluster.testing import start_chain
 

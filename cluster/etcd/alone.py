@@ -1,4 +1,4 @@
-"""Runs a copy of one etcd member as a cluster of its own, to read what it has without a majority."""
+"""Disaster recovery: runs a copy of one etcd member as a single-node cluster, to read its data without a quorum."""
 
 from __future__ import annotations
 
@@ -32,10 +32,11 @@ _ENTRY, _STATE, _CHECKSUM = 2, 3, 4
 def copy_alone(
     member: Path, access: Access, folder: Path, *, with_tail: bool = False
 ) -> Iterator[Etcd]:
-    """A client of a copy of the data in `member`, which is made in `folder`. Raises QuarkparsecError, OSError.
+    """Copy the data of `member` into `folder`, run etcd on the copy, and yield a client. Raises QuarkparsecError,
+    OSError.
 
-    The copy listens on loopback, and has no certificate, so it can't reach the former members. `with_tail`: it
-    also shows the last writes, of which the member hasn't noted whether a majority has them.
+    The copy listens on loopback, and has no certificate, so it can't reach the former members. `with_tail`: also show
+    the last entries, which the member hasn't yet recorded as committed.
     """
     check_installed()
     for part in ("member/snap", "member/wal"):  # the log mustn't be older than the database
@@ -70,6 +71,7 @@ def copy_alone(
 
 
 def _until_answering(etcd: Etcd, process: subprocess.Popen[bytes]) -> None:
+    """Wait until `etcd` serves a read. Raises Unavailable if `process` exits first, or on a timeout."""
     deadline_ms = now_ms() + HOST_CHANGE_MS
     while process.poll() is None:
         try:
@@ -79,19 +81,18 @@ def _until_answering(etcd: Etcd, process: subprocess.Popen[bytes]) -> None:
                 raise
         else:
             return
-    raise Unavailable(f"etcd refuses its data, and ends with status {process.returncode}")
-
-
-# Marks the last entries of an etcd member's write-ahead log as committed, in a copy of its data.
-#
-# etcd syncs an entry before it confirms it, but not the later news that a majority has it. `--force-new-cluster`
-# drops the entries after the commit index on the disk, and no flag keeps them. So this appends a higher commit index.
-#
-#     frame     length (7 bytes, little-endian) ‖ 0x80 + padding, or 0 (1) ‖ record ‖ padding to 8 bytes
-#     record    in protobuf: 1 its kind, 2 the CRC-32C of all records' data so far, 3 its data
+    raise Unavailable(
+        f"etcd can't start with this data, and exited with status {process.returncode}"
+    )
 
 
 class _Record(NamedTuple):
+    """A record of etcd's write-ahead log.
+
+    A frame is: length (7 bytes, little-endian) ‖ 0x80 + padding, or 0 (1 byte) ‖ record ‖ padding to 8 bytes. The
+    record is a protobuf message with the fields 1: kind, 2: the CRC-32C of all records' data so far, 3: data.
+    """
+
     kind: int
     checksum: int
     data: memoryview
@@ -100,7 +101,11 @@ class _Record(NamedTuple):
 
 
 def commit_tail(folder: Path) -> None:
-    """Raise the commit index of the log in a folder to the last intact entry. Raises Corrupt, OSError."""
+    """Raise the commit index of the write-ahead log in `folder` to its last intact entry. Raises Corrupt, OSError.
+
+    etcd syncs an entry before acknowledging it, but doesn't sync the later commit index. `--force-new-cluster` drops
+    the entries after the commit index on the disk, and no flag keeps them. So this appends a higher commit index.
+    """
     # A file begins with the present state, but the last one may have no entry yet.
     paths = sorted(folder.glob("*.wal"))[-2:]
     term = vote = committed = last_index = 0
@@ -147,6 +152,7 @@ def _intact(records: list[_Record]) -> list[_Record]:
 
 
 def _state_frame(checksum: int, state: bytes) -> bytes:
+    """Encode a frame with the Raft `state`, continuing the log's `checksum`."""
     record = _numbers(_STATE, crc32c(checksum, state)) + bytes((3 << 3 | 2, len(state))) + state
     padding = -len(record) % 8
     header = len(record).to_bytes(7, "little") + bytes((0x80 + padding if padding else 0,))

@@ -43,7 +43,7 @@ def create_authority(folder: Path, hosts: Sequence[str]) -> None:
 
 
 def certify(folder: Path, host: str, sources: Sequence[str] = ()) -> tuple[str, str]:
-    """The files with the certificate and the key of a host's member. Writes them if they are missing.
+    """Return the paths of the certificate and the key for the etcd member on `host`, issuing them if necessary.
 
     `sources`: further addresses that the certificate must name. Raises InvalidInput, OSError.
     """
@@ -72,7 +72,7 @@ def certify(folder: Path, host: str, sources: Sequence[str] = ()) -> tuple[str, 
 
 
 def certified_name(host: str) -> x509.GeneralName:
-    """A host as a certificate names it. Raises InvalidInput."""
+    """Return `host` as a subject alternative name. Raises InvalidInput."""
     try:
         return x509.IPAddress(ip_address(host))
     except ValueError:
@@ -95,7 +95,8 @@ def _names_in_file(path: Path) -> set[x509.GeneralName]:
 def _draft(
     subject: x509.Name, issuer: x509.Name, key: ec.EllipticCurvePrivateKey, hosts: Sequence[str]
 ) -> x509.CertificateBuilder:
-    """A certificate that doesn't expire. Nothing would warn of its end, and only these hosts trust it."""
+    """Prepare a certificate for `hosts` that never expires. Nothing would warn of an expiry, and only these hosts
+    trust it."""
     return (
         x509.CertificateBuilder()
         .subject_name(subject)

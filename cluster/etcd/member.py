@@ -54,8 +54,9 @@ from quarkparsec.replication.placement.control_plane import Learner
 HOST_FOLDER: Final = Path("etcd/member")
 
 _WITHHELD: Final = re.compile(r"(?i:(https?|all)_proxy)|ETCD_(?!UNSUPPORTED_ARCH$).*")
-"""Variables that etcd doesn't get. It would reach the other members through a follower's proxy, and take the settings
-of another etcd, or end if one repeats a flag. The exception is no setting: some processors need it."""
+"""Environment variables that are hidden from etcd. It would use a follower's proxy for its peers, adopt another
+etcd's settings, or exit if a variable repeats a flag. ETCD_UNSUPPORTED_ARCH is passed on, because some processors
+need it."""
 
 _SETTINGS: Final = {
     "enable-grpc-gateway": "true",  # what masters use; a configuration file would switch it off
@@ -73,7 +74,7 @@ _SETTINGS: Final = {
 
 log = logging.getLogger("etcd")
 
-_REST_S: Final = 0.5
+_RETRY_S: Final = 0.5
 
 
 class EtcdMember:
@@ -92,7 +93,7 @@ class EtcdMember:
 
     @property
     def folder(self) -> Path:
-        """Where it keeps its data."""
+        """The member's data folder."""
         is_alone = self._is_on_host and etcd_members_here(self._config) == [self.name]
         return self._data_dir / (HOST_FOLDER if is_alone else self.name)
 
@@ -103,15 +104,16 @@ class EtcdMember:
 
     @property
     def access(self) -> Access:
-        """How to reach all members. Raises InvalidInput."""
+        """The endpoints and credentials for all members. Raises InvalidInput."""
         if self._is_on_host:
             return load_access(self._data_dir, self._config)
         return Access(self._config.endpoints, None, None)
 
     def join(self) -> dict[str, str]:
-        """Have the others take this member in, which has no usable data. Returns them. Raises Unavailable.
+        """Have the other members add this one, which has no usable data. Returns their peer URLs by name. Raises
+        Unavailable.
 
-        Raises Rejected instead of having a member removed that works.
+        Raises Rejected if that would remove a working member.
         """
         host, port = self.endpoint.host, self.endpoint.port
         if not is_ours(host):  # this host has been replaced, and is about to stop
@@ -126,9 +128,10 @@ class EtcdMember:
         return rejoin(self._others, self._url(self.endpoint, 1), is_learner=self._is_on_host)
 
     def arguments(self, *, rebuilds: bool = False) -> list[str]:
-        """The flags of etcd. If the member has lost its data, it joins anew. Raises Unavailable.
+        """Return etcd's command-line flags. A member that has lost its data first rejoins the cluster. Raises
+        Unavailable.
 
-        `rebuilds`: it also does so with data, which is put aside, if that can help.
+        With `rebuilds`, a member that has data moves it aside and rejoins, too, if that can help.
         """
         if (address := address_of(self.endpoint.host)) is None:
             raise Unavailable(f"the host {self.endpoint.host} is unknown")
@@ -149,7 +152,8 @@ class EtcdMember:
         return [f"--{option}={value}" for option, value in options.items()]
 
     def write_configuration(self, joined: Mapping[str, str] | None = None) -> Path:
-        """Write the file with which an operator starts it in the data directory. `joined`: the result of `join`."""
+        """Write the configuration file with which an operator starts this member, and return its path. `joined` is
+        the result of `join`."""
         # The file may be for a host whose name this machine doesn't know.
         address = address_of(self.endpoint.host) or "0.0.0.0"  # noqa: S104 - it asks for certificates
         options = self._options(HOST_FOLDER, address, joined)
@@ -163,7 +167,8 @@ class EtcdMember:
         return self.configuration
 
     def certify_sources(self) -> bool:
-        """Give the operator's file a certificate that the other members accept. Returns whether that changes it."""
+        """Point the operator's configuration file at a certificate that covers this machine's source addresses.
+        Returns whether the file changed."""
         if not ((sources := self._sources()) and self.configuration.exists()):
             return False
         certificate, key = certify(self._data_dir, self.endpoint.host, sources)
@@ -174,7 +179,7 @@ class EtcdMember:
             write_file(self.configuration, text.encode())
         return text != before
 
-    # --- within
+    # --- internals
 
     @property
     def _others(self) -> Access:
@@ -183,10 +188,11 @@ class EtcdMember:
         )
 
     def _can_be_rebuilt(self) -> bool:
-        """Without a majority, the others may need this data. And a copy mends no taken port or full disk."""
+        """Return whether discarding the data is safe and useful: the others have a quorum, the ports are free, and
+        the disk isn't full."""
         host, port = self.endpoint.host, self.endpoint.port
-        is_hindered = answers(host, port) or answers(host, port + 1) or shortage(self.folder)
-        return not is_hindered and are_a_majority(self._others)
+        is_blocked = answers(host, port) or answers(host, port + 1) or shortage(self.folder)
+        return not is_blocked and have_quorum(self._others)
 
     def _sources(self) -> list[str]:
         """Return the addresses, besides the member's own, from which this machine reaches the other members."""
@@ -199,13 +205,13 @@ class EtcdMember:
     def _options(
         self, folder: Path, address: str, joined: Mapping[str, str] | None
     ) -> dict[str, str]:
-        """What a member needs to know, besides certificates. The names are etcd's own.
+        """Return etcd's options by their own names, except those for TLS.
 
         It listens at `address`, because etcd takes no host's name for that.
         """
         peers = {
-            each.host if self._is_on_host else name: self._url(each, 1)
-            for name, each in zip(self._config.names, self._config.endpoints, strict=True)
+            endpoint.host if self._is_on_host else name: self._url(endpoint, 1)
+            for name, endpoint in zip(self._config.names, self._config.endpoints, strict=True)
         }
         name = self.endpoint.host if self._is_on_host else self.name
         peers = peers if joined is None else {**joined, name: peers[name]}
@@ -217,7 +223,7 @@ class EtcdMember:
             "advertise-client-urls": self._url(self.endpoint, 0),
             "listen-peer-urls": self._url(listening, 1),
             "initial-advertise-peer-urls": peers[name],
-            "initial-cluster": ",".join(f"{each}={url}" for each, url in peers.items()),
+            "initial-cluster": ",".join(f"{peer}={url}" for peer, url in peers.items()),
             **({} if joined is None else {"initial-cluster-state": "existing"}),
             **_SETTINGS,
         }
@@ -236,7 +242,7 @@ class EtcdMember:
 
 
 def members_here(data_dir: Path, config: ClusterConfig) -> list[EtcdMember]:
-    """The members of an etcd on several hosts that belong to this machine, or are moving here."""
+    """Return the members of a multi-host etcd that belong on this machine, or are moving here."""
     etcd, learner = config.etcd, config.learner
     if etcd is None or not is_of_new_cluster(etcd):
         return []
@@ -269,22 +275,17 @@ def run_etcd_member(path: Path, name: str, log_level: str, *, rebuilds: bool = F
 
 
 def environment() -> dict[str, str]:
-    """The variables of this process that etcd may get."""
+    """Return this process's environment without the variables that would disturb etcd."""
     return {name: value for name, value in os.environ.items() if not _WITHHELD.fullmatch(name)}
-
-
-# An etcd member that has no usable data joins the others.
-#
-# etcd refuses a member that it knows and that comes back empty or outdated: it may have confirmed entries that it has
-# forgotten. So the others first have to remove it, and then add it as a new one, which copies everything. They can
-# only do so while they are a majority without it. A member that is moving to this host only waits until the planner
-# adds it.
 
 
 def rejoin(others: Access, peer_url: str, *, is_learner: bool) -> dict[str, str]:
     """Have the `others` replace the member at `peer_url` by a new one. Raises Unavailable.
 
     Returns the URLs of the other members, by their names. It does no harm to repeat this until the member starts.
+
+    etcd refuses a known member that returns empty or outdated, because it may have lost entries that it acknowledged.
+    So the others remove it, and add it as a new member, which copies everything. That needs a quorum without it.
     """
 
     def replace(etcd: Etcd) -> list[ListedMember]:
@@ -304,17 +305,17 @@ def rejoin(others: Access, peer_url: str, *, is_learner: bool) -> dict[str, str]
 def await_admission(others: Access, peer_url: str) -> dict[str, str]:
     """Wait until the planner has added a member at `peer_url`. Returns what `rejoin` does. Raises Unavailable."""
 
-    def look(etcd: Etcd) -> list[ListedMember]:
+    def check_added(etcd: Etcd) -> list[ListedMember]:
         members = list_members(etcd)
         if not any(member.peer_url == peer_url and not member.has_started for member in members):
             raise Rejected("the leading master hasn't added it")
         return members
 
-    return _until_listed(others, peer_url, look)
+    return _until_listed(others, peer_url, check_added)
 
 
-def are_a_majority(others: Access) -> bool:
-    """Whether the `others` serve a read, which takes a majority."""
+def have_quorum(others: Access) -> bool:
+    """Return whether the `others` have a quorum, by trying a linearizable read."""
     with closing(Etcd(others)) as etcd:
         try:
             etcd.read([get("/")], ETCD_TIMEOUT_MS)
@@ -326,6 +327,7 @@ def are_a_majority(others: Access) -> bool:
 def _until_listed(
     others: Access, peer_url: str, attempt: Callable[[Etcd], list[ListedMember]]
 ) -> dict[str, str]:
+    """Retry `attempt` until it returns the member list, and return the peer URLs other than `peer_url`, by name."""
     deadline_s = time.monotonic() + HOST_CHANGE_MS / 1000
     with closing(Etcd(others)) as etcd:
         while True:
@@ -335,10 +337,10 @@ def _until_listed(
             except (Rejected, Unavailable) as error:
                 if time.monotonic() > deadline_s:
                     raise Unavailable(
-                        "this etcd member needs a copy of the data, and the others can't take it in yet. "
+                        "this etcd member needs a copy of the data, and the others can't add it yet. "
                         f"They do so once all of them work, or have been removed: {error}"
                     ) from error
-            time.sleep(_REST_S)
+            time.sleep(_RETRY_S)
     return {
         member.name or member.id: member.peer_url
         for member in members

@@ -11,7 +11,8 @@ from quarkparsec.errors import Rejected, Unavailable
 
 
 def set_password(access: Access) -> None:
-    """Make sure that etcd asks for the login. Raises Unavailable, and Rejected if it has another password."""
+    """Enable authentication in etcd with the login of `access`. Raises Unavailable, and Rejected if it has another
+    password."""
     login = access.login or {}
     steps: dict[str, dict[str, Any]] = {
         "user/add": {**login, "options": {"no_password": False}},
@@ -20,16 +21,17 @@ def set_password(access: Access) -> None:
         "enable": {},
     }
     with closing(Etcd(access._replace(login=None))) as etcd:
-        if _asks_for(etcd, login):
+        if _is_auth_enabled(etcd, login):
             return
         for path, body in steps.items():
             with suppress(Rejected):  # another host was faster
                 etcd.request(f"auth/{path}", body, ETCD_TIMEOUT_MS)
-        if not _asks_for(etcd, login):
-            raise Unavailable("etcd hasn't taken its password")
+        if not _is_auth_enabled(etcd, login):
+            raise Unavailable("etcd hasn't enabled authentication")
 
 
-def _asks_for(etcd: Etcd, login: dict[str, str]) -> bool:
+def _is_auth_enabled(etcd: Etcd, login: dict[str, str]) -> bool:
+    """Return whether authentication is enabled. Raises Rejected if etcd refuses `login`."""
     try:
         etcd.request("auth/authenticate", login, ETCD_TIMEOUT_MS)
     except Rejected as refusal:

@@ -1,1 +1,14 @@
-"""A cluster on several hosts: the file that a new host begins with, and hosts that join, retire or replace others."""
+"""A cluster on several hosts: how hosts are set up, run, join, retire and replace others.
+
+bundle            the archive from which a new host is set up
+running           runs one host's processes
+roster_follower   keeps a host's cluster.json in step with the roster
+own_etcd          this host's etcd member
+joining           adds this machine as a host
+replacing         replaces a failed host with this machine
+presence          which hosts are connected, and their releases
+cluster_snapshot  the planner's input, from a gateway's answers
+forecast          what a requested change would do
+progress          prints how the planner carries it out
+fallback_planner  plans for this host while a master of an older release leads
+"""

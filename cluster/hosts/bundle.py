@@ -1,4 +1,4 @@
-"""The bundle: one file with all that a host of a cluster begins with, and so with every secret.
+"""The bundle: one archive with all the files that a new host needs, including every secret.
 
 It is a gzipped tar archive of the files that `quarkparsec new-cluster` writes, in a folder `data`. So `tar` can
 unpack it, and an archive that `tar` has made of a data directory is a bundle, too. Only those files are taken.
@@ -30,7 +30,7 @@ _FILES: Final = re.compile(
 )
 
 INFLATED_BYTES_MAX: Final = 64 * 2**30
-"""An archive of a whole data directory has its databases, too. Passing over so much takes minutes."""
+"""An archive of a whole data directory has its databases, too. Skipping so much takes minutes."""
 ENTRIES_MAX: Final = 200_000
 """Databases of that size have some 30,000 files."""
 HEADER_BYTES_MAX: Final = 2**16
@@ -62,7 +62,7 @@ def pack(directory: DataDirectory, path: Path, *, replace: bool = False) -> None
 
 
 def repack(directory: DataDirectory, path: Path) -> None:
-    """Write a bundle again, unless it has what the data directory has. Raises OSError."""
+    """Rewrite the bundle at `path`, unless it already matches `directory`. Raises OSError."""
     files = {
         name: bounded.read_file(directory.path / name, _kind_of(name))
         for name in _names(directory)
@@ -74,7 +74,8 @@ def repack(directory: DataDirectory, path: Path) -> None:
 
 
 def unpack(path: Path, directory: DataDirectory, rollback: Rollback) -> None:
-    """Fill a data directory, unless it has this cluster already. Raises InvalidInput, Rejected, OSError.
+    """Extract the bundle at `path` into `directory`, unless that already holds this cluster. Raises InvalidInput,
+    Rejected, OSError.
 
     A directory with a cluster needs no bundle: `repack` writes a missing one.
     """
@@ -103,18 +104,18 @@ def unpack(path: Path, directory: DataDirectory, rollback: Rollback) -> None:
 
 def _names(directory: DataDirectory) -> list[str]:
     files = sorted([*directory.path.glob("*"), *directory.path.glob("etcd/*")])
-    return [*filter(_FILES.fullmatch, (str(each.relative_to(directory.path)) for each in files))]
+    return [*filter(_FILES.fullmatch, (str(file.relative_to(directory.path)) for file in files))]
 
 
 def _is_of_cluster(held: bytes, directory: DataDirectory) -> bool:
-    """Whether a data directory has one of a bundle's secrets, or has replaced one while `run-host` didn't run."""
+    """Return whether one of a bundle's secrets (`held`) is a current or a former secret of `directory`."""
     known = {*map(cluster_mark, load_secrets(directory.secret)), *former_marks(directory.path)}
     starts = range(0, len(held), SECRET_BYTES)
     return any(cluster_mark(held[start : start + SECRET_BYTES]) in known for start in starts)
 
 
 def _read(path: Path) -> dict[str, bytes]:
-    """The files of a bundle, by their paths in the data directory."""
+    """Return the files of the bundle at `path`, by their paths in the data directory. Raises InvalidInput."""
     if path.is_dir():
         raise InvalidInput(
             f"{path} is a folder; name the file that new-cluster --bundle has written"
@@ -142,7 +143,7 @@ def _read(path: Path) -> dict[str, bytes]:
 
 
 def _extract(stream: _Inflater) -> dict[str, bytes]:
-    """Read the cluster's files from an archive, and pass over all others. Raises TarError, OSError."""
+    """Read the cluster's files from an archive, and skip all others. Raises TarError, OSError."""
     files, small_bytes, all_bytes = {}, 0, 0
     with tarfile.open(fileobj=stream, mode="r:") as archive:
         for count, entry in enumerate(iter(archive.next, None), 1):

@@ -1,10 +1,10 @@
-"""This machine becomes a further host of a running cluster.
+"""Joining: adds this machine as a further host of a running cluster.
 
-1. It records its gateway, its slaves and its wish to join in the roster, which all hosts read.
+1. It records its gateway, its slaves and its request to join in the roster, which all hosts read.
 2. Its processes start without data, and the leading master adds its slaves to the topology.
 3. The planner gives it a master and an etcd member, if it should have them.
 
-Each step may be repeated, so the same command goes on after an interruption.
+Each step may be repeated, so the same command resumes after an interruption.
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ UNFINISHED: Final = "unfinished-join"
 
 
 class NewHost(NamedTuple):
-    """What the operator says about this machine; None for what wasn't said."""
+    """The operator's options for this machine; None where an option wasn't given."""
 
     address: str | None
     zone: str | None
@@ -62,7 +62,8 @@ class NewHost(NamedTuple):
 
 
 def join(directory: DataDirectory, follower: RosterFollower, new: NewHost) -> None:
-    """Make this machine a host, unless it is one, or has been. Raises QuarkparsecError, OSError."""
+    """Record this machine in the roster as a new host, unless it already has slaves' data. Raises QuarkparsecError,
+    OSError."""
     if any(directory.path.glob("slave-*")):
         return
     deadline_ms = now_ms() + HOST_CHANGE_MS
@@ -85,7 +86,8 @@ def join(directory: DataDirectory, follower: RosterFollower, new: NewHost) -> No
 
 
 async def add_slaves(directory: DataDirectory) -> bool:
-    """Wait until the topology has the running slaves of a host that joins. Returns whether one was joining."""
+    """Add the slaves of a joining host to the topology, and wait until they are connected. Returns False if no join
+    is unfinished."""
     if not (directory.path / UNFINISHED).exists():
         return False
     async with admin_client(directory.path) as admin:
@@ -97,10 +99,11 @@ async def add_slaves(directory: DataDirectory) -> bool:
 
 
 def _record(directory: DataDirectory, follower: RosterFollower, new: NewHost) -> None:
+    """Write this host's processes and its request to join into the roster, and update cluster.json."""
     config, view = follower.config, ask_status(directory.path)
     check_master_is_heard(view)
     own = own_address(config, new.address)
-    if there := [each.name for each in view.processes if host_of(view, each) == own]:
+    if there := [process.name for process in view.processes if host_of(view, process) == own]:
         raise Rejected(f"{own} has {there[0]} already; run quarkparsec retire-host {own} first")
     used = [process.name for process in view.processes] + follower.used_names
     change = new_processes(config, own, new, len(view.shards), used)
@@ -109,7 +112,7 @@ def _record(directory: DataDirectory, follower: RosterFollower, new: NewHost) ->
     roster = follower.roster.changed(config, {}, change)
     if (
         config.etcd is not None
-    ):  # otherwise there is only one master, and it couldn't read the wish
+    ):  # otherwise there is only one master, and it couldn't read the request
         roster = replace(roster, wishes=roster.wishes.with_joining(own))
     follower.write(roster)
     follower.save()
@@ -118,11 +121,12 @@ def _record(directory: DataDirectory, follower: RosterFollower, new: NewHost) ->
 def new_processes(
     config: ClusterConfig, own: str, new: NewHost, shards: int, used: list[str]
 ) -> Change:
-    """A new host's slaves, and a gateway with the first one's settings. They are numbered after the `used` names."""
+    """Return the roster change that adds slaves and a gateway on the host `own`. The gateway copies the first one's
+    settings. Their numbers follow those of the `used` names."""
     numbered = (re.fullmatch(r"(?:slave|gateway)-(\d+)", name) for name in used)
-    first = 1 + max((int(each[1]) for each in numbered if each), default=-1)
+    first = 1 + max((int(match[1]) for match in numbered if match), default=-1)
     counts = choose(new.cores, max(shards, config.max_shards or 0), slaves=new.slaves)
-    port, model = max(each.port for each in config.masters) + 1, config.gateways[0]
+    port, model = max(master.port for master in config.masters) + 1, config.gateways[0]
     gateway = replace(
         model,
         name=f"gateway-{first}",
@@ -134,16 +138,15 @@ def new_processes(
     return Change(slaves=slaves, gateways=[gateway], zones={own: new.zone} if new.zone else {})
 
 
-# The address at which the hosts of a cluster reach a new machine.
-
-
 def processes_here(config: ClusterConfig) -> dict[str, str]:
-    """The hosts of this machine's processes. The name of a lost host may be unknown by now."""
+    """Return the processes that `config` places on this machine, with their hosts. Hosts that don't resolve are
+    skipped."""
     return {name: host for name, host in hosts_of(config).items() if is_ours(host)}
 
 
 def own_address(config: ClusterConfig, wanted: str | None) -> str:
-    """The `wanted` address, or the one from which this machine reaches the hosts. Raises InvalidInput, OSError."""
+    """Validate and return this machine's address: `wanted`, or else the source address towards the other hosts.
+    Raises InvalidInput, OSError."""
     hosts = hosts_of(config).values()
     own = wanted or address_towards(next(filter(address_of, hosts), config.masters[0].host))
     certified_name(own)

@@ -1,4 +1,4 @@
-"""What a wish would do to a cluster: the planner's input for a forecast, and the forecast in words."""
+"""Forecasts: builds the planner's input for a requested change of hosts or replicas, and describes the result."""
 
 from __future__ import annotations
 
@@ -22,7 +22,8 @@ ATTACHED: Final = ("leading", "following")
 def cluster_of(
     config: ClusterConfig, roster: Roster, view: AdminStatus, loads: Sequence[ShardUsage]
 ) -> Cluster:
-    """The cluster in the answers to `admin_status` and `admin_getLoad`. `config` has `roster` applied."""
+    """Build the planner's model of the cluster from the answers to `admin_status` (`view`) and `admin_getLoad`
+    (`loads`). `config` must have `roster` applied."""
     topology, control = addressed_topology(view), roster.control_plane(config)
     working = {
         process.name for process in view.processes if not (process.away_since or process.fault)
@@ -53,7 +54,7 @@ def cluster_of(
 
 
 def described(forecast: Forecast) -> Iterator[str]:
-    """What will move, what the cluster will survive, and the warnings."""
+    """Yield the lines that say what will move, which failures the cluster will survive, and the warnings."""
     moved, control = forecast.moved, forecast.after.control
     for host in sorted({*moved.values()} - {""}):
         names = [name for name in moved if moved[name] == host]
@@ -69,11 +70,11 @@ def described(forecast: Forecast) -> Iterator[str]:
 
 
 def warnings(forecast: Forecast) -> list[str]:
-    """What an operator must accept before anything moves."""
+    """Return the warnings that an operator must accept before anything moves."""
     found = [
         f"Warning: this fills the disk of {host} to {fullness:.0%}."
         for host, fullness in forecast.filled_disks.items()
     ]
     if forecast.lowers_survival:
-        found.append("Warning: this lowers what the cluster survives.")
+        found.append("Warning: this lowers the cluster's fault tolerance.")
     return found

@@ -28,11 +28,12 @@ SUPERVISED: Final = "etcd/supervised"
 UNSUPERVISED: Final = "etcd/unsupervised"
 """Records `--no-etcd`, unless a later start has written SUPERVISED."""
 
-_REST_S: Final = 0.2
+_RETRY_S: Final = 0.2
 
 
 def enter(directory: DataDirectory, config: ClusterConfig) -> None:
-    """Write the operator's file for an empty member, once etcd has taken it in. Raises QuarkparsecError, OSError."""
+    """Have etcd add this host's member if it has no data and isn't running, and write the operator's configuration
+    file for it. Raises QuarkparsecError, OSError."""
     for member in members_here(directory.path, config):
         if not (has_data(member.folder) or answers(member.endpoint.host, member.endpoint.port)):
             delete_file(member.folder / NEW_MARK)  # from a start that has reached nobody
@@ -59,7 +60,8 @@ async def prepare(console: Console, directory: DataDirectory, config: ClusterCon
 def supervises(
     directory: DataDirectory, config: ClusterConfig, wanted: bool | None, *, is_usual: bool
 ) -> bool:
-    """Whether `run-host` runs etcd. `is_usual`: it does so on a host that has never run any. Raises InvalidInput."""
+    """Return whether `run-host` runs etcd. `wanted` is the flag, if given. `is_usual` is the default for a member
+    without data. Raises InvalidInput."""
     if config.etcd is None or not is_of_new_cluster(config.etcd):
         if wanted and config.etcd is not None:
             raise InvalidInput(f"{directory.config} names an etcd of your own; leave out --etcd")
@@ -71,11 +73,11 @@ def supervises(
     members = members_here(directory.path, config)
     if not members:  # it may get one later
         return True
-    return is_usual and not any(has_data(each.folder) for each in members)
+    return is_usual and not any(has_data(member.folder) for member in members)
 
 
 def remembered(directory: DataDirectory) -> bool | None:
-    """Whether `run-host` runs etcd, if an earlier start has decided that."""
+    """Return whether an earlier start decided that `run-host` runs etcd; None if none has decided."""
     if (directory.path / SUPERVISED).exists():
         return True
     return False if (directory.path / UNSUPERVISED).exists() else None
@@ -101,7 +103,7 @@ def take_charge(
 
 
 def leave_to_operator(directory: DataDirectory, rollback: Rollback, *, is_wanted: bool) -> None:
-    """Record that `run-host` runs no etcd. `is_wanted`: the operator has said so."""
+    """Record that `run-host` runs no etcd. `is_wanted` says that the operator passed `--no-etcd`."""
     mark = directory.path / UNSUPERVISED
     if is_wanted and mark.parent.is_dir():
         rollback.watch(mark)
@@ -110,7 +112,7 @@ def leave_to_operator(directory: DataDirectory, rollback: Rollback, *, is_wanted
 
 
 def warn_of_taken_ports(console: Console, members: Sequence[EtcdMember]) -> None:
-    """Say why an etcd member won't start, if another etcd runs here. It starts once that one ends."""
+    """Warn of each of the `members` whose port is in use. Such a member starts once the port is free."""
     with PortReservations() as ports:
         for member in members:
             address = address_of(member.endpoint.host)
@@ -123,7 +125,8 @@ def warn_of_taken_ports(console: Console, members: Sequence[EtcdMember]) -> None
 
 
 def certify_for_operator(console: Console, members: Sequence[EtcdMember]) -> None:
-    """Mend the files of members that the operator runs, if the others would refuse their packets' address."""
+    """Update the certificates of `members` that the operator runs, if their peers would reject this machine's source
+    address."""
     for member in members:
         if member.certify_sources():
             console.print(
@@ -134,9 +137,9 @@ def certify_for_operator(console: Console, members: Sequence[EtcdMember]) -> Non
             )
 
 
-async def until_protected(console: Console, members: Sequence[EtcdMember]) -> None:
-    """Wait until a new etcd has a majority, and give it its password. Raises Rejected if it has another one."""
-    marks = [path for each in members if (path := each.folder / NEW_MARK).exists()]
+async def set_password_when_ready(console: Console, members: Sequence[EtcdMember]) -> None:
+    """Wait until a new etcd has a quorum, and set its password. Raises Rejected if it has another password."""
+    marks = [path for member in members if (path := member.folder / NEW_MARK).exists()]
     if not marks:
         return
     console.print("Waiting until a majority of the hosts runs…")
@@ -146,8 +149,10 @@ async def until_protected(console: Console, members: Sequence[EtcdMember]) -> No
         except Unavailable:
             pass
         else:
-            if all(has_data(each.folder) for each in members):  # until then, they need the mark
+            if all(
+                has_data(member.folder) for member in members
+            ):  # until then, they need the mark
                 break
-        await asyncio.sleep(_REST_S)
+        await asyncio.sleep(_RETRY_S)
     for mark in marks:
         delete_file(mark)

@@ -1,4 +1,4 @@
-"""Shows how the planner grants a wish: its steps, its copies, and what it waits for."""
+"""Prints how the planner carries out a requested change: its steps, its copies, and what it waits for."""
 
 from __future__ import annotations
 
@@ -18,7 +18,8 @@ from quarkparsec.jsonrpc.answers.cluster import AutopilotAction
 from quarkparsec.wire.moves import MoveStage
 
 STANDSTILL_MS: Final = 2 * HOST_CHANGE_MS
-"""A command stops waiting if nothing has moved for so long. By then, the planner has given up a new etcd member."""
+"""A command stops waiting after this long without progress. By then, the planner has aborted adding an etcd
+member."""
 
 COPY_LINE_MS: Final = 10_000
 """How often the progress of a long copy is shown."""
@@ -27,11 +28,11 @@ OVER: Final = (MoveStage.DONE.value, MoveStage.FAILED.value)
 
 
 class Progress:
-    """Says each thing once."""
+    """Prints each of the planner's steps and reasons to wait once."""
 
     def __init__(self, say: Callable[[str], None]) -> None:
         self.advanced_ms = now_ms()
-        """When something has moved last."""
+        """The time of the last progress."""
         self.waiting = ""
         """What the planner waits for, if that is known."""
         self._say: Final = say
@@ -41,7 +42,7 @@ class Progress:
         self._next_copy_line_ms = now_ms() + COPY_LINE_MS
 
     def show(self, view: AdminStatus) -> None:
-        """Say what is new in an answer to `admin_status`."""
+        """Print what is new in `view`, an answer to `admin_status`."""
         steps = view.autopilot.steps if view.autopilot else []
         if self._shown is None:
             self._shown = [step for step in steps if step.time < self._began_s]
@@ -55,7 +56,7 @@ class Progress:
         self.wait_for((view.autopilot and view.autopilot.waiting) or "")
 
     def wait_for(self, reason: str) -> None:
-        """Say what is waited for, unless only a countdown in it has changed."""
+        """Print the `reason` for waiting, unless only a countdown in it has changed."""
         if reason and _without_countdown(reason) != _without_countdown(self.waiting):
             self._say(f"Waiting: {reason}")
         self.waiting = reason
@@ -80,7 +81,8 @@ async def watch(
 ) -> None:
     """Show the `progress` until `is_granted` holds for an answer to `admin_status`.
 
-    Raises Rejected after a standstill. The wish stays then. A change of master is waited out.
+    Raises Rejected after STANDSTILL_MS without progress; the requested change then stays in the roster. A change of
+    master doesn't end the wait.
     """
     while now_ms() < progress.advanced_ms + STANDSTILL_MS:
         try:
@@ -90,7 +92,7 @@ async def watch(
         except Unavailable as error:
             progress.wait_for(str(error))
         await asyncio.sleep(REPORT_MS / 2_000)
-    raise Rejected(f"nothing moves: {progress.waiting or 'run quarkparsec status'}")
+    raise Rejected(f"no progress: {progress.waiting or 'run quarkparsec status'}")
 
 
 def with_addresses(text: str, view: AdminStatus) -> str:

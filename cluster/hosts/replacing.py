@@ -1,4 +1,4 @@
-"""This machine takes the place of a host that is lost for good, while the others go on.
+"""Host replacement: this machine takes the place of a permanently failed host, while the cluster keeps running.
 
 1. It records in the roster that the lost host's slaves and gateway are here now, that its master and its etcd member
    are vacant, and that this machine joins.
@@ -8,7 +8,7 @@
 
 A machine with the lost host's address changes nothing in the roster: its processes only rebuild their data.
 
-Each step may be repeated, so the same command goes on after an interruption.
+Each step may be repeated, so the same command resumes after an interruption.
 """
 
 from __future__ import annotations
@@ -47,13 +47,13 @@ from quarkparsec.jsonrpc.answers.cluster import ClusterState
 from quarkparsec.replication.placement.forecast import of_replacement
 
 NOTICED_MS: Final = 20_000
-"""By then, the masters have noticed a host that was lost just now, even if another one had to take over first."""
+"""The time within which the masters detect a failed host, even if another master has to take over first."""
 
 
 def take_over(
     console: Console, directory: DataDirectory, follower: RosterFollower, lost: str, new: NewHost
 ) -> None:
-    """Make this machine the successor of `lost`. Raises QuarkparsecError, OSError."""
+    """Record in the roster that this machine replaces the host `lost`. Raises QuarkparsecError, OSError."""
     config = load_config(directory.config)
     if config.etcd is None:
         raise Rejected("this cluster has no replicas, so a lost host needs a backup")
@@ -61,7 +61,7 @@ def take_over(
         (directory.path / name).exists() for name in processes_here(config)
     ):  # it has run before
         if lost in hosts_of(config).values() and not is_ours(lost):
-            raise _has_processes(config)
+            raise _already_a_host(config)
         return
     _record(console, directory, follower, lost, new)
 
@@ -69,7 +69,7 @@ def take_over(
 def _record(
     console: Console, directory: DataDirectory, follower: RosterFollower, lost: str, new: NewHost
 ) -> None:
-    """Write the wish, unless an interrupted command has done so."""
+    """Write the replacement into the roster, unless an interrupted command has done so."""
     deadline_ms = now_ms() + HOST_CHANGE_MS
     while True:
         try:
@@ -81,7 +81,7 @@ def _record(
         if here := processes_here(follower.config):
             history = follower.roster.history
             if not any(lost in (host, *history.get(name, ())) for name, host in here.items()):
-                raise _has_processes(follower.config)
+                raise _already_a_host(follower.config)
             return
         own = _checked_address(directory.path, follower.config, lost, new)
         for warning in _warnings(directory.path, follower, lost, new.zone):
@@ -117,15 +117,16 @@ def _checked_address(folder: Path, config: ClusterConfig, lost: str, new: NewHos
     names = [name for name, host in hosts.items() if host == lost]
     if not names:
         known = ", ".join(dict.fromkeys(hosts.values()))
-        raise InvalidInput(f"{lost} is no host of this cluster; those are {known}")
+        raise InvalidInput(f"{lost} is not a host of this cluster; its hosts are {known}")
     own = own_address(config, new.address)
-    _check_is_silent(config, lost)
-    asyncio.run(_check_is_away(folder, config, lost, names))
+    _check_ports_closed(config, lost)
+    asyncio.run(_check_is_disconnected(folder, config, lost, names))
     return own
 
 
 def _warnings(folder: Path, follower: RosterFollower, lost: str, zone: str | None) -> list[str]:
-    """Return what this machine's disk and zone would cost. A cluster that can't tell must be mended all the same."""
+    """Return the forecast's warnings for this machine's disk and `zone`. Errors are ignored, because a degraded
+    cluster must still be repairable."""
     with suppress(QuarkparsecError):
         view = ask_status(folder)
         loads = [*map(ShardUsage.read, ask_admin(folder, "admin_getLoad"))]
@@ -135,43 +136,52 @@ def _warnings(folder: Path, follower: RosterFollower, lost: str, zone: str | Non
     return []
 
 
-def _has_processes(config: ClusterConfig) -> Rejected:
+def _already_a_host(config: ClusterConfig) -> Rejected:
+    """Return the error for a machine that is already a host."""
     return Rejected(
         f"this machine already has {', '.join(processes_here(config))}; replace a host by a new machine"
     )
 
 
-def _check_is_silent(config: ClusterConfig, lost: str) -> None:
-    """Raise Rejected if a host still runs: two processes must not have one name."""
+def _check_ports_closed(config: ClusterConfig, lost: str) -> None:
+    """Raise Rejected if an etcd or slave port of `lost` still accepts connections: two processes must not share a
+    name."""
     members = config.etcd.endpoints if config.etcd else ()
-    ports = [each.port for each in members if each.host == lost]
-    for port in ports + [each.port for each in config.slaves if each.host == lost]:
+    ports = [member.port for member in members if member.host == lost]
+    for port in ports + [slave.port for slave in config.slaves if slave.host == lost]:
         if answers(lost, port):
             raise Rejected(f"{lost} still answers at port {port}; stop it before you replace it")
 
 
-async def _check_is_away(
+async def _check_is_disconnected(
     folder: Path, config: ClusterConfig, lost: str, names: Collection[str]
 ) -> None:
-    """Raise Rejected if the leading master keeps hearing a host. Gateways that don't tell are passed over."""
+    """Raise Rejected if any of the processes `names` stays connected to the leading master for NOTICED_MS."""
     deadline_ms = now_ms() + NOTICED_MS
     async with aiohttp.ClientSession() as session:
-        urls = [public_url(folder, config, each) for each in config.gateways if each.host != lost]
+        urls = [
+            public_url(folder, config, gateway)
+            for gateway in config.gateways
+            if gateway.host != lost
+        ]
         gateways = [RpcClient(session, url) for url in urls]
-        while heard := await _heard(gateways, names):
+        while connected := await _connected_among(gateways, names):
             if now_ms() > deadline_ms:
                 raise Rejected(
-                    f"{lost} still runs: the other hosts hear {', '.join(heard)}. Stop it before you replace it"
+                    f"{lost} still runs: the other hosts are connected to {', '.join(connected)}. "
+                    "Stop it before you replace it"
                 )
             await asyncio.sleep(REPORT_MS / 1000)
 
 
-async def _heard(gateways: Iterable[RpcClient], names: Collection[str]) -> list[str]:
+async def _connected_among(gateways: Iterable[RpcClient], names: Collection[str]) -> list[str]:
+    """Return those of `names` that are connected, according to the first healthy gateway. Empty if no gateway
+    answers."""
     for gateway in gateways:
         with suppress(QuarkparsecError, TimeoutError):
             async with asyncio.timeout(SILENCE_MS / 1000):
                 view = ClusterState.read(await gateway.call("qp_getCluster"))
             if not view.trouble:
-                there = (each.name for each in view.processes if not each.away_since)
-                return [name for name in there if name in names]
+                running = (process.name for process in view.processes if not process.away_since)
+                return [name for name in running if name in names]
     return []

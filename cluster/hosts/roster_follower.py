@@ -19,7 +19,7 @@ from quarkparsec.errors import QuarkparsecError
 
 
 class RosterFollower:
-    """One thread at a time may use it."""
+    """A host's cached copy of the roster. Not thread-safe."""
 
     def __init__(self, directory: DataDirectory) -> None:
         """Raises InvalidInput."""
@@ -27,13 +27,13 @@ class RosterFollower:
         self.identity: Final = load_identity(directory.config)
         self._store: Final = RosterStore(self.identity, tries_all_hosts=True)
         self.roster = Roster()
-        """What was read last."""
+        """The roster as last read or written."""
         self.is_read = False
         """Whether any read has succeeded."""
 
     @property
     def config(self) -> ClusterConfig:
-        """This host's configuration, with all that was read. Raises QuarkparsecError."""
+        """This host's cluster.json with the cached roster applied. Raises QuarkparsecError."""
         return self._updated(load_config(self._directory.config))
 
     @property
@@ -52,7 +52,7 @@ class RosterFollower:
         self.roster = roster
 
     def save(self) -> None:
-        """Write what was read into cluster.json. Raises QuarkparsecError, OSError."""
+        """Apply the cached roster to cluster.json. Raises QuarkparsecError, OSError."""
         before = load_config(self._directory.config)
         if (after := self._updated(before)) != before:
             save_config(self._directory.config, after)
@@ -72,14 +72,15 @@ class RosterFollower:
                 known = self.config
             except (QuarkparsecError, OSError):  # the masters say what is wrong
                 continue
-            for line in self._news(before, known):
+            for line in self._describe_changes(before, known):
                 console.print(line, markup=False, highlight=False)
             yield known
 
     def _updated(self, config: ClusterConfig) -> ClusterConfig:
         return self.roster.applied_to(config) if self.is_read else config
 
-    def _news(self, before: ClusterConfig, now: ClusterConfig) -> list[str]:
+    def _describe_changes(self, before: ClusterConfig, now: ClusterConfig) -> list[str]:
+        """Return the console lines that describe the changes of hosts from `before` to `now`."""
         first, last = before.host_changes or 0, now.host_changes or 0
         changes = [change for change in self.roster.changes if first < change.number <= last]
         lines = [f"{gateway.host} has joined" for change in changes for gateway in change.gateways]
@@ -87,7 +88,9 @@ class RosterFollower:
         if now.learner and now.learner != before.learner:
             lines.append(f"{now.learner.name} is moving to {now.learner.host}")
         old, new = hosts_of(before), hosts_of(now)
-        joined = {one.name for change in changes for one in (*change.slaves, *change.gateways)}
+        joined = {
+            process.name for change in changes for process in (*change.slaves, *change.gateways)
+        }
         movable = {*self.roster.history, *(master.name for master in now.masters)}
         movable |= {*now.etcd.names} if now.etcd else set()
         moved = {

@@ -26,7 +26,7 @@ from cluster.hosts.bundle import repack
 from cluster.hosts.joining import add_slaves
 from cluster.hosts.progress import Progress
 from cluster.hosts.roster_follower import RosterFollower
-from cluster.hosts.stand_in import stand_in
+from cluster.hosts.stand_in import run_fallback_planner
 from cluster.limits import REPORT_MS
 from cluster.local.console.banner import banner
 from cluster.local.directory.admin_port import admin_client, read_status
@@ -43,7 +43,7 @@ from cluster.runtime.tasks import until_one_ends
 from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
 
 START_S: Final = 15.0
-"""For so long, a process that is missing may just be starting."""
+"""How long a missing process is assumed to be starting, before a message says so."""
 
 FORMER: Final = "former"
 """The folder for the data of processes that have moved to another host."""
@@ -61,11 +61,12 @@ class Host(NamedTuple):
     bundle: Path | None
 
     def etcd_members(self, config: ClusterConfig) -> list[EtcdMember]:
-        """The etcd members that are run here."""
+        """Return the etcd members that this launcher runs under `config`."""
         return members_here(self.directory.path, config) if self.runs_etcd else []
 
     def children(self, config: ClusterConfig) -> tuple[list[Child], list[Child]]:
-        """The etcd members to run, and the other processes. Slaves and gateways stay as they were at the start."""
+        """Return the etcd members and the other processes to run under `config`. Slaves and gateways stay as they
+        were at the start."""
         masters = names_here(config) & {master.name for master in config.masters}
         others = [child for child in processes(self.config) if child.name in self.staying]
         return [etcd_child(member.name) for member in self.etcd_members(config)], [
@@ -75,24 +76,25 @@ class Host(NamedTuple):
 
     @property
     def staying(self) -> set[str]:
-        """The slaves and gateways that run here."""
+        """The slaves and gateways that run here. Unlike masters, they never move while the launcher runs."""
         return self.names - {master.name for master in self.config.masters}
 
     @property
     def address(self) -> str | None:
-        """Where the others reach this machine; None if it plays several hosts."""
+        """The address at which the others reach this machine; None if it acts as several hosts."""
         hosts = {host for name, host in hosts_of(self.config).items() if name in self.names}
         return hosts.pop() if len(hosts) == 1 else None
 
 
 def is_retired(follower: RosterFollower) -> bool:
-    """Whether this machine has been a host until `retire-host`, and hasn't joined again."""
+    """Return whether this machine was removed by `retire-host`, and hasn't joined again."""
     retired = (change.retired for change in follower.roster.changes if change.retired)
     return any(map(is_ours, retired)) and not names_here(follower.config)
 
 
 def put_aside_what_has_moved(host: Host) -> None:
-    """Move the data of a master and an etcd member that have left this host: etcd would refuse it. Raises OSError."""
+    """Move the data of a master or etcd member that has left this host into FORMER, because etcd would refuse it
+    later. Raises OSError."""
     config, path = host.follower.config, host.directory.path
     if not host.follower.is_read:
         return
@@ -124,28 +126,28 @@ async def run(console: Console, host: Host, logs: LogOptions) -> None:
         )
     own = host.etcd_members(host.config)
     own_etcd.warn_of_taken_ports(console, own)
-    async with Watchdog(console, host.directory, members, logs) as of_etcd:
-        await until_one_ends([stop.wait(), own_etcd.until_protected(console, own)])
+    async with Watchdog(console, host.directory, members, logs) as etcd_supervisor:
+        await until_one_ends([stop.wait(), own_etcd.set_password_when_ready(console, own)])
         if stop.is_set():
             return
         has_run = any((host.directory.path / name).exists() for name in host.names)
-        async with Watchdog(console, host.directory, others, logs) as of_others:
-            telling = asyncio.create_task(_tell(console, host, has_run=has_run))
+        async with Watchdog(console, host.directory, others, logs) as supervisor:
+            reporting = asyncio.create_task(_report_status(console, host, has_run=has_run))
             try:
                 has_changed = asyncio.Event()
-                following = _follow_roster(console, host, of_etcd, of_others, has_changed)
+                following = _follow_roster(console, host, etcd_supervisor, supervisor, has_changed)
                 await until_one_ends(
                     [stop.wait(), following, _keep_bundle(console, host, has_changed)]
                 )
             finally:
-                telling.cancel()
+                reporting.cancel()
 
 
 async def _follow_roster(
     console: Console,
     host: Host,
-    of_etcd: Watchdog,
-    of_others: Watchdog,
+    etcd_supervisor: Watchdog,
+    supervisor: Watchdog,
     has_changed: asyncio.Event,
 ) -> None:
     """Keep this host's files and processes up to date, until it is retired. Raises Rejected if it is replaced."""
@@ -160,7 +162,7 @@ async def _follow_roster(
                 )
                 return
             _check_is_not_replaced(host, config)
-            if not await _apply(host, config, of_etcd, of_others):
+            if not await _apply(host, config, etcd_supervisor, supervisor):
                 continue
             applied = config
             has_changed.set()
@@ -171,6 +173,7 @@ async def _follow_roster(
 
 
 def _check_is_not_replaced(host: Host, config: ClusterConfig) -> None:
+    """Raise Rejected if `config` places one of this host's slaves or gateways on another machine."""
     before = hosts_of(host.config)
     for name, place in hosts_of(config).items():
         if name in host.staying and place != before[name] and not is_ours(place):
@@ -184,27 +187,28 @@ def _save_if_possible(follower: RosterFollower) -> None:
 
 
 async def _apply(
-    host: Host, config: ClusterConfig, of_etcd: Watchdog, of_others: Watchdog
+    host: Host, config: ClusterConfig, etcd_supervisor: Watchdog, supervisor: Watchdog
 ) -> bool:
     """Run what `config` gives this host, and nothing else. Returns False if its files couldn't be changed.
 
     What has moved away stops first. A failed disk may be why it has moved, and two processes mustn't have one name.
     """
     members, others = host.children(config)
-    await of_others.stop_all_but(others)
-    await of_etcd.stop_all_but(members)
+    await supervisor.stop_all_but(others)
+    await etcd_supervisor.stop_all_but(members)
     try:
         host.follower.save()  # in this thread, which also drops removed slaves from the file
         put_aside_what_has_moved(host)
     except (QuarkparsecError, OSError):
         return False
-    await of_etcd.keep_only(members)
-    await of_others.keep_only(others)
+    await etcd_supervisor.keep_only(members)
+    await supervisor.keep_only(others)
     return True
 
 
 async def _register(host: Host) -> None:
-    """Tell the planner that this host starts what the roster gives it. A write that fails is repeated."""
+    """Record in the roster that this host has a launcher, and whether it runs etcd. A failed write is retried on the
+    next call."""
     roster, address = host.follower.roster, host.address
     if address and host.config.etcd and roster.launchers.get(address) != host.runs_etcd:
         registered = replace(roster, launchers={**roster.launchers, address: host.runs_etcd})
@@ -233,7 +237,8 @@ async def _keep_bundle(console: Console, host: Host, has_changed: asyncio.Event)
 
 
 async def _repack(console: Console, host: Host) -> None:
-    """A bundle is of use only while a majority runs, and it names one of those hosts."""
+    """Rewrite the bundle, or warn that it is outdated. It is usable as long as one host that it names is in the
+    running majority."""
     try:
         if host.bundle is not None:
             await asyncio.to_thread(repack, host.directory, host.bundle)
@@ -245,12 +250,13 @@ async def _repack(console: Console, host: Host) -> None:
 
 
 async def _finish_joining(console: Console, host: Host) -> bool:
-    """Returns whether this host was joining."""
+    """Add a joining host's slaves to the cluster, retrying until that succeeds. Returns whether this host was
+    joining."""
     while True:
         try:
             if has_joined := await add_slaves(host.directory):
                 console.print(
-                    "This host has joined. The autopilot fills it, or quarkparsec rebalance"
+                    "This host has joined. The autopilot or quarkparsec rebalance moves shards to it"
                 )
         except (Rejected, Unavailable) as error:
             console.print(
@@ -263,7 +269,7 @@ async def _finish_joining(console: Console, host: Host) -> bool:
 
 
 async def _show_joining(console: Console, host: Host, admin: RpcClient) -> None:
-    """Show the planner's steps for as long as it works on this host's wish to join."""
+    """Print the planner's steps for as long as this host is joining."""
     progress = Progress(partial(console.print, markup=False, highlight=False))
     while host.address in host.follower.roster.wishes.joining:
         with suppress(QuarkparsecError):
@@ -271,15 +277,15 @@ async def _show_joining(console: Console, host: Host, admin: RpcClient) -> None:
         await asyncio.sleep(REPORT_MS / 1000)
 
 
-async def _tell(console: Console, host: Host, *, has_run: bool) -> None:
-    """Print where everything is once all hosts take part, and what goes wrong.
+async def _report_status(console: Console, host: Host, *, has_run: bool) -> None:
+    """Print the banner once all hosts take part, and report problems from then on.
 
-    At a host's first start, it is no trouble that others are missing. One that joins doesn't wait for them,
-    because it may have come for one that is lost.
+    At a host's first start, missing hosts aren't reported as a problem. A joining host doesn't wait for the others,
+    because it may be replacing a failed one.
     """
     awaited = host.names if await _finish_joining(console, host) else None
     directory, gateways = host.directory, host.config.gateways
-    own = next((each for each in gateways if each.name in host.names), gateways[0])
+    own = next((gateway for gateway in gateways if gateway.name in host.names), gateways[0])
     async with (
         admin_client(directory.path) as admin,
         aiohttp.ClientSession() as session,
@@ -287,17 +293,17 @@ async def _tell(console: Console, host: Host, *, has_run: bool) -> None:
     ):
         tasks.create_task(_show_joining(console, host, admin))
         if host.address and host.config.etcd:
-            tasks.create_task(stand_in(host.follower.identity, admin, host.address))
+            tasks.create_task(run_fallback_planner(host.follower.identity, admin, host.address))
         readiness = Readiness(
             admin,
             RpcClient(session, public_url(directory.path, host.config, own)),
             awaited=awaited,
         )
-        said = ""
+        printed: str | None = None
         while (missing := await readiness.wait(START_S)) and not has_run:
-            if missing != said:
+            if missing != printed:
                 console.print(f"Waiting for the other hosts: {missing} yet", markup=False)
-            said = missing
+            printed = missing
         tasks.create_task(watch(console, directory, has_others=True))
         await readiness.wait(math.inf)
         status = readiness.cluster or await read_status(admin)

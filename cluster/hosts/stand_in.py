@@ -1,4 +1,5 @@
-"""During a rolling upgrade, a launcher runs the planner for its own host, while a master without one leads.
+"""Fallback planner: during a rolling upgrade, a launcher plans for its own host while a master without a planner
+leads.
 
 It makes only the changes that can't wait: it takes a vacant master and etcd member, and gives a learner its vote.
 """
@@ -14,7 +15,7 @@ from cluster.access.rpc_client import RpcClient
 from cluster.bus.address_book import hosts_of
 from cluster.bus.identity import Identity
 from cluster.configuration.cluster_file import ClusterConfig, Endpoint
-from cluster.hosts.presence import grants_wishes, has_earlier_release
+from cluster.hosts.presence import has_earlier_release, supports_desired_state
 from cluster.limits import REPORT_MS
 from cluster.local.directory.admin_port import read_status
 from cluster.master.control_plane import MasterControlPlane
@@ -27,8 +28,8 @@ from quarkparsec.replication.placement.wishes import Wishes
 from quarkparsec.root.topology import Topology
 
 
-class _Hearsay:
-    """An `EtcdWatch` that repeats what the leading master has said."""
+class _ReportedEtcdHealth:
+    """An `EtcdWatch` that takes the etcd members' health from the leading master's status."""
 
     def __init__(self, config: ClusterConfig) -> None:
         self.config = config
@@ -45,32 +46,36 @@ class _Hearsay:
         )
 
 
-async def stand_in(identity: Identity, admin: RpcClient, host: str) -> None:
-    """Plan for `host` whenever the leading master can't. Returns once no process of an earlier release is heard."""
-    hearsay = _Hearsay(identity.config)
-    with closing(MasterControlPlane(identity, hearsay, lambda: REPORT_MS)) as control_plane:
+async def run_fallback_planner(identity: Identity, admin: RpcClient, host: str) -> None:
+    """Plan for `host` whenever the leading master can't. Returns once no process reports an earlier release."""
+    etcd_health = _ReportedEtcdHealth(identity.config)
+    with closing(MasterControlPlane(identity, etcd_health, lambda: REPORT_MS)) as control_plane:
         while True:
-            with suppress(QuarkparsecError, OSError):  # the next look decides anew
+            with suppress(QuarkparsecError, OSError):  # the next iteration tries again
                 view = await read_status(admin)
                 is_known = view.processes and not view.trouble
                 if is_known and not has_earlier_release(view):
                     return
-                if is_known and not grants_wishes(view):
-                    await _look(control_plane, hearsay, view, host)
+                if is_known and not supports_desired_state(view):
+                    await _plan_once(control_plane, etcd_health, view, host)
             await asyncio.sleep(REPORT_MS / 1000)
 
 
-async def _look(
-    control_plane: MasterControlPlane, hearsay: _Hearsay, view: AdminStatus, host: str
+async def _plan_once(
+    control_plane: MasterControlPlane,
+    etcd_health: _ReportedEtcdHealth,
+    view: AdminStatus,
+    host: str,
 ) -> None:
-    hearsay.working = {process.name for process in view.processes if not process.away_since}
+    """Make the next urgent change of the roster or of etcd's members for `host`, if there is one."""
+    etcd_health.working = {process.name for process in view.processes if not process.away_since}
     control = await control_plane.read()
     if host not in control.launchers or (control.learner and control.learner.host != host):
         return
     reached = {slave.name for slave in view.slaves if slave.connected}
-    slaves = tuple(place for place in hearsay.config.places() if place.name in reached)
+    slaves = tuple(place for place in etcd_health.config.places() if place.name in reached)
     control = replace(control, launchers={host: control.launchers[host]}, wishes=Wishes())
-    idle = {*control.masters, *control.members} - hearsay.working
+    idle = {*control.masters, *control.members} - etcd_health.working
     change = next_change(Survey(Topology(0, slaves, ())), control, Circumstances(idle=idle))
     if isinstance(change, MembershipChange | RosterChange):
         await control_plane.make(change)

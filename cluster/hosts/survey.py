@@ -1,4 +1,4 @@
-"""Turns a gateway's answers into the planner's picture of the cluster."""
+"""Builds the planner's snapshot of the cluster from a gateway's answers."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def survey_of(
 
 
 def topology_of(state: ClusterState) -> Topology:
-    """Find the topology in `state`, with numbers for hosts."""
+    """Build the topology that `state` describes. Hosts are numbered, because `state` has no addresses."""
     places = {
         name: SlavePlace(name, str(number), 0, host.zone or "")
         for number, host in enumerate(state.hosts)
@@ -38,7 +38,8 @@ def topology_of(state: ClusterState) -> Topology:
 
 
 def addressed_topology(status: AdminStatus) -> Topology:
-    """Find the topology in `status`, with the hosts' addresses. Raises Unavailable just after a slave has joined."""
+    """Build the topology that `status` describes, with the hosts' addresses. Raises Unavailable just after a slave
+    has joined."""
     if any(slave.name not in status.places for slave in status.slaves):
         raise Unavailable("the slaves have just changed")
     places = {

@@ -6,7 +6,7 @@ It takes no part in the work of the cluster. If the launcher is killed, its proc
 was acknowledged is lost.
 
 A start that is refused leaves the directory as it was. If the processes don't come up, their logs and data stay, and
-a cluster that has got no new ones gets its old settings back.
+a cluster whose set of processes is unchanged gets its old settings back.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ from cluster.disk.own_files import delete_all, process_paths
 from cluster.limits import REQUEST_TIMEOUT_MS
 from cluster.local.console.banner import banner, known_keys
 from cluster.local.console.block_lines import follow_blocks
-from cluster.local.console.troubles import Troubles
+from cluster.local.console.troubles import ProblemReporter
 from cluster.local.directory.admin_port import admin_client, read_status
 from cluster.local.directory.etcd_member import check_installed, etcd_member_names
 from cluster.local.directory.layout import DataDirectory, Options, Plan, check_options
@@ -149,7 +149,8 @@ def main(data_dir: Path, clean: bool, in_memory: bool, **options: Any) -> None:
 
 
 def _temporary_folder() -> Path:
-    """The place of the configuration and the log of a chain in memory, until the command ends."""
+    """Create a folder for the configuration and the logs of an in-memory chain. It is deleted when the command
+    ends."""
     context = click.get_current_context()
     if context.get_parameter_source("data_dir") is not ParameterSource.DEFAULT:
         raise InvalidInput(
@@ -166,17 +167,18 @@ def _plan(
     *,
     clean: bool,
 ) -> tuple[Plan, ClusterConfig]:
-    """Refuse what can't work, and reserve the ports. Returns what to write, and the processes to start.
+    """Validate the start, and reserve the ports. Returns what to write, and the configuration of the processes to
+    start.
 
     Nothing is written, except for the migration of an old release's data, without which it can't be read.
     """
     if (wanted.replicas or 1) > 1:
         check_installed()
     if clean:
-        directory.check_can_begin(wanted)
+        directory.check_clean_keeps_genesis(wanted)
     elif directory.config.exists():
         _migrate(console, directory, wanted)
-        _tell_of_ignored_options(console, directory, wanted)
+        _warn_of_ignored_options(console, directory, wanted)
     with progress_bars() as track:
         plan = directory.plan(wanted, ports, track, is_cleared=clean)
     if clean:  # a slave that still runs is the better reason than its port
@@ -198,7 +200,7 @@ def _migrate(console: Console, directory: DataDirectory, wanted: Options) -> Non
     )
 
 
-def _tell_of_ignored_options(console: Console, directory: DataDirectory, wanted: Options) -> None:
+def _warn_of_ignored_options(console: Console, directory: DataDirectory, wanted: Options) -> None:
     if click.get_current_context().get_parameter_source("cores") is ParameterSource.COMMANDLINE:
         console.print("--cores is for a new cluster; this one keeps its processes")
     if (
@@ -206,7 +208,7 @@ def _tell_of_ignored_options(console: Console, directory: DataDirectory, wanted:
         and directory.chains
         and not directory.unfinished_sync.exists()
     ):
-        console.print("--sync snap is for a new follower; this one goes on from its last block")
+        console.print("--sync snap is for a new follower; this one continues from its last block")
 
 
 def _write(
@@ -220,7 +222,7 @@ def _write(
     *,
     clean: bool,
 ) -> None:
-    """Bring the data directory into shape. What can't be taken back comes only now, after all checks."""
+    """Write `plan` into the data directory. The irreversible steps happen only here, after all checks."""
     if clean:
         directory.clear()
     if has_left_log := leaves_log(directory, wanted):
@@ -238,7 +240,7 @@ def _write(
 def _finish_sync(
     console: Console, directory: DataDirectory, config: ClusterConfig, rollback: Rollback
 ) -> None:
-    """Fetch the state of a new follower. If that fails halfway, the next start goes on with it."""
+    """Run a new follower's snap sync, if one is unfinished. If it fails halfway, the next start resumes it."""
     if directory.unfinished_sync.exists():
         wait_for_source(config.follow or (), needs_producer=True)
         rollback.commit()
@@ -248,7 +250,7 @@ def _finish_sync(
 def _without_running_slaves(
     console: Console, directory: DataDirectory, config: ClusterConfig
 ) -> ClusterConfig:
-    """The slaves left to start. Some may have outlived the last launcher, and rejoin by themselves."""
+    """Return `config` without the slaves that have outlived the last launcher. They rejoin by themselves."""
     running = running_slaves(directory.path, [slave.name for slave in config.slaves])
     for name in sorted(running):
         console.print(f"{name} is already running and will rejoin the cluster", highlight=False)
@@ -257,10 +259,11 @@ def _without_running_slaves(
 
 
 def processes(config: ClusterConfig, *, dev: bool = False, in_memory: bool = False) -> list[Child]:
-    """The processes of a cluster on this machine. The master of a development chain does the slaves' work."""
+    """Return the child processes for `config`. A development chain has no slaves, because its master does their
+    work."""
     flags = {"master": ["--in-memory"]} if in_memory else {}
-    gateways = {name: one for one in config.own_gateways for name in one.process_names}
-    shared = {name: one for name, one in gateways.items() if one.shares_port}
+    gateways = {name: gateway for gateway in config.own_gateways for name in gateway.process_names}
+    shared = {name: gateway for name, gateway in gateways.items() if gateway.shares_port}
     return [*map(etcd_child, etcd_member_names(config))] + [
         Child(name, (kind, "--name", name, *flags.get(kind, ())), shared.get(name))
         for kind, names in (
@@ -320,7 +323,7 @@ async def run(
                         _announce_follower(console, other, its_config, start_timeout_s)
                     )
                 )
-            if chosen := [each for each, _ in others[:members]]:
+            if chosen := [follower for follower, _ in others[:members]]:
                 made = announce_members(console, directory, chosen, start_timeout_s)
                 reports.append(asyncio.create_task(made))
             if not quiet:
@@ -341,7 +344,7 @@ async def _announce(
     watchdog: Watchdog,
     in_memory: bool,
 ) -> int:
-    """Print where everything is once the cluster answers, or has made no progress for `timeout_s`.
+    """Print the banner once the cluster answers, or has made no progress for `timeout_s`.
 
     A slave that is missing then may still come, and the others work without it. Returns the latest block's number.
     Raises Unavailable if the master does not answer.
@@ -376,7 +379,7 @@ async def _announce(
 async def _announce_follower(
     console: Console, directory: DataDirectory, config: ClusterConfig, timeout_s: float
 ) -> None:
-    """Print where a further cluster is once it answers, and from then on what goes wrong there."""
+    """Print a local follower's URL once it answers, and from then on its problems."""
     name, url = directory.path.name, public_url(directory.path, config, config.gateways[0])
     async with admin_client(directory.path) as admin, aiohttp.ClientSession() as session:
         missing = await Readiness(admin, RpcClient(session, url)).wait(timeout_s)
@@ -393,20 +396,20 @@ async def _announce_follower(
 async def watch(
     console: Console, directory: DataDirectory, *, has_others: bool, prefix: str = ""
 ) -> None:
-    """Print what goes wrong from now on, until the task is cancelled.
+    """Print the cluster's problems, until the task is cancelled.
 
     `has_others`: there are several masters. Otherwise, a master that doesn't answer is just being restarted.
     """
     async with admin_client(directory.path) as admin:
 
-        async def look() -> AdminStatus | str | None:
+        async def poll_status() -> AdminStatus | str | None:
             try:
                 async with asyncio.timeout(REQUEST_TIMEOUT_MS / 1000):
                     return await read_status(admin)
             except (Rejected, Unavailable, TimeoutError) as error:
                 return shortage(directory.path) or (str(error) if has_others else None)
 
-        await Troubles(console, directory.path, prefix).follow(look)
+        await ProblemReporter(console, directory.path, prefix).follow(poll_status)
 
 
 async def show_blocks(console: Console, directory: DataDirectory, head: int) -> None:
@@ -425,8 +428,8 @@ async def show_blocks(console: Console, directory: DataDirectory, head: int) -> 
             network = view.network
             if network.role == "follower":
                 head = view.epoch
-            is_unheard = all(each.trouble for each in network.sources)
-            is_behind = network.role == "follower" and (network.syncing or is_unheard)
+            are_sources_down = all(source.trouble for source in network.sources)
+            is_behind = network.role == "follower" and (network.syncing or are_sources_down)
             return (head, head + network.lag) if is_behind else None
 
         async def read_blocks(after: int) -> Sequence[BlockSize]:
@@ -441,7 +444,7 @@ async def show_blocks(console: Console, directory: DataDirectory, head: int) -> 
 
 
 def leaves_log(directory: DataDirectory, options: Options) -> bool:
-    """Whether the options ask a cluster with several masters to go on with one."""
+    """Return whether `options` reduce a cluster with several masters to a single master without etcd."""
     return (
         options.replicas == 1
         and directory.config.exists()
@@ -450,7 +453,7 @@ def leaves_log(directory: DataDirectory, options: Options) -> bool:
 
 
 async def leave_log(console: Console, directory: DataDirectory, logs: LogOptions) -> None:
-    """Let the first master go on alone. Raises Rejected if it can't; then nothing has changed.
+    """Detach the first master from etcd. Raises Rejected if that fails; then nothing has changed.
 
     It must have the whole log first, so etcd is started once more. Then the log and the other masters' copies of the
     chain are deleted, because they would be out of date from then on.
@@ -459,7 +462,8 @@ async def leave_log(console: Console, directory: DataDirectory, logs: LogOptions
     config = load_config(directory.config)
     name = config.masters[0].name
     console.print(
-        f"{name} copies the last blocks from etcd before it goes on alone…", highlight=False
+        f"{name} copies the last blocks from etcd before it continues as the only master…",
+        highlight=False,
     )
     members = [Child(member, ("etcd", "--name", member)) for member in etcd_member_names(config)]
     async with Watchdog(console, directory, members, logs) as watchdog:

@@ -36,7 +36,7 @@ class Metric(Enum):
         return f"quarkparsec_{self.name.lower()}"
 
     def at(self, value: float, *labels: object) -> Measurement:
-        """One value of this metric."""
+        """Return a sample of this metric with `value` and `labels`."""
         return Measurement(self.name, tuple(map(str, labels)), float(value))
 
     # --- the chain
@@ -44,7 +44,7 @@ class Metric(Enum):
     HOSTS = "gauge", "", "How many hosts the processes of the cluster are on."
     SURVIVABLE_HOSTS = "gauge", "", "How many hosts may be lost now, whichever they are."
     SURVIVABLE_ZONES = "gauge", "", "How many zones may be lost. A host without one is its own."
-    BLOCK_NUMBER = "gauge", "", "The latest block that this gateway has heard of."
+    BLOCK_NUMBER = "gauge", "", "The latest block that this gateway has received."
     BLOCK_TIMESTAMP_SECONDS = "gauge", "", "Its time. An idle chain may make no blocks."
     BASE_FEE_WEI = "gauge", "", "Its base fee."
     SHARDS_WITH_WORK = "gauge", "", "Shards with transactions that the next epoch can include."
@@ -53,12 +53,12 @@ class Metric(Enum):
 
     # --- the network
     FOLLOWING = "gauge", "", "1 if this cluster follows another one, and 0 if it produces."
-    NETWORK_TROUBLE = "gauge", "", "1 if a producer doesn't sign, or a follower can't go on."
+    NETWORK_TROUBLE = "gauge", "", "1 if a producer doesn't sign, or a follower is stuck."
     FOLLOWERS = "gauge", "process", "Clusters that have lately asked this gateway for blocks."
     FOLLOWER_LAG_BLOCKS = "gauge", "", "Blocks that a follower lacks, according to its source."
     FOLLOWER_SYNCING = "gauge", "", "1 if a follower has been behind for a few seconds."
     FOLLOWER_PAUSED = "gauge", "", "1 while its operator has paused a follower."
-    SOURCES_USABLE = "gauge", "", "A follower's sources that answer, and not with rubbish."
+    SOURCES_USABLE = "gauge", "", "A follower's sources that answer with valid data."
     LOST_BLOCKS = (
         "gauge",
         "",
@@ -109,7 +109,7 @@ class Metric(Enum):
     DISK_FREE_BYTES = "gauge", "process", "Free space on the disk with the data of a process."
     DISK_SIZE_BYTES = "gauge", "process", "Size of that disk."
 
-    # --- upkeep
+    # --- maintenance
     BACKUP_TIMESTAMP_SECONDS = "gauge", "", "When the last backup was made; 0 if none was."
     BACKUP_LAG_SECONDS = "gauge", "", "Age of the oldest block that a continuous backup lacks."
     BACKUP_FAILING = "gauge", "", "1 if a continuous backup has failed last time, or has a gap."
@@ -118,7 +118,7 @@ class Metric(Enum):
 
     # --- processes
     ENGINE_INFO = "gauge", "process engine", "1, with the interpreter of a slave: native or plain."
-    PROCESS_UP = "gauge", "process kind", "1 if a process answers. Missing if nobody can tell."
+    PROCESS_UP = "gauge", "process kind", "1 if a process answers. Missing if that is unknown."
     PROCESS_STALLED = "gauge", "process kind", "1 if a process or its disk makes no progress."
     LOG_FAILING = "gauge", "process", "1 if a process can't write its log."
     PROCESS_LEADS = "gauge", "process kind", "1 for the leading master, and for etcd's leader."

@@ -19,20 +19,20 @@ _BOUNDS: Final = (*map(str, BUCKETS_S), "+Inf")
 
 
 def expose(measurements: Iterable[Measurement]) -> bytes:
-    """The answer to a scrape. If a series was measured twice, the later value counts."""
+    """Encode `measurements` as the response to a scrape. If a series was measured twice, the later value counts."""
     return generate_latest(_Families(measurements))
 
 
 class _Families(Collector):
     def __init__(self, measurements: Iterable[Measurement]) -> None:
         self._series: Final[dict[str, dict[tuple[str, ...], Measurement]]] = {}
-        for each in measurements:
-            self._series.setdefault(each.metric, {})[each.labels] = each
+        for measurement in measurements:
+            self._series.setdefault(measurement.metric, {})[measurement.labels] = measurement
 
     def collect(self) -> Iterator[core.Metric]:
         for metric in Metric:
             series = self._series.get(metric.name, {}).values()
-            yield _family(metric, [each for each in series if _fits(metric, each)])
+            yield _family(metric, [sample for sample in series if _fits(metric, sample)])
 
 
 def _fits(metric: Metric, measurement: Measurement) -> bool:
@@ -44,12 +44,12 @@ def _family(metric: Metric, series: list[Measurement]) -> core.Metric:
     name, meaning, labels = metric.full_name, metric.meaning, metric.labels
     if metric.kind == "histogram":
         histogram = core.HistogramMetricFamily(name, meaning, labels=labels)
-        for each in series:
-            buckets = list(zip(_BOUNDS, accumulate(each.buckets), strict=True))
-            histogram.add_metric(each.labels, buckets, each.value)
+        for sample in series:
+            buckets = list(zip(_BOUNDS, accumulate(sample.buckets), strict=True))
+            histogram.add_metric(sample.labels, buckets, sample.value)
         return histogram
     kind = core.CounterMetricFamily if metric.kind == "counter" else core.GaugeMetricFamily
     family = kind(name, meaning, labels=labels)
-    for each in series:
-        family.add_metric(each.labels, each.value)
+    for sample in series:
+        family.add_metric(sample.labels, sample.value)
     return family

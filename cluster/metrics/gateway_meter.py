@@ -25,7 +25,7 @@ class GatewayMeter:
         self.requests.errors.update({INTERNAL_ERROR: 0, UNAVAILABLE: 0})
 
     def measure(self) -> Iterator[Measurement]:
-        """Everything that this gateway knows about itself."""
+        """Yield this gateway's metrics."""
         if not self._is_in_master:
             yield from measure_process(self.name)
         yield self.answers.measure(Metric.RPC_SECONDS, self.name)

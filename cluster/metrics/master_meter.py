@@ -24,7 +24,7 @@ _LANES: Final[dict[int, str]] = {
 _SEAL, _COMMIT, _APPLY = "seal", "commit", "apply"
 
 
-class _Stretch(NamedTuple):
+class _Span(NamedTuple):
     """A phase of one attempt."""
 
     phase: str
@@ -48,25 +48,26 @@ class MasterMeter:
         self.begin_term()
 
     def begin_term(self) -> None:
-        """Forget the epoch that was under way when this master led last."""
-        self._stretch: _Stretch | None = None
+        """Discard the timings of the epoch that was in progress when this master last led."""
+        self._span: _Span | None = None
         self._spent_s: dict[str, float] = {}
         self._committed_s: float | None = None
         """When the last epoch was committed, until all shards have applied it."""
 
     def follow(self, now_s: float, state: State, is_applied: Callable[[], bool]) -> None:
-        """The machine has taken a step. `is_applied`: whether all shards that are there have the last block."""
-        stretch = _stretch_of(state)
-        if stretch != self._stretch:
-            if self._stretch is not None:
-                self._end(now_s, self._stretch, state)
-            self._stretch, self._since_s = stretch, now_s
+        """Update the timings after a step of the root machine to `state`. `is_applied` tells whether all connected
+        shards have applied the last block."""
+        span = _span_of(state)
+        if span != self._span:
+            if self._span is not None:
+                self._end(now_s, self._span, state)
+            self._span, self._since_s = span, now_s
         if self._committed_s is not None and is_applied():
             self._phases[_APPLY].add(now_s - self._committed_s)
             self._committed_s = None
 
     def measure(self) -> Iterator[Measurement]:
-        """Everything that this process knows about itself, whether it leads or not."""
+        """Yield this master's metrics, whether it leads or not."""
         name = self._folder.name
         yield from measure_process(name)
         yield from measure_disk(self._folder)
@@ -77,31 +78,33 @@ class MasterMeter:
         for slave, count in self.disconnects.items():
             yield Metric.SLAVE_DISCONNECTS_TOTAL.at(count, name, slave)
 
-    def _end(self, now_s: float, ended: _Stretch, state: State) -> None:
+    def _end(self, now_s: float, ended: _Span, state: State) -> None:
+        """Record the time of the phase `ended`, and count its attempt as committed or aborted if that is over."""
         self._spent_s[ended.phase] = now_s - self._since_s
         if ended.phase == _COMMIT:
             self._epochs.add(sum(self._spent_s.values()))
             for phase, spent_s in self._spent_s.items():
                 self._phases[phase].add(spent_s)
             self._spent_s, self._committed_s = {}, now_s
-        elif not _goes_on(ended, state):
+        elif not _is_same_attempt(ended, state):
             self._aborted += 1
             self._spent_s = {}
 
 
-def _stretch_of(state: State) -> _Stretch | None:
+def _span_of(state: State) -> _Span | None:
     match state:
         case AwaitingLane():
-            return _Stretch(_LANES[state.lane], state.plan.round)
+            return _Span(_LANES[state.lane], state.plan.round)
         case AwaitingSeals():
-            return _Stretch(_SEAL, state.plan.round)
+            return _Span(_SEAL, state.plan.round)
         case WritingRootBlock():
-            return _Stretch(_COMMIT, state.token)
+            return _Span(_COMMIT, state.token)
     return None
 
 
-def _goes_on(ended: _Stretch, state: State) -> bool:
-    """Whether a state belongs to the same attempt. One step can abort an attempt and begin the next."""
+def _is_same_attempt(ended: _Span, state: State) -> bool:
+    """Return whether `state` belongs to the same attempt as `ended`. One step can abort an attempt and start the
+    next."""
     if isinstance(state, WritingRootBlock):
         return bool(state.block.participants)  # an epoch without any begins here
     return isinstance(state, AwaitingLane | AwaitingSeals) and state.plan.round == ended.attempt

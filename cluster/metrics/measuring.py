@@ -39,12 +39,12 @@ class Durations:
         self._sum_s += duration_s
 
     def measure(self, metric: Metric, *labels: str) -> Measurement:
-        """All durations so far."""
+        """Return the histogram as a sample of `metric`."""
         return Measurement(metric.name, labels, self._sum_s, tuple(self._counts))
 
 
 def measure_process(name: str) -> Iterator[Measurement]:
-    """What this process uses."""
+    """Yield this process's start time, and its use of CPU, memory and file descriptors."""
     yield Metric.PROCESS_START_TIME_SECONDS.at(_STARTED_S, name)
     yield Metric.PROCESS_CPU_SECONDS_TOTAL.at(time.process_time(), name)
     yield Metric.PROCESS_MAX_FDS.at(resource.getrlimit(resource.RLIMIT_NOFILE)[0], name)
@@ -55,7 +55,7 @@ def measure_process(name: str) -> Iterator[Measurement]:
 
 
 def measure_disk(folder: Path) -> Iterator[Measurement]:
-    """The disk of a process, whose folder has its name."""
+    """Yield the free space and the size of the disk of `folder`, which is named after its process."""
     with contextlib.suppress(OSError):  # the folder is gone, which its process reports
         usage = shutil.disk_usage(folder)
         yield Metric.DISK_FREE_BYTES.at(usage.free, folder.name)
@@ -65,9 +65,10 @@ def measure_disk(folder: Path) -> Iterator[Measurement]:
 async def measure_peer(
     request: Callable[[Message], Awaitable[Message]], timeout_ms: int
 ) -> list[Measurement] | None:
-    """What another process has measured; None if it doesn't answer in time.
+    """Request another process's metrics. Returns None if it doesn't answer within `timeout_ms`.
 
-    After an error, that is nothing. The process may still work, because an older version doesn't know the query.
+    After an error, the list is empty. The process may still be healthy, because an older release doesn't know the
+    query.
     """
     try:
         async with asyncio.timeout(timeout_ms / 1000):

@@ -30,12 +30,12 @@ from quarkparsec.wire.health import Measurement
 log = logging.getLogger("shard")
 
 _FAULT: Final = (
-    "shard %d has undone a run of transaction 0x%s after an error of this node (%r), which costs the sender "
+    "shard %d has undone a run of transaction 0x%s after an internal error (%r), which costs the sender "
     "nothing. Unless memory is short, %s"
 )
 
 _FAILED: Final = (
-    "shard %d has dropped its draft of a block with %s after an error of this node (%r), and begins again. "
+    "shard %d has discarded its unsealed block with %s after an internal error (%r), and retries. "
     "Unless memory is short, %s"
 )
 
@@ -72,17 +72,19 @@ class SlaveMeter:
         self._endings.update(tickets.endings)
         self._retries += tickets.retries
 
-    def count_faults(self, shard_id: ShardId, told: RunsUndone | RoundFailed) -> None:
+    def count_faults(self, shard_id: ShardId, event: RunsUndone | RoundFailed) -> None:
         """Count and log errors that a shard has survived."""
-        if isinstance(told, RunsUndone):
-            self._faults += len(told.faults)
-            for each, error in told.faults:
-                log.error(_FAULT, shard_id, each.hex(), error, REPORT_BUG, exc_info=error)
+        if isinstance(event, RunsUndone):
+            self._faults += len(event.faults)
+            for transaction_hash, error in event.faults:
+                log.error(
+                    _FAULT, shard_id, transaction_hash.hex(), error, REPORT_BUG, exc_info=error
+                )
             return
         self._faults += 1
-        names = [f"transaction 0x{each.hex()}" for each in told.suspects]
+        names = [f"transaction 0x{suspect.hex()}" for suspect in event.suspects]
         tried = names[0] if len(names) == 1 else f"{len(names)} transactions"
-        log.error(_FAILED, shard_id, tried, told.error, REPORT_BUG, exc_info=told.error)
+        log.error(_FAILED, shard_id, tried, event.error, REPORT_BUG, exc_info=event.error)
 
     def count_stop(self, error: BaseException) -> None:
         """Count the error that has stopped a shard, if it is a fault. The shard's driver has logged it."""
@@ -94,8 +96,8 @@ class SlaveMeter:
         pools: Mapping[ShardId, Pool],
         waits_ms: Mapping[ShardId, int],
     ) -> Iterator[Measurement]:
-        """Everything about this slave, given the sizes of its open replicas, and the pools of those that lead, with
-        the longest wait in each."""
+        """Yield this slave's metrics, given the sizes of its open replicas, the pools of those that lead, and the
+        longest wait in each pool."""
         name = self._folder.name
         yield from measure_process(name)
         yield from measure_disk(self._folder)
@@ -106,8 +108,8 @@ class SlaveMeter:
     def measure_shards(
         self, sizes_bytes: Mapping[ShardId, int], pools: Mapping[ShardId, Pool]
     ) -> Iterator[Measurement]:
-        """The measurements of the shards, without the process, its disk and the waits: a development chain mines when
-        it is told to."""
+        """Yield the shards' metrics, without those of the process, the disk and the waits. A development chain has
+        only these, because it mines on demand."""
         name = self._folder.name
         yield Metric.ENGINE_INFO.at(1, name, start_engine().name)
         for lane, count in self._lanes.items():

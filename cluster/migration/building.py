@@ -1,4 +1,4 @@
-"""Makes today's databases from those of data format 2, in a folder of their own, and verifies them.
+"""Builds current databases from those of data format 2 in a separate folder, verifies them, and reports the result.
 
 Each begins as a copy that shares its tables with the old one, so the old files never change. The state of every shard
 is checked against its root before the migration block and after it, and so are all blocks and the supply.
@@ -49,7 +49,7 @@ def build(folder: Path, draft: Path, text: bytes, track: Track) -> Migrated:
     genesis, gas_limit = parse_genesis(text, track=track), old_gas_limit(text)
     with ExitStack() as held:
         copies = _OldDatabases(folder, draft, held, genesis)
-        with _blaming(folder / OLD_MASTER):
+        with _explaining_damage(folder / OLD_MASTER):
             master = copies.open(Path(OLD_MASTER), Path(MASTER))
             chain = convert_root_chain(master, genesis, gas_limit, track)
         topology = chain.topology()
@@ -104,7 +104,7 @@ class _OldDatabases:
                 f"{self._folder / slave / name} is missing, and the migration needs all shards; "
                 f"if {slave} ran on another machine, copy its folder here"
             )
-        with _blaming(self._folder / old):
+        with _explaining_damage(self._folder / old):
             store = self.open(old, Path(slave, name))
             convert_shard(store, self._genesis, chain, shard_id)
         return store
@@ -115,7 +115,8 @@ class _OldDatabases:
 
 
 @contextmanager
-def _blaming(database: Path) -> Iterator[None]:
+def _explaining_damage(database: Path) -> Iterator[None]:
+    """Re-raise Corrupt with a message that names `database`, and says what to do."""
     try:
         yield
     except Corrupt as error:
@@ -139,11 +140,9 @@ def _verify(databases: Databases, track: Track, *, is_whole: bool) -> None:
         )
 
 
-# What the operator is told about a migration.
-
-
 def summary(result: Migrated, original: Path, report: Path) -> str:
-    """The lines for the operator."""
+    """Return the text that is printed after a migration. `original` is the old data's folder, and `report` the file
+    with the details."""
     return "\n".join(
         [
             *_overview(result),
@@ -155,14 +154,14 @@ def summary(result: Migrated, original: Path, report: Path) -> str:
 
 
 def details(result: Migrated) -> str:
-    """Every balance and every slot that was joined."""
+    """Return the report that lists every balance and every slot that was merged."""
     lines = list(_overview(result))
     for contract in result.joined:
         lines += ["", _headline(contract)]
         lines += [f"  key {key:#010x} owned {wei} wei" for key, wei in contract.balances.items()]
         for slot, words, word, rule in contract.slots:
             lines.append(f"  slot 0x{slot.hex()} is {word:#x} ({rule})")
-            lines += [f"    key {key:#010x} had {each:#x}" for key, each in words.items()]
+            lines += [f"    key {key:#010x} had {old_word:#x}" for key, old_word in words.items()]
     return "\n".join([*lines, ""])
 
 

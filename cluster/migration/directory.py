@@ -2,7 +2,7 @@
 
 1. The new data is built in `migration/`, and verified. The old data is only read.
 2. The new cluster.json replaces the old one. This is the commit point: the old release refuses that file, so it can't
-   add blocks that the new data lacks. Before it, the next start begins again; after it, that start goes on.
+   add blocks that the new data lacks. Before it, the next start begins again; after it, that start resumes.
 3. The old data moves to `format-2/`, where the old release can still run it, and the new data takes its place.
 
 Every process and command asks here whether it must migrate. So the code that converts and replays old data is only
@@ -44,17 +44,17 @@ REPORT_FILE: Final = "migration.txt"
 
 
 def needs_migration(folder: Path, config_name: str = CONFIG_FILE) -> bool:
-    """Whether a data directory has a chain of format 2, or an unfinished migration."""
+    """Return whether the data directory `folder` has a chain of format 2, or an unfinished migration."""
     has_old_master = (folder / OLD_MASTER).is_dir() and not _names_old_master(folder / config_name)
     return has_old_master or (folder / _DRAFT / _VERIFIED).exists()
 
 
 def _names_old_master(config_path: Path) -> bool:
-    """Whether that folder belongs to a process of today, which may have any name."""
+    """Return whether the configuration has a current process with the name of the old master's folder."""
     if not config_path.exists():
         return False
     config = load_config(config_path)
-    return any(each.name == OLD_MASTER for each in (*config.masters, *config.slaves))
+    return any(process.name == OLD_MASTER for process in (*config.masters, *config.slaves))
 
 
 def check_is_current(folder: Path) -> None:
@@ -75,7 +75,7 @@ def migrate(config_path: Path, say: Callable[[str], None]) -> None:
     if not needs_migration(folder, config_path.name):
         _check_has_no_old_slaves(config_path)
         return
-    with _in_turn(folder):
+    with _migration_lock(folder):
         if not needs_migration(folder, config_path.name):
             return
         verified = folder / _DRAFT / _VERIFIED
@@ -104,8 +104,8 @@ def _check_has_no_old_slaves(config_path: Path) -> None:
 
 
 @contextmanager
-def _in_turn(folder: Path) -> Iterator[None]:
-    """Wait until no other process migrates a folder, and keep the others waiting."""
+def _migration_lock(folder: Path) -> Iterator[None]:
+    """Hold an exclusive lock on `folder`, so that only one process migrates it."""
     descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
     try:
         fcntl.flock(descriptor, fcntl.LOCK_EX)
@@ -149,7 +149,7 @@ def _prepare(config_path: Path, config: ClusterConfig) -> None:
 
 
 def _with_plain_names(config: bytes) -> bytes:
-    """An old cluster.json that names the copies beside it, wherever its own files were."""
+    """Return the old cluster.json `config` with its paths pointing at the copies beside it."""
     names = {"genesis": GENESIS_FILE, "secret": "secret", "token": "jwt.hex"}
     fields = read_typed_json(config, dict[str, object])
     if names.items() <= fields.items():

@@ -1,5 +1,5 @@
 """The leading master's work for a chain's members: it signs with their keys, and exchanges attestations with its
-sources and followers. quarkparsec/root/members decides."""
+sources and followers. The logic is in quarkparsec/root/members."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ from quarkparsec.wire.queries import Encoded, Nothing
 log = logging.getLogger("members")
 
 
-class _Shown(msgspec.Struct):
+class _AttestationPage(msgspec.Struct):
     after: Quantity
     attestations: Annotated[list[str], msgspec.Meta(max_length=SHOWN_MAX)]
 
@@ -61,7 +61,7 @@ class Attesting:
         reader: Reader,
         on_certificate: Callable[[], None],
     ) -> None:
-        """`on_certificate` is called when the cluster has learned of one."""
+        """`on_certificate` is called whenever the cluster has learned of a certificate."""
         self._genesis: Final = identity.genesis
         self._machine: Final = machine
         self._certifier: Final = machine.role.certifier
@@ -72,32 +72,33 @@ class Attesting:
         self._key_file: Final = KeyFile(identity.folder / MEMBER_KEY_FILE)
         self._files: Final = EvidenceFiles(identity.folder)
         self._accused: set[Recipient] = set()
+        """The members against whom there is an evidence file."""
         self._round: asyncio.Task[None] | None = None
         self.is_signing = False
-        """Whether a round has begun, and its pause hasn't ended."""
+        """Whether a round of signing, or the pause after it, is in progress. At most one round runs at a time."""
         self._changed = asyncio.Event()
 
     @property
     def has_members(self) -> bool:
-        """Whether there is anything to do."""
+        """Whether the chain has members. Otherwise there is nothing to attest."""
         return self._certifier.certificates.has_members
 
     def status(self, *, has_news: bool = True) -> wire.Certification | None:
-        """What gateways show."""
+        """Return the certification status that gateways show, or None if there is none."""
         found = certification(
             now_ms(), self._certifier, self._attester, self._accused, has_news=has_news
         )
         return found and replace(found, trouble=found.trouble or self._key_file.trouble)
 
     def tick(self) -> None:
-        """Look at the files. Call this a few times a second."""
+        """Reload the keys and the evidence files, and sign what is due. Call this a few times a second."""
         if self.has_members:
             self._read_keys()
             self._accused = self._files.accused_members()
-            self.go_on()
+            self.wake()
 
-    def go_on(self) -> None:
-        """There may be something new to sign or to show."""
+    def wake(self) -> None:
+        """Wake the exchanges with the sources, and start a round of signing if there is something new to attest."""
         if not self.has_members:
             return
         self._changed.set()
@@ -110,7 +111,7 @@ class Attesting:
                 asyncio.get_running_loop().call_soon(self.request, self._attester.reserve, wanted)
 
     def close(self) -> None:
-        """Sign nothing more."""
+        """Stop signing, and close the connections to remote signers."""
         self._key_file.close()
         if self._round is not None:
             self._round.cancel()
@@ -122,8 +123,11 @@ class Attesting:
         certificates = self._certifier.certificates
         match query:
             case wire.ShareAttestations():
-                shown = [(Attestation.decode(it), Recipient(by)) for it, by in query.attestations]
-                self._count(shown, is_for_sources=True)
+                shown = [
+                    (Attestation.decode(encoded), Recipient(by))
+                    for encoded, by in query.attestations
+                ]
+                self._add_attestations(shown, is_for_sources=True)
                 return answer_to(self._certifier, query.after)
             case wire.ReadCertificate():
                 found = certificates.from_block(query.block) if query.block else certificates.last
@@ -132,7 +136,8 @@ class Attesting:
                 return quorum_changes(certificates, self._chain, query.skipped)
 
     def begin(self, address: Recipient, status: NetworkStatus, accepted: int = 0) -> None:
-        """Let a member's key sign, also the `accepted` block, if it waits there. Raises Rejected."""
+        """Allow the member key `address` to sign, including the block `accepted` if it is being held back. Raises
+        Rejected."""
         held = self._machine.importer.held
         if status.follows and (status.is_syncing or status.trouble) and not held:
             raise Rejected(
@@ -147,7 +152,8 @@ class Attesting:
     # --- what the machine announces
 
     def announced(self, effect: MaySign | Equivocated) -> None:
-        """Sign what is durable now, or save the evidence against a member."""
+        """Handle an `effect` of the machine: sign the statements that are durable now, or save the evidence against a
+        member."""
         if isinstance(effect, MaySign):
             self._round = asyncio.create_task(self._sign(effect))
             return
@@ -156,21 +162,22 @@ class Attesting:
             if (evidence := against_member(self._genesis, self._chain, effect)) is not None:
                 self._files.save_against_member(evidence)
         except OSError as error:
-            log.error("the evidence can't be written: %s; make room on the disk", error.strerror)
+            log.error("the evidence can't be written: %s; free some disk space", error.strerror)
 
     async def _sign(self, effect: MaySign) -> None:
-        signed = await asyncio.gather(*(self.attest(*each) for each in effect.statements))
+        signed = await asyncio.gather(*(self.attest(*pair) for pair in effect.statements))
         # If the machine has stopped, the master will be closed.
         with contextlib.suppress(QuarkparsecError):
-            self._count(filter(None, signed), is_for_sources=True)
+            self._add_attestations(filter(None, signed), is_for_sources=True)
         await asyncio.sleep(ATTEST_MS / 1000)
         self.is_signing = False
-        self.go_on()
+        self.wake()
 
     async def attest(
         self, address: Recipient, statement: Statement
     ) -> tuple[Attestation, Recipient] | None:
-        """Sign with a member's key; None if that is gone or out of reach."""
+        """Sign `statement` with the member key `address`. Returns None if the key was removed, or its signer is
+        unavailable."""
         key, text = self._key_file.keys.get(address), statement.text(self._genesis.hash)
         if key is None:
             return None
@@ -205,28 +212,32 @@ class Attesting:
                     await self._changed.wait()
 
     async def _recall(self, url: str, client: SourceClient) -> None:
+        """Fetch the attestations that the source `url` holds, so that the attester knows what its keys have already
+        signed."""
         try:
             shown = with_signers(self._genesis.hash, (await _ask(client, RECALL)).attestations)
         except QuarkparsecError:  # the requests for its blocks report that
             shown = None
         self._attester.recall(url, shown)
-        self.go_on()
+        self.wake()
 
     async def _exchange(self, client: SourceClient, exchange: AttestationExchange) -> None:
         answer = await _ask(client, exchange.request(now_ms()))
         signed = with_signers(self._genesis.hash, answer.attestations)
         exchange.answered(answer)
-        self._count(signed, is_for_sources=False)
+        self._add_attestations(signed, is_for_sources=False)
 
-    def _count(
+    def _add_attestations(
         self, signed: Iterable[tuple[Attestation, Recipient]], *, is_for_sources: bool
     ) -> None:
+        """Pass the attestations `signed` to the machine, and call `on_certificate` if the certificates have
+        changed."""
         machine, certificates = self._machine, self._certifier.certificates
         before = certificates.last, certificates.missed
         self._driver.run(lambda: machine.hear(now_ms(), machine.role.hear, signed, is_for_sources))
         if (certificates.last, certificates.missed) != before:
             self._on_certificate()
-        self.go_on()
+        self.wake()
 
     def request(self, act: Callable[..., None], *arguments: object) -> None:
         """Run `act` as a step of the machine. Errors are ignored: if it has stopped, the master will be closed."""
@@ -239,6 +250,7 @@ class Attesting:
 
 
 async def _ask(client: SourceClient, request: wire.Attestations) -> wire.Attestations:
+    """Send `request` to a source's `qp_exchangeAttestations`, and return its attestations."""
     params = request.after, list(map(data, request.attestations))
-    answer = await client.call(_Shown, "qp_exchangeAttestations", *params)
+    answer = await client.call(_AttestationPage, "qp_exchangeAttestations", *params)
     return wire.Attestations(int(answer.after, 16), list(map(parse_data, answer.attestations)))

@@ -45,24 +45,28 @@ class EvidenceFiles:
         write_file(self._folder / f"member-{evidence.signer}.json", evidence.encode())
 
     def accused_members(self) -> set[Recipient]:
-        """The members against whom the folder has a file."""
-        names = (_OF_MEMBER.fullmatch(each.name) for each in self._folder.glob("member-*.json"))
-        return {Recipient(bytes.fromhex(each[1])) for each in names if each}
+        """Return the members against whom the folder has a file."""
+        names = (_OF_MEMBER.fullmatch(path.name) for path in self._folder.glob("member-*.json"))
+        return {Recipient(bytes.fromhex(match[1])) for match in names if match}
 
-    def accusation(self, stops: Callable[[Evidence], bool]) -> str:
-        """What the first file says that `stops` this cluster, and what to do; "" if there is none."""
-        paths = (it for it in self._folder.glob("*.json") if not _OF_MEMBER.fullmatch(it.name))
+    def find_accusation(self, stops: Callable[[Evidence], bool]) -> str | None:
+        """Return a message about the first evidence file that is unreadable or `stops` this cluster, with advice;
+        None if there is none."""
+        paths = (
+            path for path in self._folder.glob("*.json") if not _OF_MEMBER.fullmatch(path.name)
+        )
         self._known = {
-            it: self._known[it] if it in self._known else _read(it) for it in sorted(paths)
+            path: self._known[path] if path in self._known else _read(path)
+            for path in sorted(paths)
         }
         for path, evidence in self._known.items():
             if evidence is None or stops(evidence):
                 return (
                     f"{evidence or 'there is evidence against the producer'}. The proof is in "
                     f"{EVIDENCE_FOLDER}/{path.name}: `quarkparsec verify` checks it on any node, and moving it away "
-                    "lets this one go on, after a rewind if its last blocks are of a history that ends"
+                    "lets this node continue, after a rewind if its last blocks are orphaned"
                 )
-        return ""
+        return None
 
 
 def _read(path: Path) -> Evidence | None:

@@ -1,4 +1,5 @@
-"""What a follower or a light client asks another cluster. Errors are RpcError, Unavailable and InvalidInput."""
+"""The requests of a follower or a light client to another cluster. Errors are RpcError, Unavailable and
+InvalidInput."""
 
 from __future__ import annotations
 
@@ -26,7 +27,8 @@ from quarkparsec.root.signers.authority import Authority
 from quarkparsec.types import Hash32
 
 PART_BYTES_MIN: Final = 2**18
-"""A part of a block range that isn't the last one. So a source can't keep a follower busy with crumbs."""
+"""The minimum size of every part of a block range but the last, so that a source can't stall a follower with tiny
+parts."""
 
 Quantity = Annotated[str, msgspec.Meta(pattern="^0x[0-9a-f]{1,15}$")]
 _Hash = Annotated[str, msgspec.Meta(pattern="^0x[0-9a-f]{64}$")]
@@ -45,7 +47,7 @@ class _Part(msgspec.Struct, rename="camel"):
 
 
 class NetworkView(msgspec.Struct, rename="camel"):
-    """What a cluster says about its place in the network."""
+    """A cluster's report of its chain and its role in the network."""
 
     genesis_hash: str
     genesis_shard_count: Quantity
@@ -67,7 +69,8 @@ class ClusterView(msgspec.Struct):
 async def fetch(
     client: SourceClient, genesis: Genesis, request: Request, name: bytes, bytes_max: int
 ) -> Answer:
-    """Ask for blocks, in as many parts as it takes. `name`: see `sources.introduction`."""
+    """Fetch the block range of `request`, in as many parts as needed, up to `bytes_max`. For `name`, see
+    `sources.introduction`."""
     known = "0x" if request.known is None else data(request.known.encode())
 
     async def ask(offset: int, wait_ms: int) -> _Part:
@@ -99,7 +102,7 @@ class SourcePeer:
     async def proof_after(self, known: Hash32) -> list[SignedBlock]:
         page = await self._client.call(_Successions, "qp_getTenure", data(known))
         return await asyncio.to_thread(
-            lambda: [read_succession(self._genesis, each) for each in page]
+            lambda: [read_succession(self._genesis, packed) for packed in page]
         )
 
     async def show(self, succession: SignedBlock) -> None:
@@ -108,10 +111,10 @@ class SourcePeer:
 
 
 async def tenure_proof(client: SourceClient, first: Authority) -> list[SignedBlock]:
-    """The successions that lead to the highest tenure which a node has seen."""
+    """Fetch the signer changes that lead to the highest tenure that the node behind `client` has seen."""
     peer = SourcePeer(client, first.genesis)
     try:
-        return [each async for each in proof_of(peer, first.genesis.hash)]
+        return [succession async for succession in proof_of(peer, first.genesis.hash)]
     except RpcError as error:
         if error.code != METHOD_NOT_FOUND:
             raise
@@ -122,7 +125,8 @@ async def tenure_proof(client: SourceClient, first: Authority) -> list[SignedBlo
 async def learn_producers(
     client: SourceClient, authority: Authority
 ) -> tuple[Authority, list[SignedBlock]]:
-    """The authority after the successions of a node's chain, until that has members, and those successions."""
+    """Fetch and verify a node's signer changes after `authority`, until the chain has members. Returns the resulting
+    authority, and those changes."""
     taken: list[SignedBlock] = []
     while not authority.has_members:
         some = await client.call(list[bytes], "qp_getProducers", authority.tenure.last)
@@ -143,8 +147,8 @@ def check_chain(genesis: Genesis, genesis_hash: str) -> None:
         )
 
 
-def explained(error: QuarkparsecError) -> str:
-    """Why a source has given no blocks, and what helps."""
+def describe_source_error(error: QuarkparsecError) -> str:
+    """Return the message for a source's `error`, with advice if it has pruned the blocks."""
     if isinstance(error, RpcError) and error.code == PRUNED_HISTORY:
         advice = "follow another source, or begin in another --data-dir with --sync snap"
         return f"it has pruned the blocks that this node needs; {advice}"

@@ -1,7 +1,8 @@
-"""A follower has no pools of its own. Its gateways forward transactions, and all questions about waiting ones.
+"""Transaction forwarding. A follower has no txpool, so its gateways forward transactions and queries about pending
+ones.
 
-They ask the source that is nearest to the producer, and the next one if that fails. What a source says about a
-waiting transaction can't be checked, but it promises nothing. Receipts come only from the follower's own blocks.
+They try the source that is nearest to the producer, and the next one if that fails. A source's report on a pending
+transaction can't be verified, but it is no commitment either. Receipts come only from the follower's own blocks.
 """
 
 from __future__ import annotations
@@ -34,7 +35,7 @@ FORWARDED_MAX: Final = 500
 """The number of transactions in one request to a source."""
 
 SOURCE_WAIT_MS: Final = 2_000
-"""How long a transaction waits for a way to the producer. It waits START_WAIT_MS for a successor to take over."""
+"""How long a transaction waits for a route to the producer. During a handover, it waits up to START_WAIT_MS."""
 
 _POLL_S: Final = 0.02
 _STAGES: Final = {stage.name.lower(): stage for stage in Stage}
@@ -69,7 +70,7 @@ class _Arrivals(msgspec.Struct):
 
 
 class ChainView(Protocol):
-    """What a gateway has heard from its leading master."""
+    """The state that a gateway has received from its leading master."""
 
     @property
     def network(self) -> NetworkStatus:
@@ -90,7 +91,7 @@ class Forwarder:
 
     @property
     def is_needed(self) -> bool:
-        """Whether the pools are another cluster's."""
+        """Whether this cluster is a follower, so that transactions must be forwarded."""
         return self._root.network.follows
 
     async def close(self) -> None:
@@ -99,36 +100,41 @@ class Forwarder:
             await client.close()
 
     async def relay(self, method: str, *params: object) -> Any:
-        return await self._ask(
-            lambda it: it.call(object, method, *params, bytes_max=RPC_BATCH_RESPONSE_BYTES_MAX)
+        """Forward a call of `method` to a source, and return its result."""
+        return await self._ask_nearest(
+            lambda client: client.call(
+                object, method, *params, bytes_max=RPC_BATCH_RESPONSE_BYTES_MAX
+            )
         )
 
     async def submit(self, raws: Sequence[bytes]) -> list[Acknowledged | QuarkparsecError]:
-        """What the producer's pools say about these transactions."""
-        await self._until_source()
+        """Forward the transactions `raws` towards the producer, and return an acknowledgement or an error for
+        each."""
+        await self._until_route()
         outcomes: list[Acknowledged | QuarkparsecError] = []
         while len(outcomes) < len(raws):
-            some = _first_few(raws[len(outcomes) :])
+            some = _next_batch(raws[len(outcomes) :])
             calls = [("qp_sendRawTransaction", [data(raw)]) for raw in some]
             try:
-                replies = await self._ask(lambda it: it.batch(calls))  # noqa: B023 - it is used at once
+                replies = await self._ask_nearest(lambda client: client.batch(calls))  # noqa: B023 - it is used at once
                 outcomes += map(_outcome, some, replies)
             except QuarkparsecError as error:
                 outcomes += [error] * (len(raws) - len(outcomes))
         return outcomes
 
     async def pending_nonce(self, recipient: Recipient, key: ShardKey | None) -> int:
-        """The nonce after an account's waiting transactions; 0 if no source tells."""
+        """Return the nonce of `recipient` after its pending transactions, or 0 if no source answers."""
         path, params = "" if key is None else f"/key/{key:08x}", (data(recipient), "pending")
-        nonce = await self._try(
-            lambda it: it.call(Quantity, "eth_getTransactionCount", *params, path=path)
+        nonce = await self._ask_or_none(
+            lambda client: client.call(Quantity, "eth_getTransactionCount", *params, path=path)
         )
         return int(nonce or "0x0", 16)
 
     async def status(self, transaction_hash: Hash32) -> TransactionStatus | None:
-        """How far a transaction has come that this cluster doesn't have. Here, it is at most sealed."""
-        found = await self._try(
-            lambda it: it.find(_Status, "qp_getTransactionStatus", data(transaction_hash))
+        """Return a source's status of a transaction that this cluster doesn't have, or None. The stage is capped at
+        sealed."""
+        found = await self._ask_or_none(
+            lambda client: client.find(_Status, "qp_getTransactionStatus", data(transaction_hash))
         )
         if (
             found is None
@@ -150,12 +156,12 @@ class Forwarder:
         )
 
     async def is_waiting(self, transaction_hash: Hash32) -> bool:
-        """Whether a transaction that this cluster doesn't have is on its way here."""
+        """Return whether a source knows a transaction that this cluster doesn't have yet, and hasn't refused it."""
         status = await self.status(transaction_hash)
         return status is not None and status.stage is not Stage.REFUSED
 
     async def waiting(self, transaction_hash: Hash32) -> BodyEntry | None:
-        """A transaction that this cluster doesn't have yet, as a source shows it."""
+        """Fetch a transaction that this cluster doesn't have yet from a source. Returns None if there is none."""
         if self._root.first_kept and not await self.is_waiting(transaction_hash):
             return None  # it may be one that this cluster has pruned
 
@@ -166,25 +172,25 @@ class Forwarder:
             )
             return self._entry(raw) if keccak(raw) == transaction_hash else None
 
-        return await self._try(ask)
+        return await self._ask_or_none(ask)
 
     async def arrivals(self, after: Mapping[str, int]) -> NewArrivals:
-        """What the producer's pools have accepted since the last time."""
+        """Return the transactions that the producer's pools have accepted since the cursor `after`."""
 
         async def ask(client: SourceClient) -> NewArrivals:
             found = await client.call(_Arrivals, "qp_getArrivals", dict(after))
             entries = await asyncio.to_thread(
                 lambda: [self._entry(raw) for raw in found.transactions]
             )
-            return NewArrivals([(each.raw, each.sender) for each in entries], found.place)
+            return NewArrivals([(entry.raw, entry.sender) for entry in entries], found.place)
 
-        return await self._try(ask) or NewArrivals([], after)
+        return await self._ask_or_none(ask) or NewArrivals([], after)
 
     def _entry(self, raw: bytes) -> BodyEntry:
         return BodyEntry(raw, decode_transaction(raw, cluster=self._chain_id).sender, ShardKey(0))
 
-    async def _until_source(self) -> None:
-        """Wait for a way to the producer. The limit is short, unless a successor is still taking over."""
+    async def _until_route(self) -> None:
+        """Wait for a route to the producer. The timeout is short, unless a handover is in progress."""
         now_s = asyncio.get_running_loop().time
         end_s = now_s() + SOURCE_WAIT_MS / 1000
         last_s = now_s() + START_WAIT_MS / 1000
@@ -196,26 +202,30 @@ class Forwarder:
             if _is_being_handed_over(network):
                 end_s = now_s() + SOURCE_WAIT_MS / 1000
 
-    async def _until_heard(self) -> None:
+    async def _until_first_response(self) -> None:
         """After a start, wait until a source has answered the master, or all have failed."""
         for _ in range(int(START_WAIT_MS / 1000 / _POLL_S)):
             sources = self._root.network.sources
-            if nearest(sources) or all(each.trouble != UNHEARD for each in sources):
+            if nearest(sources) or all(source.trouble != UNHEARD for source in sources):
                 return
             await asyncio.sleep(_POLL_S)
 
-    async def _try(self, ask: Callable[[SourceClient], Awaitable[Result]]) -> Result | None:
-        """A source's answer, or None if there is none. Then the follower shows what it knows itself."""
+    async def _ask_or_none(
+        self, ask: Callable[[SourceClient], Awaitable[Result]]
+    ) -> Result | None:
+        """Run `ask` like `_ask_nearest`, but return None on any error. The follower then answers from its own
+        data."""
         try:
-            return await self._ask(ask)
+            return await self._ask_nearest(ask)
         except QuarkparsecError:
             return None
 
-    async def _ask(self, ask: Callable[[SourceClient], Awaitable[Result]]) -> Result:
-        """The answer of the nearest source that gives one. Raises RpcError if a source refuses, and Unavailable."""
-        await self._until_heard()
+    async def _ask_nearest(self, ask: Callable[[SourceClient], Awaitable[Result]]) -> Result:
+        """Run `ask` against the sources, nearest first, and return the first answer. Raises RpcError if a source
+        refuses, and Unavailable."""
+        await self._until_first_response()
         status = self._root.network
-        reason = status.trouble or "no source has a way to it"
+        reason = status.trouble or "no source has a route to it"
         if _is_being_handed_over(status):
             reason = "the new producer hasn't taken over yet, try again in a moment"
         for source in nearest(status.sources):
@@ -228,16 +238,18 @@ class Forwarder:
 
 
 def _is_being_handed_over(network: NetworkStatus) -> bool:
-    """Whether the chain has been handed over, and a source that hasn't failed has no block of the successor yet."""
+    """Return whether the chain has been handed over, and a working source has no block of the new producer yet."""
     tenure = network.tenure
     if tenure is None or not tenure.handovers:
         return False
     return any(
-        each.trouble in ("", UNHEARD) and each.head < tenure.since for each in network.sources
+        source.trouble in ("", UNHEARD) and source.head < tenure.since
+        for source in network.sources
     )
 
 
-def _first_few(raws: Sequence[bytes]) -> Sequence[bytes]:
+def _next_batch(raws: Sequence[bytes]) -> Sequence[bytes]:
+    """Return the longest prefix of `raws` that fits into one request, but at least one transaction."""
     size_bytes = 0
     for count, raw in enumerate(raws[:FORWARDED_MAX]):
         size_bytes += len(raw)

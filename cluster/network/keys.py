@@ -41,12 +41,12 @@ log = logging.getLogger("network")
 
 
 def key_beside(genesis: Path) -> Path:
-    """Where `new-genesis` puts the producer's key that belongs to a genesis file."""
+    """Return the path at which `new-genesis` puts the producer's key for the file `genesis`."""
     return genesis.parent / f"{genesis.stem}.{KEY_FILE}"
 
 
 def read_keys(path: Path) -> dict[Recipient, StoredKey]:
-    """The keys in a file; none if it doesn't exist. Raises InvalidInput."""
+    """Read the keys in `path`, by address. A missing file has none. Raises InvalidInput."""
     try:
         text = as_utf8(bounded.read_file(path, bounded.SECRET))
     except FileNotFoundError:
@@ -65,7 +65,7 @@ def read_keys(path: Path) -> dict[Recipient, StoredKey]:
 
 
 def address_of(key: StoredKey) -> Recipient:
-    """The address under which a key signs."""
+    """Return the address of a local or remote `key`."""
     return recipient_of(key) if isinstance(key, bytes) else key.address
 
 
@@ -74,15 +74,17 @@ def add_key(path: Path, key: StoredKey | None = None) -> Recipient:
     Raises InvalidInput, OSError."""
     key = key or secrets.token_bytes(32)
     lines = (
-        data(each) if isinstance(each, bytes) else msgspec.json.encode(each.settings).decode()
-        for each in (read_keys(path) | {address_of(key): key}).values()
+        data(stored)
+        if isinstance(stored, bytes)
+        else msgspec.json.encode(stored.settings).decode()
+        for stored in (read_keys(path) | {address_of(key): key}).values()
     )
     write_file(path, "".join(f"{line}\n" for line in lines).encode(), private=True)
     return address_of(key)
 
 
 def _private_keys(path: Path, line: str) -> list[StoredKey]:
-    keys = [plain_key(each) or b"" for each in line.split()]
+    keys = [plain_key(word) or b"" for word in line.split()]
     if not all(keys):
         raise InvalidInput(f"each line of {path} must be a private key of 64 hexadecimal digits")
     return [*keys]
@@ -106,14 +108,14 @@ class KeyFile:
         self._closing: Final[set[asyncio.Task[None]]] = set()
 
     def refresh(self) -> bool:
-        """Read the keys again if the file has changed. Returns whether they are new."""
+        """Reload the keys if the file has changed. Returns whether they were reloaded."""
         before, self._version = self._version, version_of([self._path])
         if before == self._version:
             return False
         try:
             keys = read_keys(self._path)
         except InvalidInput as error:
-            log.warning("%s; the keys from before still count, so correct the file", error)
+            log.warning("%s; keeping the previous keys until the file is corrected", error)
             return False
         if warning := exposure_of(self._path):
             log.warning("%s", warning)
@@ -124,7 +126,7 @@ class KeyFile:
     @property
     def trouble(self) -> str:
         """Why the last request to a remote signer has failed; "" if none has."""
-        return next((each.trouble for each in self._remote() if each.trouble), "")
+        return next((key.trouble for key in self._remote() if key.trouble), "")
 
     def close(self) -> None:
         """Close the connections to remote signers."""
@@ -133,4 +135,4 @@ class KeyFile:
             task.add_done_callback(self._closing.discard)
 
     def _remote(self) -> list[RemoteKey]:
-        return [each for each in self.keys.values() if isinstance(each, RemoteKey)]
+        return [key for key in self.keys.values() if isinstance(key, RemoteKey)]

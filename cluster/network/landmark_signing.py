@@ -1,5 +1,5 @@
 """The leading master signs landmarks for its members, and exchanges those signatures with its sources.
-quarkparsec/root/members/landmarks.py decides."""
+The logic is in quarkparsec/root/members/landmarks.py."""
 
 from __future__ import annotations
 
@@ -53,20 +53,21 @@ class LandmarkSigning:
         self._round: asyncio.Task[None] | None = None
 
     def tick(self) -> None:
-        """Sign what is wanted. Call this a few times a second."""
+        """Start signing the landmarks that need a certificate, if any. Call this a few times a second."""
         is_idle = self._round is None or self._round.done()
         if is_idle and self._machine.role.attester.keys and self._signers(self._wanted):
             self._round = asyncio.create_task(self._sign(self._wanted))
 
     def close(self) -> None:
-        """Sign nothing more."""
+        """Cancel the round of signing that is in progress."""
         if self._round is not None:
             self._round.cancel()
 
     def answer(self, query: ShareLandmarkSignatures) -> Attestations:
         """Answer a gateway. Raises InvalidInput."""
         signed = [
-            (read_certificate(it).attestations[0], Recipient(by)) for it, by in query.signatures
+            (read_certificate(encoded).attestations[0], Recipient(by))
+            for encoded, by in query.signatures
         ]
         self._attesting.request(self._landmarks.take, signed)
         return Attestations(self._wanted, self._landmarks.shown())
@@ -90,7 +91,10 @@ class LandmarkSigning:
             await client.close()
 
     async def _exchange(self, client: SourceClient, theirs: list[bytes]) -> list[bytes]:
-        offer = [data(each) for each in self._landmarks.shown() if each not in theirs]
+        """Send a source the signatures that aren't among `theirs`, store those that it returns, and return them."""
+        offer = [
+            data(signature) for signature in self._landmarks.shown() if signature not in theirs
+        ]
         answer = await client.call(_Signatures, "qp_exchangeLandmarkSignatures", offer)
         theirs = list(map(parse_data, answer.signatures))
         signed = landmark_signers(self._genesis_hash, theirs)
@@ -98,16 +102,20 @@ class LandmarkSigning:
         return theirs
 
     async def _sign(self, number: int) -> None:
+        """Scan the landmarks up to block `number`, and sign their digest with each eligible member key."""
         landmarks = self._landmarks
         try:
             while landmarks.scan.stop != number + 1:
                 scan = await self._signing.read(
-                    lambda it: landmarks.scan.towards(it.chain, number)
+                    lambda view: landmarks.scan.towards(view.chain, number)
                 )
                 self._attesting.request(landmarks.keep, scan)
-            digest = await self._signing.read(lambda it: landmarks.scan.digest(it.chain))
+            digest = await self._signing.read(lambda view: landmarks.scan.digest(view.chain))
             statement = landmarks.statement(number, digest)
-            signed = [await self._attesting.attest(it, statement) for it in self._signers(number)]
+            signed = [
+                await self._attesting.attest(address, statement)
+                for address in self._signers(number)
+            ]
             self._attesting.request(landmarks.take, filter(None, signed))
         except QuarkparsecError as error:  # a later certificate may have let the block be pruned
             log.info("the landmarks up to block %d aren't signed: %s", number, error)
@@ -115,10 +123,12 @@ class LandmarkSigning:
 
     @property
     def _wanted(self) -> int:
+        """The block up to which the landmarks need signatures; 0 if none do."""
         return self._landmarks.wanted(produces=not self._machine.role.follows)
 
     def _signers(self, number: int) -> list[Recipient]:
+        """Return this cluster's member keys that may sign the landmarks up to block `number` now."""
         role = self._machine.role
         keys = self._landmarks.signers(number, role.attester.keys) if number else ()
         waits = role.is_paused or role.lacks_anchor
-        return [each for each in keys if not (waits or role.attester.obstacle(each))]
+        return [key for key in keys if not (waits or role.attester.obstacle(key))]

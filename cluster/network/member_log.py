@@ -11,14 +11,14 @@ log = logging.getLogger("network")
 
 
 class MemberLog:
-    """What has been said so far. A cluster that is cut off can't tell who signs, and that ends no warning."""
+    """The warnings logged so far. A disconnected cluster can't know who signs, so that clears no warning."""
 
     def __init__(self) -> None:
         self._trouble = ""
         self._missing: Final[set[bytes]] = set()
 
     def follow(self, now: Certification | None) -> None:
-        """Log what has changed."""
+        """Log how the status `now` differs from the last one."""
         if now is None:
             return
         if now.trouble and now.trouble != self._trouble:
@@ -26,12 +26,12 @@ class MemberLog:
                 "this cluster's member doesn't sign: %s; see docs/how-to/members.md", now.trouble
             )
         self._trouble = now.trouble
-        for each in now.members:
-            if each.is_missing and each.address not in self._missing:
-                self._missing.add(each.address)
+        for member in now.members:
+            if member.is_missing and member.address not in self._missing:
+                self._missing.add(member.address)
                 log.warning(
-                    "the member %s doesn't sign; ask its operator to look at it", each.label
+                    "the member %s doesn't sign; ask its operator to check it", member.label
                 )
-            elif each.is_missing is False and each.address in self._missing:
-                self._missing.remove(each.address)
-                log.info("the member %s signs again", each.label)
+            elif member.is_missing is False and member.address in self._missing:
+                self._missing.remove(member.address)
+                log.info("the member %s signs again", member.label)

@@ -1,4 +1,5 @@
-"""The leading master's requests to its sources, one task for each. quarkparsec/network/follower.py decides."""
+"""Source polling: the leading master fetches blocks with one task for each source. The logic is in
+quarkparsec/network/follower.py."""
 
 from __future__ import annotations
 
@@ -15,7 +16,7 @@ from msgspec.structs import replace
 from cluster.bus.identity import Identity
 from cluster.network.attesting import Attesting
 from cluster.network.evidence_files import EvidenceFiles
-from cluster.network.fetching import SourcePeer, explained, fetch
+from cluster.network.fetching import SourcePeer, describe_source_error, fetch
 from cluster.network.landmark_signing import LandmarkSigning
 from cluster.network.member_log import MemberLog
 from cluster.network.proving import Prover, fetch_anchor
@@ -49,7 +50,7 @@ log = logging.getLogger("network")
 
 
 class SourcePoller:
-    """The sources of one leading master, and the status that it tells the gateways."""
+    """Polls the sources of one leading master, and publishes its network status to the gateways."""
 
     def __init__(
         self,
@@ -65,7 +66,7 @@ class SourcePoller:
         self._driver: Final = driver
         self._machine: Final = machine
         self._signing: Final = signing
-        self._tell: Final = tell
+        self._publish: Final = tell
         self._files: Final = EvidenceFiles(identity.folder)
         self._follower: Final = Follower(
             now_ms(), identity.genesis, machine, machine.role, machine.importer, reader
@@ -81,7 +82,7 @@ class SourcePoller:
         self._changed = asyncio.Event()
         self._member_log: Final = MemberLog()
         self._with_anchor: Final[set[str]] = set()
-        """The sources that have shown the anchor."""
+        """The URLs of the sources that have served the anchor."""
         self._unsaved = ""
         """An accusation whose file couldn't be written."""
         self.status = NetworkStatus(
@@ -102,12 +103,13 @@ class SourcePoller:
         self._report()
 
     def committed(self) -> None:
-        """A block may have changed the role, and has made room for more."""
+        """React to a committed block: restart the tasks if the role has changed, and wake them to fetch and sign
+        more."""
         had_members, self._had_members = self._had_members, self.attesting.has_members
         if self._follower.update(now_ms()) or had_members != self._had_members:
             self._cancel()
             for_members = self.attesting.keep_exchanging, self.landmarks.keep_exchanging
-            works = self._keep_asking, *(for_members if self._had_members else ())
+            works = self._poll, *(for_members if self._had_members else ())
             self._tasks = [
                 asyncio.create_task(work(url)) for work in works for url in self._follower.urls
             ]
@@ -117,7 +119,7 @@ class SourcePoller:
         if self._tasks:
             self._wake()
         self._signing.sign_for_retired_keys()
-        self.attesting.go_on()
+        self.attesting.wake()
         certification, certificates = (
             self.status.certification,
             self._machine.role.certifier.certificates,
@@ -132,17 +134,18 @@ class SourcePoller:
         return self.attesting.answer(query)
 
     def _certified(self) -> None:
-        """The cluster has learned of a certificate, which may have changed its role."""
+        """React to a new certificate, which may have changed the cluster's role."""
         self._report()
         self.committed()
 
     def refuted(self, effect: Refuted) -> None:
-        """The machine has found a block invalid."""
+        """Handle a block that the machine has found invalid, and save the evidence if there is any."""
         if (evidence := self._follower.refuted(now_ms(), effect)) is not None:
-            self._accuse(evidence)
+            self._save_evidence(evidence)
 
     async def pause(self, is_paused: bool) -> PauseStatus:
-        """Pause the follower, or let it go on. Raises Rejected."""
+        """Pause or resume the follower, wait briefly for that to take effect, and return the status. Raises
+        Rejected."""
         machine, role = self._machine, self._machine.role
 
         def is_settled() -> bool:
@@ -157,11 +160,14 @@ class SourcePoller:
                 break
             await asyncio.sleep(_PAUSE_POLL_S)
         last = role.attester.last_signed()
-        signed = [(bytes(key), int(it.number), bytes(it.block_hash)) for key, it in last.items()]
+        signed = [
+            (bytes(key), int(statement.number), bytes(statement.block_hash))
+            for key, statement in last.items()
+        ]
         return PauseStatus(is_settled(), machine.head.number, machine.head.hash, signed)
 
     def close(self) -> None:
-        """Ask nobody any more."""
+        """Cancel all polling and signing."""
         self.attesting.close()
         self.landmarks.close()
         self._cancel()
@@ -173,19 +179,20 @@ class SourcePoller:
     # --- tenures
 
     async def hear(self, packed: bytes) -> None:
-        """Another cluster has shown a succession. Raises InvalidInput, Unavailable."""
+        """Handle a signer change that another cluster has sent unasked. Raises InvalidInput, Unavailable."""
         succession = await self._signing.read_succession(packed)
         if self._follower.hears_strangers:
             await self.show(succession)
 
     async def show(self, succession: SignedBlock) -> None:
-        """Admit a succession if it leads to a higher tenure. Gateways learn of that before the next block."""
+        """Accept the signer change `succession` if it leads to a higher tenure. Gateways are notified before the next
+        block."""
         self._driver.run(lambda: self._machine.learn(now_ms(), succession))
         self.committed()
         self._report()
 
     async def proof_after(self, known: Hash32) -> Sequence[SignedBlock]:
-        """A page of the highest tenure's proof. Raises Unavailable."""
+        """Return the page of the highest tenure's proof that follows the hash `known`. Raises Unavailable."""
         return await self._signing.proof_after(known)
 
     async def _exchange(self, client: SourceClient, tenure: Hash32) -> None:
@@ -194,10 +201,15 @@ class SourcePoller:
         try:
             await exchange(self, self._follower.tenure, SourcePeer(client, self._genesis), tenure)
         except QuarkparsecError as error:
-            log.info("%s has another tenure, but exchanges no proofs: %s", client.name, error)
+            log.info(
+                "%s reports another tenure, but the exchange of proofs failed: %s",
+                client.name,
+                error,
+            )
 
     async def _prove(self, client: SourceClient, number: int | None) -> None:
-        """Learn which block the members have certified in a place, or last, if a source can prove that."""
+        """Fetch a proof of the certified block `number`, or of the last certified block, and pass it to the follower.
+        Errors are only logged."""
         try:
             prover = Prover(
                 self._genesis, self._trusted, [client], log.info, self._follower.last_final
@@ -210,7 +222,8 @@ class SourcePoller:
     # --- sources
 
     async def _fetch_anchor(self, url: str, client: SourceClient) -> None:
-        """Raise Unavailable unless a source has the anchor, while this cluster lacks it."""
+        """Fetch the anchor from the source `url`, once, while this cluster lacks it. Raises Unavailable if the source
+        doesn't have it."""
         anchor = self._machine.role.anchor
         if (
             self._machine.role.follows
@@ -231,23 +244,25 @@ class SourcePoller:
             except QuarkparsecError as error:
                 log.debug("%s sends no signature of block %d: %s", client.name, number, error)
 
-    async def _keep_asking(self, url: str) -> None:
-        client, said = SourceClient(url), ""
+    async def _poll(self, url: str) -> None:
+        """Poll the source `url` until the task is cancelled, and log when it fails or recovers."""
+        client = SourceClient(url)
+        logged: str | None = None
         try:
             while True:
                 await self._until_due(url)
-                reason = await self._ask(url, client)
+                reason = await self._poll_once(url, client)
                 if not self._machine.role.follows:  # a producer doesn't need its former sources
                     continue
-                if reason and reason != said:
+                if reason and reason != logged:
                     log.warning(
-                        "%s is passed over: %s; unless that ends, check it, or follow another",
+                        "skipping source %s: %s; if this persists, check it, or follow another",
                         client.name,
                         reason,
                     )
-                elif said and not reason:
-                    log.info("%s is a source again", client.name)
-                said = reason
+                elif logged and not reason:
+                    log.info("source %s has recovered", client.name)
+                logged = reason
         finally:
             await client.close()
 
@@ -257,8 +272,9 @@ class SourcePoller:
                 async with asyncio.timeout(left_ms / 1000):
                     await self._changed.wait()
 
-    async def _ask(self, url: str, client: SourceClient) -> str:
-        """Make one request to a source. Returns why it has failed; "" if it hasn't."""
+    async def _poll_once(self, url: str, client: SourceClient) -> str | None:
+        """Fetch one block range from the source `url`, and pass it to the follower. Returns why that failed, or
+        None."""
         follower = self._follower
         request, tip = follower.request(url), follower.tip
         try:
@@ -281,29 +297,30 @@ class SourcePoller:
                 else await asyncio.to_thread(read)
             )
         except QuarkparsecError as error:
-            follower.fail(now_ms(), url, explained(error))
+            follower.fail(now_ms(), url, describe_source_error(error))
             self._wake()
             if not isinstance(error, Unavailable) and follower.asks_for_proof(now_ms(), url):
                 with contextlib.suppress(QuarkparsecError):  # the first error says more
                     await tell(SourcePeer(client, self._genesis), self, follower.tenure)
             await client.close()
-            return explained(error)
+            return describe_source_error(error)
         if isinstance(found, Evidence):
-            reason = f"{found}; if the members have that source's, this cluster needs `quarkparsec rewind`"
+            reason = f"{found}; if the members have that source's history, this cluster needs `quarkparsec rewind`"
             follower.fail(now_ms(), url, reason)
             if follower.is_stopped_by(found) and not follower.accusation:
-                self._accuse(found)
+                self._save_evidence(found)
             self._wake()
-            return "" if follower.accusation else reason
+            return None if follower.accusation else reason
         # If the machine has stopped, the master will be closed.
         with contextlib.suppress(QuarkparsecError):
             self._driver.run(lambda: follower.take(now_ms(), url, request, answer, found))
-        # Gateways must soon learn of a source that has come up, or has found a way to the producer.
+        # Gateways must soon learn of a source that has come up, or has found a route to the producer.
         if request.wait_ms < FETCH_WAIT_MS:
             self._report()
-        return ""
+        return None
 
-    def _accuse(self, evidence: Evidence) -> None:
+    def _save_evidence(self, evidence: Evidence) -> None:
+        """Save `evidence` against the producer, which stops this follower."""
         try:
             self._files.save(evidence)
         except OSError as error:
@@ -313,9 +330,12 @@ class SourcePoller:
 
     def _read_evidence(self) -> None:
         follower = self._follower
-        follower.accusation = self._unsaved or self._files.accusation(follower.is_stopped_by)
+        follower.accusation = (
+            self._unsaved or self._files.find_accusation(follower.is_stopped_by) or ""
+        )
 
     def _report(self) -> None:
+        """Recompute the network status. If it has changed, publish it, and log the important changes."""
         status = self._follower.status(now_ms())
         trouble = status.trouble or ("" if status.follows else self._signing.key_file.trouble)
         has_news = not (status.follows and (status.trouble or status.is_syncing))
@@ -325,7 +345,7 @@ class SourcePoller:
         before, self.status = self.status, status
         if status == before:
             return
-        self._tell(status)
+        self._publish(status)
         self._member_log.follow(status.certification)
         if status.follows != before.follows:
             log.info(
@@ -333,7 +353,7 @@ class SourcePoller:
                 "follows" if status.follows else "produces",
             )
         if status.lost_from != before.lost_from and status.lost_from:
-            log.error("this cluster shows no blocks any more, because %s", status.trouble)
+            log.error("this cluster has stopped serving blocks, because %s", status.trouble)
         elif status.trouble != before.trouble and status.has_evidence:
             log.error(
                 "this cluster stays at its last good block: %s; tell the chain's other users",

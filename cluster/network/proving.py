@@ -1,4 +1,4 @@
-"""Fetches the proof of a root block (`quarkparsec.network.block_proof`), and holds it against other nodes.
+"""Fetches the proof of a root block (`quarkparsec.network.block_proof`), and cross-checks it with other nodes.
 
 Errors are RpcError, Unavailable and InvalidInput.
 """
@@ -60,7 +60,7 @@ class _Certificate(msgspec.Struct, rename="camel"):
 
     def read(self) -> Certificate:
         numbers = Epoch(int(self.members_since, 16)), Epoch(int(self.number, 16))
-        signatures = (parse_data(each, size=SIGNATURE_BYTES) for each in self.signatures)
+        signatures = (parse_data(signature, size=SIGNATURE_BYTES) for signature in self.signatures)
         return Certificate(
             Statement(*numbers, Hash32(parse_data(self.hash, size=32))), tuple(signatures)
         )
@@ -80,7 +80,7 @@ class Uncertified(Unavailable):
 
 
 class Unconfirmed(Unavailable):
-    """A node proves that a block's signers have been replaced, but can't tell whether the block is true."""
+    """A node proves that a block's signers have been replaced, but can't confirm that the block is canonical."""
 
 
 class Contradiction(Rejected):
@@ -106,14 +106,14 @@ class Prover:
         self._highest: Tenure | None = None
 
     async def highest(self) -> Tenure:
-        """The highest tenure that any of the nodes proves."""
+        """Return the highest tenure that any of the nodes proves. The result is cached."""
 
         async def proof(client: SourceClient) -> list[SignedBlock]:
             try:
                 return [] if self.first.has_members else await tenure_proof(client, self.first)
             except QuarkparsecError as error:
                 if len(self._clients) > 1:
-                    self.warn(f"{client.name} doesn't say who produces: {error}")
+                    self.warn(f"{client.name} didn't report its producer: {error}")
                 return []
 
         if self._highest is None:
@@ -123,7 +123,8 @@ class Prover:
         return self._highest
 
     async def prove(self, client: SourceClient, number: int | None) -> tuple[BlockProof, Proven]:
-        """Like `prove_alone`, unless another of the nodes proves something else. Raises Contradiction, too."""
+        """Prove block `number` like `prove_alone`, and cross-check it with the other nodes. Raises Contradiction,
+        too."""
         highest = await self.highest()
         proof, proven = await self.prove_alone(client, number)
         if proof.signed:
@@ -134,8 +135,11 @@ class Prover:
     async def prove_alone(
         self, client: SourceClient, number: int | None, wait_s: float = CERTIFICATE_WAIT_S
     ) -> tuple[BlockProof, Proven]:
-        """One node's proof of a block, and what it proves. By default its latest block, or on a chain with members,
-        its last certified one. `wait_s`: how long a new block is given to get its certificate."""
+        """Fetch and verify one node's proof of block `number`, and return the proof and the proven block.
+
+        None means the node's latest block, or on a chain with members its last certified one. `wait_s` is how long to
+        wait for a new block's certificate.
+        """
         head, anchor = await _head(client, self._genesis), self._anchor
         if (wanted := head if number is None else number) > head:
             raise Unavailable(f"it has no block {number}; its latest is {head}")
@@ -146,12 +150,12 @@ class Prover:
             and wanted <= anchor.number
             and (anchor.number - wanted <= NEAR_ANCHOR_BLOCKS or not has_members)
         ):
-            proof = await _leading(client, wanted, anchor.number)
+            proof = await _fetch_header_chain(client, wanted, anchor.number)
         elif has_members:
             certificate = await _certificate(client, number, wait_s)
             wanted = certificate.number if number is None else number
             proof = replace(
-                await _leading(client, wanted, certificate.number),
+                await _fetch_header_chain(client, wanted, certificate.number),
                 member_changes=await _member_changes(client, authority),
                 certificate=certificate.encode(),
             )
@@ -171,48 +175,54 @@ class Prover:
         return proof, proven
 
     async def compare(self, proven: Proven, client: SourceClient | None) -> None:
-        """Raise Contradiction if another node disproves what `client` has proved, or else a file.
+        """Raise Contradiction if another node disproves `proven`, which came from `client`, or from a file if that is
+        None.
 
-        A node that proves nothing gets only a warning, or anybody could veto a true proof. Raises Unconfirmed, too,
+        A node that proves nothing gets only a warning, or anybody could veto a valid proof. Raises Unconfirmed, too,
         unless another node confirms the block.
         """
         name = client.name if client else "the file"
-        others, errors = [each for each in self._clients if each is not client], []
+        others, errors = [other for other in self._clients if other is not client], []
         for other in others:
             try:
-                reason = await self._contradiction(proven, client, other)
+                reason = await self._find_contradiction(proven, client, other)
             except QuarkparsecError as error:
                 self.warn(f"{other.name} can't confirm block {proven.block.number}: {error}")
                 errors.append(error)
                 continue
             if reason:
                 raise Contradiction(f"{name} and {other.name} contradict each other: {reason}")
-        if len(errors) == len(others) and any(isinstance(it, Unconfirmed) for it in errors):
+        if len(errors) == len(others) and any(
+            isinstance(failure, Unconfirmed) for failure in errors
+        ):
             raise Unconfirmed(
-                f"the keys that vouch for block {proven.block.number} are retired, so it may be forged; "
+                f"the keys that signed block {proven.block.number} are retired, so it may be forged; "
                 "name a node that still has that block with --url"
             )
 
-    async def _contradiction(
+    async def _find_contradiction(
         self, proven: Proven, client: SourceClient | None, other: SourceClient
-    ) -> str:
+    ) -> str | None:
+        """Return how the node `other` contradicts `proven`, or None if it agrees."""
         _, latest = await self.prove_alone(other, None, wait_s=0)
-        latest.authority.check_is_current(await self.highest())  # a deposed producer hasn't lied
+        latest.authority.check_is_current(
+            await self.highest()
+        )  # a deposed producer's blocks are no contradiction
         ours, theirs = proven.block.number, latest.block.number
         if (reason := proven.contradiction(latest)) or ours == theirs:
-            return reason
+            return reason or None
         if client and theirs < ours:
             with suppress(QuarkparsecError):  # it may have pruned that block
                 reason = latest.contradiction((await self.prove_alone(client, theirs))[1])
             if reason:
                 return reason
         try:
-            return proven.contradiction((await self.prove_alone(other, ours))[1])
+            return proven.contradiction((await self.prove_alone(other, ours))[1]) or None
         except RpcError as error:
             retired = latest.authority.end_of_signers(ours)
             if error.code != PRUNED_HISTORY or retired is None:
                 raise
-            return await _doubt_of_retired(
+            return await _find_ancestry_error(
                 client, proven, await _kept_after(other, latest, ours, retired)
             )
 
@@ -223,7 +233,8 @@ async def fetch_anchor(
     block_hash: Hash32,
     trusted: Recipient | None = None,
 ) -> RootBlock:
-    """The root block with a trusted hash, from the first node that has it."""
+    """Fetch the root block with the trusted `block_hash` from the first of `clients` that has it. Raises
+    Unavailable."""
     reasons = []
     for client in clients:
         try:
@@ -233,13 +244,15 @@ async def fetch_anchor(
                 genesis.producer or trusted
             ):  # the last block without members is never pruned
                 _, taken = await learn_producers(client, Authority.first(genesis, trusted))
-                block = next((each.root for each in taken if each.root.hash == block_hash), None)
+                block = next(
+                    (change.root for change in taken if change.root.hash == block_hash), None
+                )
             if block and block.hash == block_hash:
                 return block
             reasons.append(f"{client.name} doesn't have it, or has pruned it")
         except QuarkparsecError as error:
             reasons.append(f"{client.name}: {error}")
-    raise Unavailable(f"no node shows the block of --anchor: {'; '.join(reasons)}")
+    raise Unavailable(f"no node serves the block of --anchor: {'; '.join(reasons)}")
 
 
 async def _block_by_hash(client: SourceClient, block_hash: Hash32) -> RootBlock | None:
@@ -259,7 +272,8 @@ async def _block_by_hash(client: SourceClient, block_hash: Hash32) -> RootBlock 
 async def _kept_after(
     client: SourceClient, latest: Proven, number: int, last: tuple[int, bytes]
 ) -> tuple[int, bytes]:
-    """The next block whose hash a pruned node can prove: a checkpoint, or else the `last` one of its signers."""
+    """Return the number and hash of the next block from `number` on that a pruned node can prove: a checkpoint, or
+    else `last`, its signers' last block."""
     with suppress(QuarkparsecError):
         certificate = await _certificate(client, number, 0)
         latest.authority.check_certificate(certificate)
@@ -268,25 +282,29 @@ async def _kept_after(
     return last
 
 
-async def _doubt_of_retired(
+async def _find_ancestry_error(
     client: SourceClient | None, proven: Proven, kept: tuple[int, bytes]
-) -> str:
-    """Why a block of retired keys isn't before one that another node has kept; "" if it is. Raises Unconfirmed."""
+) -> str | None:
+    """Check that `proven`, which retired keys have signed, is an ancestor of the block `kept`. Returns why it isn't,
+    or None. Raises Unconfirmed or Unavailable if that can't be checked."""
     block, (last, last_hash) = proven.block, kept
     if last_hash in (block.hash, proven.certificate and proven.certificate.statement.block_hash):
-        return ""
+        return None
     if client is None or last - block.number > HEADERS_MAX:
         # Without members, no checkpoint is near, and an honest node couldn't do better.
         kind = Unavailable if client and not proven.certificate else Unconfirmed
         raise kind("it has pruned that block, whose signers have been replaced")
     try:
-        check_leads(block, (await _leading(client, block.number, last)).headers, last_hash)
+        check_leads(
+            block, (await _fetch_header_chain(client, block.number, last)).headers, last_hash
+        )
     except QuarkparsecError as error:
         return f"retired keys have signed block {block.number}, and nothing connects it to block {last}: {error}"
-    return ""
+    return None
 
 
 async def _head(client: SourceClient, genesis: Genesis) -> int:
+    """Return the number of a node's latest block. Raises Unavailable if its chain isn't that of `genesis`."""
     view = await client.call(ClusterView, "qp_getCluster")
     if view.network is None or view.network.genesis_hash != data(genesis.hash):
         raise Unavailable(
@@ -295,8 +313,8 @@ async def _head(client: SourceClient, genesis: Genesis) -> int:
     return int(view.epoch, 16)
 
 
-async def _leading(client: SourceClient, number: int, last: int) -> BlockProof:
-    """A root block, and the headers from there to a later one."""
+async def _fetch_header_chain(client: SourceClient, number: int, last: int) -> BlockProof:
+    """Fetch the root block `number`, and the headers that link it to the block `last`."""
     if not 0 <= last - number <= HEADERS_MAX:
         raise Unavailable(
             f"it has no certificate near block {number}, and --anchor names no block near it"
@@ -305,28 +323,30 @@ async def _leading(client: SourceClient, number: int, last: int) -> BlockProof:
     for first in range(number + 1, last + 1, HEADERS_AT_ONCE):
         numbers = range(first, min(first + HEADERS_AT_ONCE, last + 1))
         replies = await client.batch(
-            [("debug_getRawHeader", [quantity(each)]) for each in numbers]
+            [("debug_getRawHeader", [quantity(height)]) for height in numbers]
         )
-        headers += [parse_data(each.value(str)) for each in replies]
+        headers += [parse_data(reply.value(str)) for reply in replies]
     return BlockProof([], root=root, headers=pack_headers(headers))
 
 
 async def _member_changes(client: SourceClient, authority: Authority) -> list[tuple[bytes, bytes]]:
-    """The changes of the members after the last block that an authority knows."""
+    """Fetch and verify the member changes after the last block that `authority` knows. Returns each block with its
+    certificate."""
     taken, known = [], authority.tenure.last
     for seen in range(0, PAGES_MAX * SUCCESSIONS_AT_ONCE, SUCCESSIONS_AT_ONCE):
         page = await client.call(list[_Change], "qp_getMemberChanges", seen)
-        for each in page:
-            if (block := whole_root(each.block)).number > known:
-                certificate = each.certificate.read().encode() if each.certificate else b""
+        for change in page:
+            if (block := whole_root(change.block)).number > known:
+                certificate = change.certificate.read().encode() if change.certificate else b""
                 authority = after_member_change(authority, block, certificate)
-                taken.append((each.block, certificate))
+                taken.append((change.block, certificate))
         if len(page) < SUCCESSIONS_AT_ONCE:
             break
     return taken
 
 
 async def _certificate(client: SourceClient, number: int | None, wait_s: float) -> Certificate:
+    """Fetch the certificate for block `number`, or the latest one, waiting up to `wait_s`. Raises Uncertified."""
     block = "finalized" if number is None else quantity(number)
     for attempt in range(int(wait_s / _POLL_S) + 1):
         if attempt:

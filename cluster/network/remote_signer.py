@@ -1,7 +1,7 @@
 """A key that is in another service, which signs with `eth_sign`, as Web3Signer and anvil do.
 
 The signer isn't trusted to be right: each signature must be the expected address's. Nothing waits for it but whoever
-needs that signature, so blocks go on while it is slow or away.
+needs that signature, so blocks continue while it is slow or unreachable.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from quarkparsec.primitives.cache import Cache
 from quarkparsec.types import RECIPIENT_BYTES, Recipient
 
 SIGNER_TIMEOUT_MS: Final = 3_000
-"""The time for one signature. A follower that waits for it must get its answer within its own time."""
+"""The timeout for one signature. It is shorter than that of a follower that waits for the signature."""
 
 SIGNATURES_KEPT_MAX: Final = 256
 """Followers that keep up all want the same signature, and a proof of tenures wants a page of them."""
@@ -69,11 +69,12 @@ class RemoteKey:
         return signature
 
     async def fetch(self, text: str) -> bytes:
-        """The signature of a message. Raises Unavailable."""
+        """Request the signature of `text`, and cache it. Concurrent requests for one text are merged. Raises
+        Unavailable."""
         if (task := self._requests.get(text)) is None:
             if len(self._requests) >= REQUESTS_MAX:
                 raise Unavailable("too many requests wait for the remote signer")
-            task = self._requests[text] = asyncio.create_task(self._ask(text))
+            task = self._requests[text] = asyncio.create_task(self._request_signature(text))
             task.add_done_callback(lambda done: self._forget(text, done))
         return await asyncio.shield(task)
 
@@ -88,7 +89,8 @@ class RemoteKey:
         if not done.cancelled():
             done.exception()  # asyncio complains about an error that nobody has looked at
 
-    async def _ask(self, text: str) -> bytes:
+    async def _request_signature(self, text: str) -> bytes:
+        """Call `eth_sign` for `text`, verify the signature, and update `trouble`. Raises Unavailable."""
         try:
             self._client = self._client or SourceClient(self.settings.url, self._tls())
             async with asyncio.timeout(SIGNER_TIMEOUT_MS / 1000):
@@ -115,7 +117,7 @@ class RemoteKey:
         return signature
 
     def _tls(self) -> ssl.SSLContext:
-        """Raises InvalidInput."""
+        """Build the TLS context from the signer's settings. Raises InvalidInput."""
         settings, path = self.settings, self.settings.root_ca
         try:
             context = client_context(path)

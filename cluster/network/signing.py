@@ -57,7 +57,7 @@ class RuleRecorder(Protocol):
 
 
 class Signing:
-    """The answers of one leading master about the network."""
+    """Serves the leading master's signed blocks, and carries out operators' changes of the producer."""
 
     def __init__(
         self,
@@ -77,9 +77,9 @@ class Signing:
         self._throttle: Final = Throttle(HEAVY_READS_MAX, 2, "too many followers are catching up")
         self._retiring: asyncio.Task[None] | None = None
         self._retired: object = None
-        """The tenure and the keys for which that task has begun."""
-        self._followers_heard_s: Final = time.monotonic() + (PAUSE_MS_MAX + PROBE_MS) / 1000
-        """The time by which every follower of this cluster has shown its last signature."""
+        """The tenure, keys and signing refusal for which `_retiring` was last started; None to start it again."""
+        self._followers_reported_s: Final = time.monotonic() + (PAUSE_MS_MAX + PROBE_MS) / 1000
+        """The time by which every follower of this cluster has had a chance to report its last signature."""
 
     def tick(self) -> None:
         """Read the keys again if their file has changed."""
@@ -87,7 +87,8 @@ class Signing:
             self._machine.role.keys = self.key_file.keys
 
     def sign_for_retired_keys(self) -> None:
-        """Begin to store all that followers need of this cluster's former keys. Call this after each block."""
+        """Start storing the signatures that followers need from this cluster's former keys. Call this after each
+        block."""
         role = self._machine.role
         own = role.tenures.own
         if not own.since or own.last > self._machine.head.number:
@@ -97,6 +98,7 @@ class Signing:
             self._retired, self._retiring = now, asyncio.create_task(self._retire())
 
     async def _retire(self) -> None:
+        """Sign and store the former keys' blocks that still need it, so that those keys can be deleted."""
         first = 0
         try:
             while found := await self.read(partial(SignedChain.retired_signature, first=first)):
@@ -113,7 +115,7 @@ class Signing:
             )
 
     def close(self) -> None:
-        """The store isn't used any more."""
+        """Stop signing, and wait until the thread no longer uses the store."""
         if self._retiring is not None:
             self._retiring.cancel()
         self.key_file.close()
@@ -134,47 +136,55 @@ class Signing:
                 if count < 1:
                     return wire.SignedRoots([], [], b"")
                 return await self.read(
-                    lambda it: (it.roots if query.is_signed else it.unsigned_roots)(first, count),
+                    lambda view: (view.roots if query.is_signed else view.unsigned_roots)(
+                        first, count
+                    ),
                     is_light=(head + 1 - first if machine.role.follows else count)
                     <= INLINE_ROOTS_MAX,
                 )
             case wire.ReadSuccessions():
                 return await self.read(
-                    lambda it: wire.Successions(it.successions(Epoch(query.after)))
+                    lambda view: wire.Successions(view.successions(Epoch(query.after)))
                 )
             case wire.ReadTenure():
                 known = Hash32(query.known)
                 return await self.read(
-                    lambda it: wire.TenureProof(list(map(pack_succession, it.proof_after(known))))
+                    lambda view: wire.TenureProof(
+                        list(map(pack_succession, view.proof_after(known)))
+                    )
                 )
             case wire.ReadLandmarks():
                 pivot = query.pivot or max(head - 1, self._genesis.first_block)
                 if pivot > head:
                     raise Unavailable(f"there is no block {pivot} yet")
-                return await self.read(lambda it: Encoded(signed_page(it, pivot, query.first)))
+                return await self.read(lambda view: Encoded(signed_page(view, pivot, query.first)))
             case wire.ReadCertifiedLandmarks():
                 return await self.read(
-                    lambda it: Encoded(
+                    lambda view: Encoded(
                         certified_page(
-                            it.genesis, it.chain, query.certified, query.first, query.wants_parent
+                            view.genesis,
+                            view.chain,
+                            query.certified,
+                            query.first,
+                            query.wants_parent,
                         )
                     )
                 )
 
     async def proof_after(self, known: Hash32) -> list[SignedBlock]:
-        """A page of the highest tenure's proof. Raises Unavailable."""
-        return await self.read(lambda it: it.proof_after(known))
+        """Return the page of the highest tenure's proof that follows the hash `known`. Raises Unavailable."""
+        return await self.read(lambda view: view.proof_after(known))
 
     async def read_succession(self, packed: bytes) -> SignedBlock:
-        """Read what a stranger has shown, in the time for reads. Raises InvalidInput, Unavailable."""
-        return await self.read(lambda it: read_succession(it.genesis, packed))
+        """Decode an untrusted signer change in the throttled thread. Raises InvalidInput, Unavailable."""
+        return await self.read(lambda view: read_succession(view.genesis, packed))
 
     async def obey(
         self, order: wire.ProducerOrder, status: Callable[[], wire.NetworkStatus]
     ) -> Message:
-        """Do what an operator wants. Raises InvalidInput, Rejected."""
+        """Carry out an operator's `order` to resume, appoint or hand over. Raises InvalidInput, Rejected."""
         if isinstance(order, wire.Appoint) and not order.is_forced:
-            await asyncio.sleep(self._followers_heard_s - time.monotonic())
+            await asyncio.sleep(self._followers_reported_s - time.monotonic())
         self.tick()
         role, head = self._machine.role, self._machine.head
         match order:
@@ -209,7 +219,8 @@ class Signing:
     async def read(
         self, read: Callable[[SignedChain], Result], *, is_light: bool = False
     ) -> Result:
-        """Read signed blocks. If a remote signer has the key, ask it for each signature that is missing."""
+        """Run `read` on the signed chain: in the throttled thread, or on the event loop if `is_light`. Missing
+        signatures are fetched from a remote signer."""
         for _ in range(SUCCESSIONS_AT_ONCE + 1):
             try:
                 return await self._read_once(read, is_light=is_light)

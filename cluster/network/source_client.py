@@ -22,7 +22,7 @@ import aiohttp
 import msgspec
 from aiohttp.helpers import proxies_from_env
 
-from cluster.access.certificates import usual_trust
+from cluster.access.certificates import default_ssl_for
 from cluster.access.rpc_client import Call, encode_batch, encode_call, post, refused_certificate
 from cluster.disk import bounded
 from cluster.disk.watched import Watched
@@ -74,7 +74,7 @@ class Reply(msgspec.Struct):
     error: _Error | None = None
 
     def value(self, kind: type[Result]) -> Result:
-        """The result. Raises RpcError if the source has refused, and Unavailable for anything but a `kind`."""
+        """Decode the result as `kind`. Raises RpcError for an error response, and Unavailable for another type."""
         if self.error is not None:
             text = printable(self.error.message)
             if self.error.code == UNAUTHORIZED:  # this node's fault, not that of its own client
@@ -86,9 +86,9 @@ class Reply(msgspec.Struct):
 
 
 def printable(text: str) -> str:
-    """A stranger's text as one short line."""
+    """Return the untrusted `text` as one short line without control characters."""
     return "".join(
-        each if each.isprintable() else " " for each in text[:TEXT_CHARACTERS_MAX]
+        character if character.isprintable() else " " for character in text[:TEXT_CHARACTERS_MAX]
     ).strip()
 
 
@@ -96,7 +96,7 @@ class SourceClient:
     """The connections to one URL. All methods raise Unavailable if there is no proper answer."""
 
     def __init__(self, url: str, tls: ssl.SSLContext | None = None) -> None:
-        """`tls`: in place of the system's authorities."""
+        """`tls` replaces the default context, which trusts the system's certificate authorities."""
         self._tls: Final = tls
         parts, token_file = urlsplit(url), token_file_of(url)
         self.name: Final = shown_url(url)
@@ -118,29 +118,31 @@ class SourceClient:
         path: str = "",
         bytes_max: int = ANSWER_BYTES_MAX,
     ) -> Result:
-        """The result of one call over HTTP. `path` is added to the URL's. Raises RpcError, too."""
-        answer = await self._ask(encode_call(method, params), 0, path, bytes_max)
+        """Call `method` over HTTP, and return the result as `kind`. `path` is appended to the URL's path. Raises
+        RpcError, too."""
+        answer = await self._send(encode_call(method, params), 0, path, bytes_max)
         return self._reply(answer).value(kind)
 
     async def find(self, kind: type[Result], method: str, *params: object) -> Result | None:
-        """The result of one call over HTTP, or None if that is null. Raises RpcError, too."""
-        reply = self._reply(await self._ask(encode_call(method, params), 0))
+        """Call `method` like `call`, but return None if the result is null. Raises RpcError, too."""
+        reply = self._reply(await self._send(encode_call(method, params), 0))
         is_null = reply.error is None and bytes(reply.result) == b"null"
         return None if is_null else reply.value(kind)
 
     async def poll(self, kind: type[Result], wait_ms: int, method: str, *params: object) -> Result:
-        """The result of a call that may wait, over the WebSocket if the URL names one. One at a time."""
+        """Long-poll `method`, allowing `wait_ms` of extra time, over the WebSocket if the URL names one. Only one
+        call may run at a time."""
         request = encode_call(method, params)
-        return self._reply(await self._ask(request, wait_ms, over_socket=self._is_socket)).value(
+        return self._reply(await self._send(request, wait_ms, over_socket=self._is_socket)).value(
             kind
         )
 
     async def batch(self, calls: Sequence[Call]) -> list[Reply]:
-        """The answers to several calls, in their order. Raises RpcError, too."""
-        body = await self._ask(encode_batch(calls), 0)
+        """Send `calls` as one batch, and return the replies in order. Raises RpcError, too."""
+        body = await self._send(encode_batch(calls), 0)
         if body.lstrip()[:1] == b"{":
             self._reply(body).value(type(None))
-        by_id = {each.id: self._redacted(each) for each in _decode(body, list[Reply])}
+        by_id = {reply.id: self._redacted(reply) for reply in _decode(body, list[Reply])}
         if not all(number in by_id for number in range(len(calls))):
             raise Unavailable("it left out an answer of a batch")
         return [by_id[number] for number in range(len(calls))]
@@ -162,7 +164,8 @@ class SourceClient:
         return reply
 
     def _without_secrets(self, text: str) -> str:
-        """A request may have been under way while the token was renewed."""
+        """Redact the secrets of the current and the previous URL from `text`. A request may have been in flight while
+        the token was renewed."""
         return without_secrets(
             without_secrets(text, self._url.geturl()), self._former_url.geturl()
         )
@@ -177,7 +180,7 @@ class SourceClient:
             if socket is not None:  # the source would close it when the former token expires
                 await socket.close()
 
-    async def _ask(
+    async def _send(
         self,
         body: bytes,
         wait_ms: int,
@@ -190,7 +193,7 @@ class SourceClient:
             if self._session is None:
                 self._session = aiohttp.ClientSession(
                     connector=aiohttp.TCPConnector(
-                        ssl=self._tls or usual_trust(self._url.geturl())
+                        ssl=self._tls or default_ssl_for(self._url.geturl())
                     ),
                     auto_decompress=False,
                     cookie_jar=aiohttp.DummyCookieJar(),
@@ -207,7 +210,9 @@ class SourceClient:
         except aiohttp.ClientConnectorCertificateError as error:
             raise Unavailable(refused_certificate(error)) from error
         except (aiohttp.ClientError, OSError, ValueError) as error:
-            raise Unavailable(_failure(error, has_tls=self._url.scheme == "https")) from None
+            raise Unavailable(
+                _describe_failure(error, has_tls=self._url.scheme == "https")
+            ) from None
 
     async def _post(
         self, session: aiohttp.ClientSession, body: bytes, path: str, bytes_max: int
@@ -220,8 +225,8 @@ class SourceClient:
             )
         except JsonPastLimit as error:
             raise Unavailable(f"its answer has more than {bytes_max:,} bytes") from error
-        if status != HTTPStatus.OK and (said := _http_refusal(answer)) is not None:
-            text = printable(self._without_secrets(said))
+        if status != HTTPStatus.OK and (message_text := _http_refusal(answer)) is not None:
+            text = printable(self._without_secrets(message_text))
             raise Unavailable(f"it answers with HTTP status {status} {text}".strip())
         return answer
 
@@ -251,7 +256,7 @@ class SourceClient:
 
 
 def _http_refusal(body: bytes) -> str | None:
-    """What the body of an HTTP error says to a person. None if it is an answer of JSON-RPC."""
+    """Return the human-readable message in the `body` of an HTTP error, or None if it is a JSON-RPC error."""
     with suppress(Unavailable):
         if _decode(body, Reply).error is not None:
             return None
@@ -260,15 +265,15 @@ def _http_refusal(body: bytes) -> str | None:
     return "" if body[:1] == b"<" else body.decode(errors="replace")
 
 
-def _failure(error: Exception, *, has_tls: bool) -> str:
-    """Why a connection has failed. The error's own message may have the URL's secrets."""
+def _describe_failure(error: Exception, *, has_tls: bool) -> str:
+    """Describe a connection `error`, without its own message, which may contain the URL's secrets."""
     cause = error.__cause__ or error
     advice = ", as when it wants a client certificate, or another one"
     if isinstance(cause, ssl.SSLError) and (reason := getattr(cause, "reason", None)):
-        is_ours = any(
-            each in reason for each in ("CERTIFICATE", "UNKNOWN_CA", "HANDSHAKE_FAILURE")
+        is_about_certificate = any(
+            alert in reason for alert in ("CERTIFICATE", "UNKNOWN_CA", "HANDSHAKE_FAILURE")
         )
-        return f"TLS has failed ({reason}){advice * is_ours}"
+        return f"TLS has failed ({reason}){advice * is_about_certificate}"
     # A server may close without an alert, or its reset may overtake that.
     if has_tls and isinstance(
         cause, ConnectionResetError | BrokenPipeError | aiohttp.ServerDisconnectedError
@@ -280,7 +285,8 @@ def _failure(error: Exception, *, has_tls: bool) -> str:
 
 
 def _proxy_for(url: SplitResult) -> str | None:
-    """The proxy that the environment names. aiohttp's `trust_env` would also send ~/.netrc to the source."""
+    """Return the proxy that the environment names for `url`. aiohttp's `trust_env` would also send ~/.netrc to the
+    source."""
     host = url.hostname or ""
     found = None if is_loopback(host) else proxies_from_env().get(url.scheme)
     if found is None or proxy_bypass(host):
@@ -292,7 +298,7 @@ def _proxy_for(url: SplitResult) -> str | None:
 async def _refuse_redirects(
     request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType
 ) -> aiohttp.ClientResponse:
-    """A WebSocket has no option for this."""
+    """Raise Unavailable on a redirect. This is a middleware, because aiohttp's WebSockets have no option for it."""
     response = await send(request)
     if response.status // 100 == 3:
         response.close()
@@ -309,18 +315,15 @@ def _decode(text: bytes, kind: type[Result]) -> Result:
         raise Unavailable(f"its answer is malformed: {printable(str(error))}") from error
 
 
-# The file with the token for a source, which an operator may renew at any time.
-
-
 class TokenFile:
-    """The last valid token in a file."""
+    """The last valid token for a source, from a file that an operator may renew at any time."""
 
     def __init__(self, path: Path) -> None:
         self._path: Final = path
         self._watched: Watched[str] | None = None
 
     def __call__(self) -> str:
-        """Raises Unavailable while the file has never had a token."""
+        """Return the token. Raises Unavailable while the file has never had a token."""
         try:
             self._watched = self._watched or Watched([self._path], self._read)
         except InvalidInput as error:
@@ -328,7 +331,7 @@ class TokenFile:
         return self._watched()
 
     def _read(self) -> str:
-        """Errors don't name the path, because the follower's clients see them."""
+        """Read and validate the token. Errors don't name the path, because the follower's clients see them."""
         try:
             is_short = self._path.stat().st_size <= TOKEN_BYTES_MAX and self._path.is_file()
             token = (

@@ -2,6 +2,8 @@
 
 Docker's `--cpus` and systemd's `CPUQuota` are such quotas. That of any ancestor of the cgroup counts, too. A cpuset
 needs no reading, because Linux makes it part of the affinity.
+
+`CoreMeter` measures how many cores this process uses, and how many more are idle.
 """
 
 from __future__ import annotations
@@ -32,7 +34,7 @@ class Quota(NamedTuple):
     folder: Path
 
     def used_s(self) -> float | None:
-        """The CPU time that the cgroup's processes have taken; None if it isn't counted there."""
+        """Return the CPU time that the cgroup's processes have used, or None if it isn't accounted there."""
         with suppress(OSError, ValueError, KeyError):
             counts = dict(map(str.split, (self.folder / "cpu.stat").read_text().splitlines()))
             return int(counts["usage_usec"]) / 1e6
@@ -42,13 +44,13 @@ class Quota(NamedTuple):
 
 
 def usable_cores(process: Path = _OWN_PROCESS) -> int:
-    """How many cores this process can keep busy. `process` is its folder in /proc."""
+    """Return how many cores this process can keep busy. `process` is its folder in /proc."""
     allowed = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count()
-    return min([allowed or 1, *[math.ceil(each.cores) for each in quotas(process)]])
+    return min([allowed or 1, *[math.ceil(quota.cores) for quota in quotas(process)]])
 
 
 def quotas(process: Path = _OWN_PROCESS) -> list[Quota]:
-    """The CPU quotas of a process's cgroups and their ancestors."""
+    """Return the CPU quotas of the cgroups of `process`, and of their ancestors."""
     try:
         folders = list(_cgroup_folders(process))
     except (OSError, ValueError):  # a system without cgroups, or a sandbox that imitates them
@@ -65,11 +67,11 @@ def _cgroup_folders(process: Path) -> Iterator[Path]:
         cgroup = own.get(controller)
         if cgroup is not None and cgroup.is_relative_to(root) and ".." not in cgroup.parts:
             below = cgroup.relative_to(root)
-            yield from (mount_point / each for each in (below, *below.parents))
+            yield from (mount_point / ancestor for ancestor in (below, *below.parents))
 
 
 def _mounts(process: Path) -> Iterator[tuple[str, PurePath, Path]]:
-    """For each mounted hierarchy that can have quotas: its controller, the cgroup at its top, and where that is."""
+    """Yield the controller, the root cgroup and the mount point of each hierarchy that can have quotas."""
     for line in (process / "mountinfo").read_text().splitlines():
         place, _, file_system = line.partition(" - ")
         kind, *_, options = file_system.split()
@@ -79,25 +81,22 @@ def _mounts(process: Path) -> Iterator[tuple[str, PurePath, Path]]:
 
 
 def _unescaped(path: str) -> str:
-    """Linux writes blanks and backslashes in octal there."""
+    """Decode the octal escapes with which mountinfo writes blanks and backslashes."""
     return re.sub(r"\\([0-7]{3})", lambda found: chr(int(found[1], 8)), path)
 
 
 def _quota(folder: Path) -> float | None:
-    """The cores that a cgroup's quota allows. None if it has no quota: version 2 then says "max", and version 1 says
-    -1."""
+    """Return the cores that the cgroup in `folder` allows, or None without a quota ("max" in version 2, -1 in version
+    1)."""
     for names in (("cpu.max",), ("cpu.cfs_quota_us", "cpu.cfs_period_us")):
         try:
-            numbers = [each for name in names for each in (folder / name).read_text().split()]
+            numbers = [word for name in names for word in (folder / name).read_text().split()]
             quota_us, period_us = map(int, numbers)
         except (OSError, ValueError):
             continue
         if quota_us > 0 and period_us > 0:
             return quota_us / period_us
     return None
-
-
-# Measures how many cores this process uses, and how many more it could have.
 
 
 class _Reading(NamedTuple):
@@ -112,14 +111,14 @@ class _Reading(NamedTuple):
 
 
 class CoreMeter:
-    """The averages between two readings."""
+    """Measures the used and the idle cores, averaged between two readings."""
 
     def __init__(self) -> None:
         self._quotas: Final = quotas()
         self._last = _read(self._quotas)
 
     def read(self) -> CoreUse:
-        """The use since the last call. A core that a quota forbids isn't idle."""
+        """Return the use of cores since the last call. A core that a quota forbids doesn't count as idle."""
         last, now = self._last, _read(self._quotas)
         self._last, took_s = now, max(now.wall_s - last.wall_s, 1e-3)
         left = [
@@ -134,8 +133,12 @@ def _read(limits: list[Quota]) -> _Reading:
     times = psutil.cpu_times(percpu=True)
     allowed = os.sched_getaffinity(0) if hasattr(os, "sched_getaffinity") else range(len(times))
     # A container may list only its own cores, numbered from 0.
-    own = times if len(times) <= len(allowed) else [times[it] for it in allowed if it < len(times)]
-    idle_s = sum(each.idle + getattr(each, "iowait", 0) for each in own)
+    own = (
+        times
+        if len(times) <= len(allowed)
+        else [times[core] for core in allowed if core < len(times)]
+    )
+    idle_s = sum(core_times.idle + getattr(core_times, "iowait", 0) for core_times in own)
     own_s = time.process_time()
     used_s = tuple([quota.used_s() or own_s for quota in limits])
     return _Reading(time.monotonic(), own_s, idle_s, used_s)

@@ -42,28 +42,29 @@ _UNINTERRUPTED: Final = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
 
 
 def now_ms() -> int:
-    """The time for state machines: milliseconds since some moment in the past, unaffected by setting the clock."""
+    """Return the monotonic time in milliseconds, which state machines use. Setting the clock doesn't affect it."""
     return time.monotonic_ns() // 1_000_000
 
 
 def awake_or_asleep_ms() -> int:
-    """Like `now_ms`, but it also counts the time for which the machine was suspended. Leases end meanwhile."""
+    """Return a time like `now_ms` that also advances while the machine is suspended, because leases expire
+    meanwhile."""
     return time.clock_gettime_ns(_UNINTERRUPTED) // 1_000_000
 
 
 def clock_ahead_ms() -> int:
-    """The wall clock, in milliseconds since 1970, minus `now_ms`. This jumps when the clock is set."""
+    """Return the Unix time in milliseconds minus `now_ms`. This offset jumps when the clock is set."""
     return time.time_ns() // 1_000_000 - now_ms()
 
 
 def is_fault(error: BaseException) -> bool:
-    """Whether an error comes from a bug or a lack of memory, and not from a disk or another process."""
+    """Return whether `error` comes from a bug or a lack of memory, and not from a disk or another process."""
     is_expected = isinstance(error, Unavailable | Corrupt | OSError)
     return not is_expected or isinstance(error, ExecutionFault)
 
 
 def _start_stopwatch() -> Stopwatch:
-    """A stopwatch for the job that this thread is starting."""
+    """Start measuring the wall time and the CPU time of a job in this thread."""
     began_s, worked_s = time.monotonic(), time.thread_time()
     return Stopwatch(
         lambda: (time.monotonic() - began_s) * 1000,
@@ -88,7 +89,8 @@ class Driver:
         """`is_quick`: whether the store can take a write batch without a sync at once."""
         self._loop: Final = asyncio.get_running_loop()
         self.failed: Final[asyncio.Future[None]] = self._loop.create_future()
-        """Raises the error that stopped the machine. It must not be stepped again."""
+        """Set to the error that stopped the machine, or cancelled by `stop`. Once it is done, the machine takes no
+        more steps. Raises the error that stopped the machine. It must not be stepped again."""
         self._name: Final = name
         self._machine: Final = machine
         self._store: Final = store
@@ -101,8 +103,10 @@ class Driver:
         self.worked_ms = 0.0
         """The CPU time of all jobs so far."""
         self._broken = False
+        """Whether work in the thread has failed. All later work is then skipped."""
         self._queued = 0
-        """Pieces of work that the thread has been given, and whose end the machine hasn't heard of."""
+        """The number of jobs and writes given to the thread whose results haven't reached the event loop. Work may
+        run inline only at 0."""
 
     def start(self) -> None:
         """Start the machine."""
@@ -174,7 +178,8 @@ class Driver:
             self._announce(effect)
 
     def _begin(self, work: Callable[[], JobDone | Persisted], *, is_short: bool) -> None:
-        """Do a job or a write. The machine hears of its end in a later step."""
+        """Run a job or a write, inline if it `is_short` and the thread is idle. The machine gets the result in a
+        later step."""
         if is_short and not self._queued:
             self._loop.call_soon(self.step, work())
         else:

@@ -28,10 +28,10 @@ from quarkparsec.primitives.libraries import FAILURES, OptionalLibrary, first_li
 
 VARIABLE: Final = "QUARKPARSEC_ENGINE"
 CACHED_MAX: Final = 48
-"""Files in the cache, three for each release and kind of processor. The oldest ones go."""
+"""The files in the cache, three for each release and kind of processor. The oldest ones are deleted."""
 
 _SUFFIX: Final = ".evm"
-_UNUSABLE: Final = "machine code can't be kept in %s (%s), so each start takes longer"
+_UNUSABLE: Final = "machine code can't be cached in %s (%s), so each start takes longer"
 _DANGER: Final = (
     "%s: anybody who may send one transaction of 2^24 gas can hold up all blocks for about %d seconds, again and "
     "again. Don't open this node to strangers; see Fallbacks in docs/reference/platforms.md"
@@ -92,7 +92,7 @@ def start_engine() -> Engine:
         from quarkparsec.runners.evm.native.interpreter import NativeInterpreter
 
         sources = [*Path(compiler.__file__).parent.parent.rglob("*.py")]
-        name = _name_for(compiler.target(), sources)
+        name = _cache_key(compiler.target(), sources)
         machine = compiler.load(cached(cache_folder(), name, compiler.compile_machine))
         load_kernels((BatchHost, Forest, ListHasher, LogEncoder, Postings))
         load_decoder()
@@ -123,19 +123,20 @@ def load_kernels(kernels: Sequence[type[Record]]) -> None:
 
     modules = modules_of(kernels)
     target = repr((llvm.target(), [kernel.__name__ for kernel in kernels], constants_of(modules)))
-    name = _name_for(target, [Path(str(module.__file__)) for module in modules])
+    name = _cache_key(target, [Path(str(module.__file__)) for module in modules])
     compiled = cached(cache_folder(), name, partial(llvm.compile_module, write, is_compact=True))
     use_machine_code(kernels, llvm.Library(compiled))
 
 
-def _name_for(target: str, sources: Iterable[Path]) -> str:
-    """The name in the cache of what the package `kernels` makes of `sources`."""
+def _cache_key(target: str, sources: Iterable[Path]) -> str:
+    """Return the cache key for the code compiled from `sources` for `target`. It also covers the compiler's
+    sources."""
     paths = sorted({*sources, *Path(inspect.getfile(Record)).parent.glob("*.py")})
     return _digest(target.encode(), *map(Path.read_bytes, paths)).hex()
 
 
 def warn_of_fallbacks() -> None:
-    """Log what anybody who may send a transaction can do to this node, for each slow fallback that it uses."""
+    """Log a denial-of-service warning for each slow fallback that is in use instead of a native library."""
     engine = start_engine()
     if engine.name == "plain":
         reason = engine.obstacle or f"{VARIABLE} says so"
@@ -143,12 +144,12 @@ def warn_of_fallbacks() -> None:
     for library in _LIBRARIES:
         import_module(f"quarkparsec.{library.user}")
         if failure := FAILURES.get(library.module):
-            lack = f"{library.package} {_lack(library.module, failure)}"
+            lack = f"{library.package} {_describe_load_failure(library.module, failure)}"
             log.warning(_DANGER, f"{library.work} is slow, because {lack}", library.seconds)
 
 
-def _lack(module: str, failure: BaseException) -> str:
-    """What is wrong with a library, to follow its name."""
+def _describe_load_failure(module: str, failure: BaseException) -> str:
+    """Describe why the library `module` isn't loaded, as a phrase that follows its name."""
     if isinstance(failure, ModuleNotFoundError) and str(failure.name).partition(".")[0] == module:
         return "is missing"
     if module == "mclbn256" and IS_MCL_REFUSED:
@@ -157,7 +158,7 @@ def _lack(module: str, failure: BaseException) -> str:
 
 
 def wanted_engine() -> str:
-    """What the environment asks for. Raises InvalidInput."""
+    """Return the engine that QUARKPARSEC_ENGINE selects. Raises InvalidInput."""
     wanted = os.environ.get(VARIABLE) or "native"
     if wanted not in ("native", "plain", "debug"):
         raise InvalidInput(
@@ -167,7 +168,7 @@ def wanted_engine() -> str:
 
 
 def cache_folder() -> Path:
-    """The folder that systemd gives the service, or else one among the user's caches."""
+    """Return the folder for machine code: systemd's CACHE_DIRECTORY, or else one in the user's cache."""
     for variable, name in (("CACHE_DIRECTORY", ""), ("XDG_CACHE_HOME", "quarkparsec")):
         if (folder := Path(os.environ.get(variable, ""), name)).is_absolute():
             return folder
@@ -175,7 +176,8 @@ def cache_folder() -> Path:
 
 
 def cached(folder: Path, name: str, make: Callable[[], bytes]) -> bytes:
-    """What `make` gives. Of processes that start together, one makes it and the others wait."""
+    """Return the entry `name` of the cache in `folder`, calling `make` on a miss. Of concurrent processes, one makes
+    it and the others wait."""
     try:
         if not folder.is_absolute():
             raise OSError("the user has no home")
@@ -203,7 +205,8 @@ def cached(folder: Path, name: str, make: Callable[[], bytes]) -> bytes:
 
 
 def _read(folder: int, name: str) -> bytes:
-    """The contents of a cached file. Raises OSError unless the file is the user's own, and whole."""
+    """Return a cached file's contents. Raises OSError unless the file belongs to the user and its checksum
+    matches."""
     descriptor = os.open(
         name + _SUFFIX, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK, dir_fd=folder
     )

@@ -1,4 +1,4 @@
-"""What an exit status means, for every command and every process of this project.
+"""Exit statuses of every command and process of this project, and messages for errors of the operating system.
 
     0    done
     1    no: it was refused, it failed, or something is wrong; the last line of the output says what
@@ -54,9 +54,9 @@ class ProcessExit(NamedTuple):
     status: int
     """The exit status as subprocess reports it: a signal is negative."""
     reason: str
-    """What the process said, or nothing."""
+    """The reason that the process wrote to standard output; "" if none."""
     error: str = ""
-    """The exception that has ended it, if it said nothing."""
+    """The uncaught exception from its log, shown if there is no reason."""
 
     @property
     def is_own_fault(self) -> bool:
@@ -64,7 +64,7 @@ class ProcessExit(NamedTuple):
         return self.status > 0 or -self.status in _CRASHES
 
     def describe(self) -> str:
-        """What happened, to follow the name of the process."""
+        """Describe the exit, as a phrase that follows the process's name."""
         if self.reason:
             return f"exited: {self.reason}"
         if self.status == 0:
@@ -78,11 +78,8 @@ class ProcessExit(NamedTuple):
         return f"was stopped by signal {-self.status}"
 
 
-# Errors of the operating system, as messages that say what to do.
-
-
 def explain(error: OSError, path: Path | None) -> str:
-    """One line. It names `path` if the error does not say which file it is about."""
+    """Return one line that says what `error` means and what to do. It names `path` if the error names no file."""
     if isinstance(error, UnfitFile):
         return str(error)
     named = error.filename or path

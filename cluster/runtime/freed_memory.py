@@ -29,10 +29,10 @@ def return_small_objects() -> None:
 
 
 async def collect_regularly() -> None:
-    """Make full collections until the task is cancelled.
+    """Run full garbage collections regularly, until the task is cancelled.
 
-    Python begins one only after the number of objects has grown a lot. But a shard that has got another leader, or a
-    master's ended term, leaves a cycle of a few objects that holds all its caches.
+    Python starts one only after the number of objects has grown a lot. But a shard that changes its leader, or a
+    master whose term ends, leaves a cycle of a few objects that holds all its caches.
     """
     took_s = 0.0
     while True:

@@ -1,7 +1,7 @@
 """Writes the log in a thread, so that a log's disk that hangs or is full doesn't stop the process.
 
 A caller usually waits for its line, so that a crash loses none. Once a line is late, callers stop waiting, and lines
-are kept in a bounded queue until the disk is back.
+are kept in a bounded queue until the disk recovers.
 """
 
 from __future__ import annotations
@@ -100,6 +100,7 @@ class LogWriter(logging.Handler):
         self._write_began_s = None
 
     def _note_dropped(self) -> None:
+        """Log how many lines were dropped, once the queue is empty."""
         if (count := self._dropped) and self._lines.empty():
             message = f"lines that couldn't be written to this log: {count}; check its disk"
             record = logging.makeLogRecord({"levelname": "WARNING", "msg": message})

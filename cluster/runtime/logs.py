@@ -5,8 +5,8 @@
 
 A warning or an error says what has happened, then what to do, or that the cluster handles it.
 
-Each record has one line that isn't indented, and no control characters. So text from a stranger can't pass for
-another record, or give orders to a terminal.
+Each record has one line that isn't indented, and no control characters. So untrusted text can't forge a record, or
+send escape sequences to a terminal.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ class LogLine(NamedTuple):
     message: str
 
     def written(self, log_format: str) -> str:
-        """The record as "text" or "json", without a final line break."""
+        """Format the record as "text" or "json", without a final line break."""
         moment = datetime.fromtimestamp(self.time_s, UTC)
         message = _UNPRINTABLE.sub(lambda found: ascii(found[0])[1:-1], self.message)
         if log_format == "json":
@@ -60,7 +60,7 @@ class LogLine(NamedTuple):
 
 
 def level_of(line: str) -> str | None:
-    """The level of a record in either format; None if none begins with this line."""
+    """Return the level of the record that starts with `line`, in either format; None if no record starts there."""
     found = _LEVEL.match(line)
     level = (found[1] or found[2]).lower() if found else None
     return level if level in LEVELS else None

@@ -1,4 +1,4 @@
-"""Parent-death signal: processes that don't outlive their parent.
+"""Signals: how a process is asked to stop, and how it exits with its parent (the parent-death signal).
 
 A process that is killed with `kill -9` cannot stop its children, which would keep its ports and databases. So each
 child asks Linux to kill it when its parent ends, which works even while the child is stuck. Elsewhere, a thread
@@ -26,7 +26,7 @@ _POLL_S: Final = 0.1
 
 
 def tied_environment() -> dict[str, str]:
-    """The environment for a process that calls `end_with_parent` when it starts."""
+    """Return an environment that makes a child exit with this process, once the child calls `end_with_parent`."""
     return {**os.environ, _VARIABLE: str(os.getpid())}
 
 
@@ -56,11 +56,8 @@ def _watch(parent: int) -> None:
     os.kill(os.getpid(), signal.SIGKILL)
 
 
-# How a process is asked to stop: Ctrl-C in its terminal, or `kill`.
-
-
 def stop_signal() -> asyncio.Event:
-    """An event that SIGINT and SIGTERM set, for the running event loop."""
+    """Return an event that SIGINT and SIGTERM set, on the running event loop."""
     stop = asyncio.Event()
     loop = asyncio.get_running_loop()
     for number in (signal.SIGINT, signal.SIGTERM):

@@ -8,7 +8,8 @@ from typing import Any
 
 
 async def until_one_ends(works: Sequence[Coroutine[Any, Any, object]]) -> None:
-    """Run these together. Then the others are ended, in their order. Raises the error of the first."""
+    """Run `works` concurrently until one finishes, then cancel the others in order. Raises the finished one's
+    error."""
     tasks = [asyncio.create_task(work) for work in works]
     try:
         done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)

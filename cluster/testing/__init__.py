@@ -50,11 +50,11 @@ class Chain:
         self.url: Final = f"http://127.0.0.1:{thread.port}"
         self.websocket_url: Final = f"ws://127.0.0.1:{thread.port}"
         self.chain_id: Final[int] = thread.chain_id
-        self.accounts: Final = tuple(Account(*each) for each in thread.accounts)
-        """The ten for which the node signs."""
+        self.accounts: Final = tuple(Account(*account) for account in thread.accounts)
+        """The ten funded accounts, for which the node signs."""
 
     def request(self, method: str, *params: Any) -> Any:
-        """The result of a JSON-RPC method, such as `evm_mine`. Raises RequestFailed."""
+        """Call a JSON-RPC `method`, such as `evm_mine`, and return its result. Raises RequestFailed."""
         body = json.dumps({"jsonrpc": "2.0", "id": 1, "method": method, "params": params})
         with closing(HTTPConnection("127.0.0.1", self._thread.port)) as connection:
             connection.request("POST", "/", body, {"Content-Type": "application/json"})
@@ -65,9 +65,10 @@ class Chain:
 
     @contextmanager
     def isolated(self) -> Iterator[Chain]:
-        """A context at whose end everything is taken back: blocks, accounts, waiting transactions, time and settings.
+        """Revert everything at the end of the context: blocks, accounts, pending transactions, time and settings.
 
-        Raises `quarkparsec.errors.Rejected` if the chain has gone back further, unless it was new.
+        Raises `quarkparsec.errors.Rejected` if the chain was meanwhile reverted to an earlier point, unless it was
+        new when the context began.
         """
         with self._thread.snapshot():
             yield self

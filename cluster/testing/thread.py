@@ -61,7 +61,8 @@ class ChainThread:
         _, parsed = new_chain(genesis or DEVNET, shards, dev=True, track=untracked)
         self.chain_id: Final = parsed.chain_id
         self.accounts: Final = [
-            (f"0x{with_checksum(each.hex())}", f"0x{key.hex()}") for each, key in keys().items()
+            (f"0x{with_checksum(address.hex())}", f"0x{key.hex()}")
+            for address, key in keys().items()
         ]
         self._identity: Final = Identity(Path(), _CONFIG, parsed, b"")
         self._listening: Final = Future[int]()
@@ -80,13 +81,14 @@ class ChainThread:
 
     @contextmanager
     def snapshot(self) -> Iterator[None]:
-        """Go back at the end. Raises Rejected if that has become impossible."""
+        """Take a snapshot, and revert to it at the end of the context. Raises Rejected if that has become
+        impossible."""
         then = self._ask(wire.ReadSettings(), wire.Settings)
         number, was_untouched = self._order(wire.TakeSnapshot()), self._service.is_untouched
         try:
             yield
         finally:
-            self._order(wire.SetMining(None, 0))  # or a block might come right after the way back
+            self._order(wire.SetMining(None, 0))  # or a block might come right after the revert
             if not self._order(wire.Rewind(number)):
                 if not was_untouched:
                     raise Rejected(
@@ -95,8 +97,8 @@ class ChainThread:
                     )
                 self._order(wire.Restart())
             now = self._ask(wire.ReadSettings(), wire.Settings)
-            for each in now.impersonated ^ then.impersonated:
-                self._order(wire.Impersonate(Recipient(each), each in then.impersonated))
+            for address in now.impersonated ^ then.impersonated:
+                self._order(wire.Impersonate(Recipient(address), address in then.impersonated))
             self._order(wire.Impersonate(None, then.impersonates_all))
             self._order(wire.SetMining(then.at_once, then.interval_ms))
             self._order(wire.SetGasPriceMin(then.gas_price_min))

@@ -1,1 +1,1 @@
-"""What the launcher prints: the progress of a start, the banner, blocks, and troubles."""
+"""What the launcher prints: the progress of a start, the banner, blocks, and problems."""

@@ -1,4 +1,4 @@
-"""What the launcher prints once the cluster runs: where it is, and the keys of accounts with money."""
+"""The start-up banner: the cluster's URLs and settings, and the keys of the funded test accounts."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from cluster.configuration.cluster_file import ClusterConfig
 from cluster.gateway.page.faucet_key import load_faucet_key
 from cluster.gateway.page.playground import page_link
 from cluster.local.directory.layout import DataDirectory
-from cluster.local.sizing.choice import is_optimised
+from cluster.local.sizing.python_build import is_optimised
 from cluster.network.keys import DEVNET_KEY
 from quarkparsec.crypto.mnemonic import TEST_ACCOUNTS, TEST_MNEMONIC, derive_keys, recipient_of
 from quarkparsec.jsonrpc.answers.cluster import ClusterState, Network
@@ -27,7 +27,7 @@ def banner(
     *,
     in_memory: bool = False,
 ) -> Iterator[str]:
-    """The lines to print. Keys are never shortened or wrapped, so that they can be copied.
+    """Yield the lines of the banner. Keys are never shortened or wrapped, so that they can be copied.
 
     `cluster` is the answer of `admin_status`. `balances` maps private keys to the wei of their accounts.
     """
@@ -49,7 +49,7 @@ def banner(
     yield f"chain id   {cluster.chain_id}"
     yield from _network(cluster.network)
     yield f"block      {cluster.epoch}"
-    yield f"shards     {shard_count}: {_holdings(cluster)}"
+    yield f"shards     {shard_count}: {_shards_by_slave(cluster)}"
     yield from _history(config)
     where = f"in memory; until the end, the log is in {directory.logs}"
     yield f"data       {where if in_memory else directory.path}"
@@ -64,13 +64,13 @@ def banner(
 
 
 def known_keys() -> Sequence[bytes]:
-    """The public private keys of the test mnemonic. They own the money of development chains."""
+    """Return the well-known private keys of the test mnemonic, whose accounts are funded on development chains."""
     return derive_keys(TEST_MNEMONIC, TEST_ACCOUNTS)
 
 
 def _network(network: Network) -> Iterator[str]:
     if network.role == "follower":
-        yield f"follows    {', '.join(each.url for each in network.sources) or 'nobody'}"
+        yield f"follows    {', '.join(source.url for source in network.sources) or 'nobody'}"
         if network.candidate:
             yield f"address    {network.candidate}, if it is to take over"
     elif network.trouble:
@@ -87,8 +87,8 @@ def _history(config: ClusterConfig) -> Iterator[str]:
         yield f"backup     {config.backup.to}{', encrypted' * bool(config.backup.recipients)}"
 
 
-def _holdings(cluster: ClusterState) -> str:
-    """Each slave, followed by its shards."""
+def _shards_by_slave(cluster: ClusterState) -> str:
+    """Return a list of the slaves, each followed by the shards that it leads."""
     held: dict[str, list[int]] = {slave.name: [] for slave in cluster.slaves}
     for shard in cluster.shards:
         held[shard.slave].append(shard.shard_id)
@@ -96,7 +96,7 @@ def _holdings(cluster: ClusterState) -> str:
 
 
 def _accounts(balances: Mapping[bytes, int | None], shard_count: int) -> Iterator[str]:
-    """One line for each account with money."""
+    """Yield one line for each funded account."""
     for key, balance in balances.items():
         if balance:
             recipient = recipient_of(key)

@@ -23,15 +23,16 @@ BLOCK_LINES_MAX: Final = 10
 
 
 class BlockLines:
-    """The lines that may be printed, and the blocks that wait for one."""
+    """A rate limiter (token bucket) for the lines about blocks."""
 
     def __init__(self, now_s: float) -> None:
         self._allowed = float(BLOCK_LINES_MAX)
+        """How many lines may be printed now. Invariant: 0 ≤ `_allowed` ≤ BLOCK_LINES_MAX."""
         self._since_s = now_s
         self._waiting: list[BlockSize] = []
 
     def take(self, blocks: Sequence[BlockSize], now_s: float) -> list[str]:
-        """The lines to print now that there are more blocks."""
+        """Add new `blocks`, and return the lines to print now."""
         self._allowed = min(BLOCK_LINES_MAX, self._allowed + now_s - self._since_s)
         self._since_s = now_s
         self._waiting += [block for block in blocks if block.transactions and not block.quiet]
@@ -51,7 +52,7 @@ async def follow_blocks(
 ) -> None:
     """Print the blocks after `head`, until the task is cancelled. `read_blocks` gives the last ones after a number.
 
-    It asks for `head` too, because a development chain may have gone back.
+    It asks for `head` too, because a development chain may have been reverted.
     """
     lines = BlockLines(time.monotonic())
     while True:
@@ -67,7 +68,7 @@ async def follow_blocks(
 
 
 def _line(blocks: Sequence[BlockSize]) -> str:
-    """The line for some blocks, such as `21:07:15  block 12: 3 transactions, 63,000 gas`."""
+    """Format one line for `blocks`, such as `21:07:15  block 12: 3 transactions, 63,000 gas`."""
     first, last = blocks[0].number, blocks[-1].number
     count, gas = (
         sum(block.transactions for block in blocks),

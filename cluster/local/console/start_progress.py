@@ -15,12 +15,12 @@ PROGRESS_LINE_MS: Final = 5_000
 
 
 class StartProgress:
-    """Shows the reports of the processes, and knows when one of them last got further than ever."""
+    """Shows the processes' progress reports, and tracks when any of them last made real progress."""
 
     def __init__(self, console: Console) -> None:
         self.advanced_s = -math.inf
-        """When a process last got further than ever, by the monotonic clock. A process that fails and repeats its
-        work doesn't advance it."""
+        """When a process last exceeded its best progress so far, by the monotonic clock. A process that fails and
+        repeats its work doesn't advance this."""
         self._console: Final = console
         self._bars: Final = Bars(console)
         self._furthest: Final[dict[str, dict[str, int]]] = {}
@@ -28,7 +28,7 @@ class StartProgress:
         self._line_due_s = time.monotonic() + PROGRESS_LINE_MS / 1000
 
     def take(self, process: str, progress: StageProgress) -> None:
-        """A process has sent a report."""
+        """Show a `progress` report of `process`."""
         stage, now_s = f"{process}: {progress.stage}", time.monotonic()
         furthest = self._furthest.setdefault(process, {})
         if progress.done > furthest.get(stage, -1):
@@ -40,6 +40,6 @@ class StartProgress:
             self._console.print(line, markup=False, highlight=False)
 
     def end(self, process: str) -> None:
-        """A process has exited."""
+        """Remove the bars of `process`, which has exited."""
         for stage in self._furthest.get(process, ()):
             self._bars.remove(stage)

@@ -1,5 +1,4 @@
-"""What the launcher prints while its cluster runs: which shard or process has stopped and why, or why the whole chain
-has.
+"""Prints the problems of a running cluster: which shard or process has stopped and why, or why the whole chain has.
 
 Each problem is printed once, in one line, and so is its end. The cluster's own messages name no paths, because
 clients read them, too. The console adds the paths, so that the command for a repair can be copied.
@@ -23,11 +22,11 @@ TROUBLE_POLL_MS: Final = 2_000
 """How often the launcher checks the cluster. It prints a problem that it sees twice in a row."""
 
 _SCRIPTS: Final = ROOT / "scripts"
-_SILENT: Final = "it doesn't answer; read its log and restart it"
+_UNRESPONSIVE: Final = "it doesn't answer; read its log and restart it"
 
 
-class Troubles:
-    """The problems that were printed, and are not over."""
+class ProblemReporter:
+    """Prints each problem once, and again when it is resolved."""
 
     def __init__(self, console: Console, data_dir: Path, prefix: str = "") -> None:
         """`prefix` names the cluster, if there are several."""
@@ -38,11 +37,12 @@ class Troubles:
         self._repair_command: Final = (
             f"{folder}{REPAIR_COMMAND} --data-dir {shlex.quote(str(data_dir))}"
         )
-        self._said: dict[str, str] = {}
+        self._printed: dict[str, str] = {}
+        """The problems that were printed and aren't resolved: the reason, by the place."""
 
     async def follow(self, read_view: Callable[[], Awaitable[ClusterState | str | None]]) -> None:
-        """Read the cluster's view again and again, until the task is cancelled. Without a view, `read_view` gives the
-        reason, or None.
+        """Poll `read_view` and print the problems, until the task is cancelled. If the cluster's state isn't
+        available, `read_view` returns the reason, or None.
 
         A problem that is over within a second or two, such as a restart, is not printed.
         """
@@ -56,21 +56,21 @@ class Troubles:
                 seen,
                 {"the chain": view} if isinstance(view, str) else troubles_of(view),
             )
-            # If only the chain's trouble is known, no other one is over.
+            # If only the chain's problem is known, the others can't be called resolved.
             if isinstance(view, str) or (view.trouble and not view.processes):
                 seen = before | seen
-            elif view.processes:  # one that has been removed doesn't work again
+            elif view.processes:  # a removed process isn't reported as recovered
                 names = {process.name for process in view.processes}
-                said = self._said.items()
-                self._said = {
-                    where: why for where, why in said if why != _SILENT or where in names
+                printed = self._printed.items()
+                self._printed = {
+                    where: why for where, why in printed if why != _UNRESPONSIVE or where in names
                 }
             self.tell({where: reason for where, reason in seen.items() if where in before})
 
     def tell(self, troubles: dict[str, str]) -> None:
-        """Print what is new, and what is over."""
+        """Print which of `troubles` are new, and which earlier ones are resolved."""
         for where, reason in troubles.items():
-            if self._said.get(where) != reason:
+            if self._printed.get(where) != reason:
                 advice = reason.replace(REPAIR_COMMAND, self._repair_command)
                 self._console.print(
                     f"{self._prefix}{where}: {advice}",
@@ -78,16 +78,24 @@ class Troubles:
                     markup=False,
                     soft_wrap=True,
                 )
-        for where in self._said.keys() - troubles.keys():
+        for where in self._printed.keys() - troubles.keys():
             self._console.print(f"{self._prefix}{where}: working again")
-        self._said = troubles
+        self._printed = troubles
 
 
 def troubles_of(view: ClusterState) -> dict[str, str]:
-    """The problems in an answer of `qp_getCluster`: where, and what."""
-    shards = {f"shard {one.shard_id}": one.trouble for one in view.shards}
-    away = {one.name: _SILENT for one in view.processes if one.away_since}
+    """Return the problems in an answer of `qp_getCluster`: the reason, by the shard or process."""
+    shards = {f"shard {shard.shard_id}": shard.trouble for shard in view.shards}
+    disconnected = {
+        process.name: _UNRESPONSIVE for process in view.processes if process.away_since
+    }
     faulty = {process.name: process.fault for process in view.processes if process.fault}
     following = view.network.trouble if view.network.role == "follower" else ""
-    troubles = {"the chain": view.trouble, "following": following, **shards, **away, **faulty}
+    troubles = {
+        "the chain": view.trouble,
+        "following": following,
+        **shards,
+        **disconnected,
+        **faulty,
+    }
     return {where: reason for where, reason in troubles.items() if reason}

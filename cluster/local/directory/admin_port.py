@@ -21,17 +21,19 @@ from quarkparsec.jsonrpc.answers.admin import AdminStatus, ShardUsage
 
 @asynccontextmanager
 async def admin_client(data_dir: Path) -> AsyncIterator[RpcClient]:
-    """A client of that cluster's admin ports. Raises InvalidInput, or Unavailable if the directory has no cluster."""
+    """Yield a client for the admin ports of the cluster in `data_dir`. Raises InvalidInput, or Unavailable if the
+    directory has no cluster."""
     DataDirectory(data_dir).check_is_there()
     config = load_config(data_dir / CONFIG_FILE)
     secrets = watch_token_secrets(data_dir / config.token)
-    url, *others = [admin_url(data_dir, config, one) for one in config.gateways]
+    url, *others = [admin_url(data_dir, config, gateway) for gateway in config.gateways]
     async with aiohttp.ClientSession() as session:
         yield RpcClient(session, url, lambda: secrets()[0], others)
 
 
 def ask_admin(data_dir: Path, method: str, *params: object) -> Any:
-    """The answer of that cluster to one call. Raises InvalidInput, Rejected, Unavailable."""
+    """Call `method` on the admin port of the cluster in `data_dir`, and return the result. Raises InvalidInput,
+    Rejected, Unavailable."""
 
     async def ask() -> Any:
         async with admin_client(data_dir) as admin:

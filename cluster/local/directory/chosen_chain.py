@@ -40,7 +40,8 @@ _UNUSABLE: Final = (
 
 
 def new_chain(path: Path, shards: int | None, *, dev: bool, track: Track) -> tuple[bytes, Genesis]:
-    """The genesis file of a new chain, and what it says. Tells how a foreign file was read. Raises InvalidInput."""
+    """Import the genesis file at `path` for a new chain, and return its text and its parsed form. Prints notes on the
+    conversion, and warnings. Raises InvalidInput."""
     check_shards_max(shards or 1)
     text, report, is_foreign = import_file(path, shards, dev=dev)
     text = for_development(text, max(int(time.time()), _time_of_accounts(text))) if dev else text
@@ -49,7 +50,7 @@ def new_chain(path: Path, shards: int | None, *, dev: bool, track: Track) -> tup
     try:
         if not dev:  # tests move the time on purpose
             check_timestamp(genesis, "`new-genesis --base FILE --timestamp SECONDS` corrects that")
-    except InvalidInput as error:  # releases have taken such files
+    except InvalidInput as error:  # earlier releases accepted such files
         click.echo(f"Warning: {error}", err=True)
     for line in report:
         click.echo(line)
@@ -65,9 +66,10 @@ def new_chain(path: Path, shards: int | None, *, dev: bool, track: Track) -> tup
 def continue_chain(
     stored: Path, held: Genesis, path: Path, shards: int | None, track: Track
 ) -> tuple[bytes | None, list[str]]:
-    """The file `stored` with the settings of the one at `path`, and a line about each; None if it has them already.
+    """Check that the genesis file at `path` describes the existing chain `held`, and adopt its changeable settings.
 
-    `shards` replaces the number of shards at `path`. Raises InvalidInput if that is another chain.
+    Returns the new text for the file `stored` (None if it stays), and the notes to print. `shards` replaces the
+    number of shards at `path`. Raises InvalidInput if that is another chain.
     """
     held_text = read_genesis(stored)
 
@@ -90,11 +92,11 @@ def continue_chain(
     if wanted.digest != held.digest:
         older = dict.fromkeys((read(as_before_0_7=True), read(as_before_0_4=True)))
         older.pop(text, None)
-        for each in older:
+        for older_text in older:
             with suppress(InvalidInput):  # then no release has made a chain of it
-                earlier.append(parse_genesis(each, track=track))
-    if all(each.digest != held.digest for each in (wanted, *earlier)):
-        nearest = min((_differences(held, each) for each in (wanted, *earlier[:1])), key=len)
+                earlier.append(parse_genesis(older_text, track=track))
+    if all(version.digest != held.digest for version in (wanted, *earlier)):
+        nearest = min((_differences(held, version) for version in (wanted, *earlier[:1])), key=len)
         raise InvalidInput(
             f"{stored.parent} holds another chain than {path}: {nearest}. "
             "Start it without --genesis to keep that chain, or choose another --data-dir"
@@ -117,7 +119,8 @@ def continue_chain(
 
 
 def for_development(text: bytes, now_s: int) -> bytes:
-    """The genesis file of a development chain that begins now. It makes blocks only when somebody needs them."""
+    """Turn the genesis file `text` into that of a development chain that starts at `now_s`, and makes blocks only on
+    demand."""
     chosen = {
         "development": True,
         "archive": True,
@@ -129,7 +132,8 @@ def for_development(text: bytes, now_s: int) -> bytes:
 
 
 def _time_of_accounts(text: bytes) -> int:
-    """The time that contracts may have stored, if the accounts are from another chain's block; else 0."""
+    """Return the timestamp of the block from which a state dump was taken, which contracts may have stored; else
+    0."""
     file = Fields(plain_fields(text))
     if "start_block" not in file.entries:
         return 0
@@ -137,9 +141,11 @@ def _time_of_accounts(text: bytes) -> int:
 
 
 def _earlier_versions(included: Genesis) -> list[Genesis]:
-    """What the same file has been in earlier releases."""
+    """Return the versions that an `included` genesis file had in earlier releases."""
     contracts = {
-        name: each for name, each in included.well_known.items() if name not in ADDED_CONTRACTS
+        name: contract
+        for name, contract in included.well_known.items()
+        if name not in ADDED_CONTRACTS
     }
     fewer = replace(
         included,
@@ -152,7 +158,7 @@ def _earlier_versions(included: Genesis) -> list[Genesis]:
 
 
 def _differences(held: Genesis, wanted: Genesis) -> str:
-    """The fields in which two chains differ, with both values if they are short."""
+    """Describe the fields in which two chains differ, with both values if they are short."""
     ours, theirs = _rules(held), _rules(wanted)
     return "; ".join(
         f"its {name} is {value}, not {theirs[name]}"
@@ -164,7 +170,7 @@ def _differences(held: Genesis, wanted: Genesis) -> str:
 
 
 def _rules(genesis: Genesis) -> dict[str, object]:
-    """What a chain's hash covers, by the fields of the file."""
+    """Return what the hash of `genesis` covers, by the names of the file's fields."""
     rules = msgspec.structs.asdict(genesis)
     for name in (*_SETTINGS, "migration", "start_block", "base_fee_doubling_s"):
         del rules[name]

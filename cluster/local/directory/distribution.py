@@ -27,7 +27,8 @@ TOPOLOGY_VERSION: Final = 2**20
 
 
 def distribute(unpacked: Path, folder: Path, genesis: Genesis, config: ClusterConfig) -> None:
-    """Spread the shards as in a new cluster, and give each process of this machine its databases."""
+    """Place the shards as in a new cluster, and move the databases in `unpacked` to this machine's processes in
+    `folder`."""
     with closing(LevelDBStore(unpacked / ROOT_FOLDER)) as root:
         chain, contracts = RootStore(root), Directory(root, genesis)
         topology = first_topology(config.places(), chain.head().shard_count, config.replicas)
@@ -38,16 +39,19 @@ def distribute(unpacked: Path, folder: Path, genesis: Genesis, config: ClusterCo
     here = names_here(config)
     masters = [folder / master.name for master in config.masters if master.name in here]
     _hand_out(unpacked / ROOT_FOLDER, masters)
-    for slave in here & {each.name for each in config.slaves}:
+    for slave in here & {slave.name for slave in config.slaves}:
         make_folder(folder / slave)
         save_topology(folder / slave / TOPOLOGY_FILE, topology)
     for shard_id, group in enumerate(topology.groups):
         name = shard_folder(ShardId(shard_id))
-        _hand_out(unpacked / name, [folder / each / name for each in here & set(group.replicas)])
+        _hand_out(
+            unpacked / name, [folder / replica / name for replica in here & set(group.replicas)]
+        )
 
 
 def _hand_out(database: Path, places: Sequence[Path]) -> None:
-    """Replicas get real copies: with hard links, one damaged byte would be in all of them."""
+    """Move `database` to the first of `places`, and copy it to the others. With hard links, one damaged byte would be
+    in all replicas."""
     for place in places[1:]:
         make_folder(place)
         for file in database.iterdir():

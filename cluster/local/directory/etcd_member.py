@@ -18,7 +18,7 @@ NEW_MARK: Final = "new"
 
 
 def etcd_member_names(config: ClusterConfig) -> list[str]:
-    """The names of the members that the launcher runs."""
+    """Return the names of the etcd members that the launcher runs."""
     return config.etcd.names if config.etcd else []
 
 
@@ -31,7 +31,8 @@ def check_installed() -> None:
 
 
 def has_data(folder: Path) -> bool:
-    """Whether a member has begun its log. One that couldn't join leaves other files."""
+    """Return whether the member in `folder` has a write-ahead log. One that failed to join leaves only other
+    files."""
     return (folder / "member" / "wal").exists()
 
 

@@ -30,7 +30,8 @@ FirstKeys = Mapping[str, StoredKey]
 def first_keys(
     genesis: Genesis, source: Path | None = None, password: Password = PROMPT
 ) -> FirstKeys:
-    """The keys beside the genesis file `source`, or the devnet's producer's. Raises InvalidInput."""
+    """Read a new chain's producer key and faucet key from beside the genesis file `source`. The devnet's producer key
+    is built in. Raises InvalidInput."""
     known: list[StoredKey] = [DEVNET_KEY]
     if source and (path := key_beside(source)).exists():
         text = read_secret(path)
@@ -39,7 +40,7 @@ def first_keys(
             if is_keystore(text)
             else read_keys(path).values()
         )
-    fitting = [each for each in known if address_of(each) == genesis.producer]
+    fitting = [key for key in known if address_of(key) == genesis.producer]
     keys = {KEY_FILE: fitting[-1]} if fitting else {}
     if source and (path := faucet_key_beside(source)).is_file():
         keys[FAUCET_FILE] = read_key(path, password)

@@ -39,7 +39,7 @@ PROBE_TIMEOUT_S: Final = 1.0
 def config_of_hosts(
     hosts: Sequence[str], replicas: ReplicaCount, rpc_ports: RpcPorts, slaves: int = 1
 ) -> ClusterConfig:
-    """The configuration of a new cluster on these hosts, with so many slaves on each. Raises InvalidInput."""
+    """Return the configuration of a new cluster on `hosts`, with `slaves` slaves on each. Raises InvalidInput."""
     if len(set(hosts)) != len(hosts):
         raise InvalidInput("each host may be named only once")
     if len(hosts) < replicas:
@@ -69,9 +69,10 @@ def config_of_hosts(
 
 
 def names_here(config: ClusterConfig) -> set[str]:
-    """The processes at this machine's addresses. Without any, raises InvalidInput for an unknown host."""
+    """Return the names of the processes at this machine's addresses. If there are none, raises InvalidInput for a
+    host that doesn't resolve."""
     processes: list[ProcessConfig] = [*config.masters, *config.slaves, *config.gateways]
-    processes = [each for each in processes if each.name not in (config.vacant or ())]
+    processes = [process for process in processes if process.name not in (config.vacant or ())]
     hosts = {process.host for process in processes}
     ours = set(filter(is_ours, hosts))
     for host in () if ours else sorted(hosts):  # otherwise it may be a lost host's name
@@ -79,24 +80,29 @@ def names_here(config: ClusterConfig) -> set[str]:
             socket.getaddrinfo(host, 0)
         except OSError as error:
             raise InvalidInput(f"the host {host} is unknown: {error.strerror}") from error
-    sharing = {name for one in config.gateways if one.host in ours for name in one.process_names}
+    sharing = {
+        name
+        for gateway in config.gateways
+        if gateway.host in ours
+        for name in gateway.process_names
+    }
     return sharing | {process.name for process in processes if process.host in ours}
 
 
 def other_hosts(config: ClusterConfig) -> list[str]:
-    """The addresses of masters, slaves and gateways that don't belong to this machine."""
-    hosts = {each.host for each in (*config.masters, *config.slaves, *config.gateways)}
+    """Return the addresses of masters, slaves and gateways that don't belong to this machine."""
+    hosts = {process.host for process in (*config.masters, *config.slaves, *config.gateways)}
     return sorted(host for host in hosts if not is_ours(host))
 
 
 def etcd_members_here(config: EtcdConfig) -> list[str]:
-    """The etcd members whose address belongs to this machine."""
+    """Return the names of the etcd members whose address belongs to this machine."""
     members = zip(config.names, config.endpoints, strict=True)
     return [name for name, endpoint in members if is_ours(endpoint.host)]
 
 
 def answers(host: str, port: int) -> bool:
-    """Whether a server accepts a connection."""
+    """Return whether a server accepts a TCP connection at `host` and `port`."""
     try:
         with socket.create_connection((host, port), PROBE_TIMEOUT_S):
             return True
@@ -105,24 +111,25 @@ def answers(host: str, port: int) -> bool:
 
 
 def address_of(host: str) -> str | None:
-    """The IP address of a host, in version 4 if it has both. None if its name is unknown."""
+    """Resolve `host` to an IP address, preferring IPv4. Returns None if the name is unknown."""
     try:
         found = socket.getaddrinfo(host, 0, type=socket.SOCK_STREAM)
     except (OSError, UnicodeError):
         return None
-    *_, address = min(found, key=lambda each: each[0] != socket.AF_INET)
+    *_, address = min(found, key=lambda entry: entry[0] != socket.AF_INET)
     return str(address[0])
 
 
 def loopback_names(config: ClusterConfig) -> list[str]:
-    """The hosts' names that mean loopback here, although other hosts must reach them. Debian sets its own up so."""
-    hosts = {each.host for each in (*config.masters, *config.slaves)}
+    """Return the host names that resolve to loopback here, although other hosts must reach them. Debian's /etc/hosts
+    does that."""
+    hosts = {process.host for process in (*config.masters, *config.slaves)}
     local = {host for host in hosts if is_loopback(address_of(host) or host)}
     return [] if local == hosts else sorted(host for host in local if not is_loopback(host))
 
 
 def is_ours(host: str) -> bool:
-    """Whether an address belongs to this machine, so that a server here can be reached at it."""
+    """Return whether `host` is an address of this machine, so that a server here can be reached at it."""
     try:
         found = socket.getaddrinfo(host, 0, type=socket.SOCK_STREAM)
     except (OSError, UnicodeError):
@@ -148,7 +155,8 @@ def address_towards(host: str) -> str:
 
 
 def _binds_any_address(family: int) -> bool:
-    """Whether Linux lets servers listen at other machines' addresses, as proxies with a floating address need."""
+    """Return whether Linux lets servers bind non-local addresses (`ip_nonlocal_bind`), as proxies with a floating
+    address need."""
     version = "ipv6" if family == socket.AF_INET6 else "ipv4"
     with suppress(OSError):
         setting = Path(f"/proc/sys/net/{version}/ip_nonlocal_bind")

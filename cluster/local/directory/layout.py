@@ -5,20 +5,20 @@
     genesis.json    the chain, copied at the first start; beside it a summary of its accounts
     lock            held by the launcher and the master (cluster/disk/data_lock.py)
     lock-slave-0 …  held by each slave
-    secret          what the processes prove to one another, mode 0600
+    secret          authenticates the processes to one another, mode 0600
     jwt.hex         the token of the admin port, mode 0600
     token.key       signs the tokens of JSON-RPC's users, mode 0600; beside it withdrawn-tokens.txt
     faucet.key      the private key of the live page's faucet, if it has one; mode 0600
     producer.key    the keys with which it signs blocks, or would as a follower that takes over; mode 0600
     last-backup.txt when `backup` last succeeded here
-    evidence/       a follower's proof that the producer has lied
+    evidence/       a follower's proof that the producer has misbehaved
     follower-1/ …   with --clusters, the data directories of the other clusters
     logs/           one file per process
     run/            one file per process with its process id, and the settings that each launcher has started with
     master-0/ …     the root chain, as each master has it
     etcd-0/ …       the masters' log, if there are several
     format-2/       after a migration, the old release's data (cluster/migration/directory.py)
-    slave-0/ …      the shards of each slave, the topology as it last heard it, and the journal of its pools
+    slave-0/ …      the shards of each slave, the last topology that it received, and the journal of its pools
     txpool.journal  that journal, of a development chain
 
 A later start continues the same chain with the same processes, and refuses options that ask for others.
@@ -109,7 +109,7 @@ class Options(NamedTuple):
     """Whether it is a development chain."""
     joining: Joining = Joining()
     cores: int = SMALL_MACHINE_CORES
-    """What a new cluster may use."""
+    """The number of cores that a new cluster may use."""
     changes: Mapping[str, Any] = {}
     """The remembered flags that are given, by their fields in cluster.json."""
     password: Password = PROMPT
@@ -136,7 +136,7 @@ class Plan(NamedTuple):
     source: Path | None = None
     """The file from which a new chain comes. None if the chain exists."""
     notes: Sequence[str] = ()
-    """What to tell once it is written."""
+    """The lines to print once the plan is written."""
     keeps_processes: bool = False
     """Whether the chain has run before, with the same masters and slaves, and in the same role."""
     override: Override | None = None
@@ -144,7 +144,7 @@ class Plan(NamedTuple):
 
 
 class DataDirectory:
-    """The folder, and the names in it."""
+    """A data directory, and the paths in it."""
 
     def __init__(self, path: Path) -> None:
         self.path: Final = path.absolute()
@@ -171,12 +171,13 @@ class DataDirectory:
         ]
 
     def lock(self) -> DataLock:
-        """The lock of the folder. Creates the folder if necessary. Raises OSError."""
+        """Return the folder's lock, without taking it. Creates the folder if necessary. Raises OSError."""
         make_folder(self.path)
         return DataLock(self.path)
 
     def lock_alone(self, locks: ExitStack, rollback: Rollback) -> DataLock:
-        """Lock the folder until `locks` ends. An earlier rollback deletes a new lock and folder. Raises Rejected."""
+        """Lock the folder exclusively until `locks` is closed. `rollback` deletes the lock file and the folder if
+        they are new. Raises Rejected."""
         rollback.watch_folders(self.path)
         is_new = not (self.path / LOCK_FILE).exists()
         lock = locks.enter_context(self.lock())
@@ -186,7 +187,8 @@ class DataDirectory:
         return lock
 
     def check_is_there(self) -> None:
-        """Raise Unavailable if there is no cluster's configuration in the folder, or Incompatible."""
+        """Raise Unavailable unless the folder holds a complete cluster, and Incompatible if that needs a
+        migration."""
         self._check_nothing_is_unfinished()
         if self.unfinished_sync.exists():
             raise Unavailable(
@@ -199,7 +201,8 @@ class DataDirectory:
         check_is_current(self.path)
 
     def check_is_ours(self, *, is_cleared: bool = False) -> None:
-        """Raise InvalidInput if the folder holds other files than a cluster's. `is_cleared`: by --clean."""
+        """Raise InvalidInput if the folder holds unrelated files instead of a cluster. `is_cleared` says that
+        `--clean` was given."""
         if has_cluster(self.path) or not self.path.is_dir():
             return
         names = {path.name for path in self.path.iterdir()}
@@ -208,10 +211,10 @@ class DataDirectory:
         else:  # a start says what is wrong with a configuration, and replaces no file
             is_foreign = bool(names) and not names & {CONFIG_FILE, LOCK_FILE}
         if is_foreign:
-            raise self._foreign()
+            raise self._unrelated_files_error()
 
-    def check_can_begin(self, options: Options) -> None:
-        """Raise InvalidInput if these options need something of the folder that `clear` would delete."""
+    def check_clean_keeps_genesis(self, options: Options) -> None:
+        """Raise InvalidInput if `clear` would delete the genesis file that `options` name."""
         if options.genesis is not None and any(
             options.genesis.resolve().is_relative_to(path)
             for path in own_paths(self.path.resolve())
@@ -219,7 +222,7 @@ class DataDirectory:
             raise InvalidInput(f"--clean would delete {options.genesis}; copy it elsewhere first")
 
     def check_no_slave_runs(self) -> None:
-        """Raise Rejected if one has outlived its launcher."""
+        """Raise Rejected if a slave still runs in this folder, having outlived its launcher."""
         for path in self.path.glob(f"{SLAVE_LOCK_PREFIX}*"):
             if path.is_file():
                 with DataLock(self.path, path.name) as lock:
@@ -242,7 +245,8 @@ class DataDirectory:
     def plan(
         self, options: Options, ports: PortReservations, track: Track, *, is_cleared: bool = False
     ) -> Plan:
-        """What these options need, without writing anything. Raises InvalidInput, Rejected, OSError.
+        """Work out what a start with `options` must write, without writing anything. Raises InvalidInput, Rejected,
+        OSError.
 
         The ports that it chooses stay reserved in `ports`. `is_cleared`: the folder is emptied before the writing.
         """
@@ -261,7 +265,7 @@ class DataDirectory:
         config = with_changes(plan.config, options.changes, self.path)
         if options.joining.anchor and not config.follow:
             raise InvalidInput(
-                "--anchor belongs to --follow; without a source, nothing is held against it"
+                "--anchor needs --follow; without a source, there are no blocks to verify against it"
             )
         if options.min_epoch_ms is not None:
             plan = plan._replace(override=Override(options.min_epoch_ms, config.min_epoch_ms))
@@ -315,7 +319,8 @@ class DataDirectory:
         write_file(self.token, f"{secrets.token_hex(32)}\n".encode(), private=True)
 
     def config_to_start_with(self) -> tuple[Path, str]:
-        """The file for a process that starts now, and what is wrong if that isn't cluster.json. Raises OSError.
+        """Return the configuration file for a process that starts now, and an error message or "". If cluster.json is
+        invalid, the file is a copy of its last valid contents. Raises OSError.
 
         A mistake in that file must not keep a running cluster from restarting its processes.
         """
@@ -329,17 +334,20 @@ class DataDirectory:
             pass
         return self.config, ""
 
-    # --- slaves that come and go
+    # --- adding and removing slaves
 
     def add_slave(
         self, name: str, host: str, port: int | None, ports: PortReservations, rollback: Rollback
     ) -> SlaveConfig:
-        """The configuration of a slave. A new one gets the next free port. Raises InvalidInput, Rejected."""
+        """Add the slave `name` to cluster.json unless it is there, and return its entry. Without `port`, it gets the
+        next free one. Raises InvalidInput, Rejected."""
         config = load_config(self.config)
         known = next((slave for slave in config.slaves if slave.name == name), None)
         if known is not None:
             return known
-        taken = [one.port for one in config.masters] + [one.port for one in config.slaves]
+        taken = [master.port for master in config.masters] + [
+            slave.port for slave in config.slaves
+        ]
         slave = SlaveConfig(name, host, port or ports.next_free(host, max(taken) + 1, 1, taken)[0])
         check_config(replace(config, slaves=[*config.slaves, slave]), has_begun=bool(self.chains))
         check_can_listen(slave)
@@ -347,15 +355,15 @@ class DataDirectory:
         self._set_slaves(config, [*config.slaves, slave])
         after = bounded.read_file(self.config, bounded.JSON_TEXT)
 
-        def take_back() -> None:
-            """Another slave may have been added meanwhile."""
+        def undo() -> None:
+            """Restore cluster.json. If it has changed again meanwhile, remove only this slave."""
             if bounded.read_file(self.config, bounded.JSON_TEXT) == after:
                 write_file(self.config, before, private=is_private(self.config))
             else:
                 with contextlib.suppress(QuarkparsecError):
                     self.forget_slave(name)
 
-        rollback.on_failure(take_back)
+        rollback.on_failure(undo)
         return slave
 
     def forget_slave(self, name: str) -> None:
@@ -366,9 +374,9 @@ class DataDirectory:
     def _set_slaves(self, config: ClusterConfig, slaves: list[SlaveConfig]) -> None:
         save_config(self.config, replace(config, slaves=slaves))
 
-    # --- within
+    # --- internals
 
-    def _foreign(self) -> InvalidInput:
+    def _unrelated_files_error(self) -> InvalidInput:
         return InvalidInput(
             f"{self.path} is not empty and not the data directory of a cluster; "
             f"choose another one with --data-dir"
@@ -383,13 +391,14 @@ class DataDirectory:
                 and bounded.read_file(self.genesis, bounded.GENESIS_TEXT) != plan.text
             )
         ):
-            raise self._foreign()
+            raise self._unrelated_files_error()
 
     def _save_genesis(self, text: bytes, genesis: Genesis, rollback: Rollback) -> None:
         rollback.watch(self.genesis, self.genesis.with_suffix(".summary"))
         save_genesis(self.genesis, text, genesis)
 
     def _plan_next_start(self, options: Options, ports: PortReservations, track: Track) -> Plan:
+        """Plan a start of the existing chain. Raises InvalidInput if `options` contradict it."""
         held = load_genesis(self.genesis, track)
         self._check_chain(held, options)
         text, notes = None, list[str]()
@@ -430,7 +439,7 @@ class DataDirectory:
             self._check_shards(held, options.shards)
 
     def _block_0(self) -> RootBlock | None:
-        """The beginning of the root chain. None if it can't be read; the master will say why."""
+        """Return block 0 of the root chain, or None if it can't be read; the master will report why."""
         for path in filter(is_database, self.chains):
             with (
                 contextlib.suppress(QuarkparsecError),
@@ -440,7 +449,7 @@ class DataDirectory:
         return None
 
     def _check_shards(self, held: Genesis, shards: int) -> None:
-        """Raise InvalidInput unless the chain has had so many shards at some time."""
+        """Raise InvalidInput unless the chain has, or once had, this number of `shards`."""
         count = self._shard_count(held)
         if not (is_shard_count(shards) and held.shard_count <= shards <= count):
             raise InvalidInput(
@@ -449,7 +458,8 @@ class DataDirectory:
             )
 
     def _shard_count(self, held: Genesis) -> int:
-        """How many shards the chain has now, as its slaves last heard. Splits don't change the genesis file."""
+        """Return the current number of shards, from the slaves' topology files. Splits don't change the genesis
+        file."""
         counts = [held.shard_count]
         for path in self.path.glob(f"*/{TOPOLOGY_FILE}"):
             with contextlib.suppress(Corrupt):  # the slave will ask the master again
@@ -458,6 +468,7 @@ class DataDirectory:
         return max(counts)
 
     def _resume(self, options: Options, ports: PortReservations) -> ClusterConfig:
+        """Return the stored configuration with the ports and replicas that `options` ask for. Raises InvalidInput."""
         held = load_config(self.config)
         if len({master.host for master in held.masters}) > 1:
             raise InvalidInput(
@@ -491,15 +502,15 @@ def _plan_first_start(options: Options, ports: PortReservations, track: Track) -
     else:
         text, genesis = new_chain(path, options.shards, dev=options.dev, track=track)
     rpc_ports = chosen_rpc_ports(options.rpc_ports, options.host or LOOPBACK, None, ports)
-    config = _for_cores(genesis, options, rpc_ports, ports)
+    config = _sized_config(genesis, options, rpc_ports, ports)
     keys = {} if options.joining.urls else first_keys(genesis, path, options.password)
     return Plan(config, genesis, text, path, keys=keys)
 
 
-def _for_cores(
+def _sized_config(
     genesis: Genesis, options: Options, rpc_ports: RpcPorts, ports: PortReservations
 ) -> ClusterConfig:
-    """The configuration of a new cluster. A development chain is one process, whatever the cores are."""
+    """Return the configuration of a new cluster, sized for its cores. A development chain is always one process."""
     replicas = options.replicas or 1
     cores = SMALL_MACHINE_CORES if options.dev else options.cores
     slaves, gateways = choose(cores, genesis.shard_count, replicas, options.slaves)
@@ -510,7 +521,7 @@ def _for_cores(
 def _check_has_source(joining: Joining) -> None:
     if joining != Joining() and not joining.urls:
         raise InvalidInput(
-            "--anchor, --trust and --sync belong to --follow, which a new follower needs"
+            "--anchor, --trust and --sync need --follow when a new follower is created"
         )
 
 
@@ -520,7 +531,7 @@ def check_options(options: Options) -> None:
         check_url(url)
     if options.dev and options.joining.urls:
         raise InvalidInput(
-            "a development chain can go back, so it can't follow another; leave out --dev"
+            "a development chain can be reverted, so it can't follow another; leave out --dev"
         )
     if options.dev and (options.replicas or 1) > 1:
         raise InvalidInput("a development chain has one replica; start it without --replicas")
@@ -530,7 +541,7 @@ def check_options(options: Options) -> None:
         raise InvalidInput("a development chain has no autopilot; leave out --max-shards or --dev")
     if parse_retention(options.changes.get("keep_blocks") or "all") is not None and options.dev:
         raise InvalidInput(
-            "a development chain may go back to any block, so it keeps all; start it without --keep-blocks"
+            "a development chain can be reverted to any block, so it keeps all; start it without --keep-blocks"
         )
     if options.rpc_port and options.rpc_port == options.admin_port:
         raise InvalidInput(

@@ -30,7 +30,8 @@ def public_url(
     user: str = OWN_USER,
     lasts_s: int = OWN_TOKEN_S,
 ) -> str:
-    """The URL of a gateway's JSON-RPC port. It may have a token, so it must not be shown. Raises InvalidInput."""
+    """Return the URL of the JSON-RPC port of `gateway`. It may contain a token for `user`, so it must not be printed.
+    Raises InvalidInput."""
     url = config.url_of(gateway)
     if config.authentication:
         from cluster.access.tokens import make_token  # a node without users doesn't load PyJWT
@@ -41,11 +42,13 @@ def public_url(
 
 
 def admin_url(folder: Path, config: ClusterConfig, gateway: GatewayConfig) -> str:
-    """The URL of a gateway's admin port."""
+    """Return the URL of the admin port of `gateway`."""
     return config.url_of(gateway.admin) + _fragment(folder, config, gateway.admin)
 
 
 def _fragment(folder: Path, config: ClusterConfig, place: GatewayConfig | Endpoint) -> str:
+    """Return the URL fragment that tells the client how to verify the certificate of `place`; "" for the default
+    way."""
     if not config.tls:
         return ""
     if is_ours(place.host):

@@ -77,6 +77,7 @@ class PortReservations:
         raise Rejected(f"no {count} free ports in a row are left on this machine")
 
     def _reserving(self, host: str, first: int, others: Collection[int]) -> Iterator[int]:
+        """Reserve and yield the free ports from `first` on, wrapping around in BUS_PORTS, and skipping `others`."""
         start = (first - BUS_PORTS.start) % len(BUS_PORTS)
         for port in itertools.chain(BUS_PORTS[start:], BUS_PORTS[:start]):
             is_ours = port in others or _lock_address(host, port) in self._held
@@ -109,9 +110,9 @@ def _bind_lock(address: tuple[str, int]) -> socket.socket:
 
 
 def check_can_listen(process: ProcessConfig) -> None:
-    """Raise Rejected if a server has the port, or nobody can listen there.
+    """Raise Rejected if the port of `process` is in use, or its address can't be bound.
 
-    A reservation doesn't count: a launcher keeps that of a slave which was removed, and may come again.
+    A reservation doesn't count: a launcher keeps that of a slave which was removed, and may be added again.
     """
     try:
         _try_server(process.host, process.port)

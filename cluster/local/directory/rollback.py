@@ -1,4 +1,4 @@
-"""Rollback: takes back what a command has written, if the command fails or is interrupted.
+"""Rollback: undoes what a command has written, if the command fails or is interrupted.
 
 Commands check what they can before they write. This is for the rest: a full disk, or a refusal that comes late. It
 touches only the paths that it was told of, because other processes may write beside them.
@@ -22,7 +22,7 @@ _WATCHED: Final = bounded.FileKind("a file of a data directory", bounded.GENESIS
 
 
 class Rollback:
-    """The steps back, as a context. If an exception leaves it, they are taken, the last one first."""
+    """An undo log, as a context manager. If an exception leaves the context, the steps run in reverse order."""
 
     def __init__(self) -> None:
         self._steps: Final[list[Callable[[], object]]] = []
@@ -37,7 +37,7 @@ class Rollback:
         trace: TracebackType | None,
     ) -> None:
         while error is not None and self._steps:
-            with contextlib.suppress(OSError):  # the first error is the one to tell
+            with contextlib.suppress(OSError):  # the first error is the one to report
                 self._steps.pop()()
 
     def commit(self) -> None:
@@ -45,11 +45,11 @@ class Rollback:
         self._steps.clear()
 
     def on_failure(self, step: Callable[[], object]) -> None:
-        """Add a step back."""
+        """Add an undo `step`."""
         self._steps.append(step)
 
     def watch(self, *paths: Path) -> None:
-        """Note paths before they are written. A file gets its contents back, and a new path is deleted."""
+        """Record `paths` before they are written. A rollback restores existing files, and deletes new paths."""
         for path in paths:
             if path.is_file():
                 self._watch_file(path)
@@ -57,11 +57,12 @@ class Rollback:
                 self.created(path)
 
     def created(self, path: Path) -> None:
-        """A file or a folder is new, and is deleted with its contents."""
+        """Record that `path` is new, so that a rollback deletes it with its contents."""
         self.on_failure(lambda: shutil.rmtree(path) if path.is_dir() else delete_file(path))
 
     def watch_folders(self, folder: Path) -> None:
-        """A folder is about to be created, with its parents. Each new one is deleted if it is empty again."""
+        """Record that `folder` and its parents are about to be created. A rollback deletes the new ones if they are
+        empty."""
         for path in reversed((folder, *folder.parents)):
             if not os.path.lexists(path):
                 self.on_failure(path.rmdir)

@@ -55,8 +55,8 @@ class RpcPorts(NamedTuple):
 def chosen_rpc_ports(
     asked: RpcPorts, host: str, held: ClusterConfig | None, ports: PortReservations
 ) -> RpcPorts:
-    """The ports for clients that were asked for, with a free one for each 0. `held`: the cluster as it was before, if
-    any."""
+    """Return the client ports `asked` for, with a free port reserved for each 0. `held` is the existing
+    configuration, if any."""
     taken = [*asked, *(_inner_ports(held) if held else ())]
     first = secrets.choice(_ANY_PORT)
     rpc_port = asked.rpc_port or ports.next_free(host, first, 1, taken)[0]
@@ -71,7 +71,8 @@ def new_config(
     rpc_ports: RpcPorts,
     ports: PortReservations,
 ) -> ClusterConfig:
-    """The configuration of a new cluster. Raises InvalidInput."""
+    """Return the configuration of a new cluster on this machine, and reserve its internal ports. Raises
+    InvalidInput."""
     count = slaves or max(replicas, min(SLAVES, genesis.shard_count))
     if count > max(genesis.shard_count, replicas):
         raise InvalidInput(
@@ -101,7 +102,7 @@ def with_replicas(
     ports: PortReservations,
     used: Iterable[str] = (),
 ) -> ClusterConfig:
-    """A copy of the configuration with another number of masters, and with enough slaves. It keeps those that it has.
+    """Return `config` with masters and etcd members for `replicas`, and with enough slaves. Existing slaves are kept.
 
     No new process gets a name that is `used`, for example by the folder of a slave that was removed.
     """
@@ -137,9 +138,13 @@ def with_replicas(
 def with_rpc_ports(
     config: ClusterConfig, rpc_ports: RpcPorts, ports: PortReservations
 ) -> ClusterConfig:
-    """A copy of the configuration with these ports for clients. Gateways that a user has added stay as they are."""
+    """Return `config` with these client ports, and a gateway for each replica. Gateways that a user has added are
+    unchanged."""
     added = config.gateways[config.replicas :]
-    taken = [*rpc_ports, *(port for one in added for port in (one.port, one.admin.port))]
+    taken = [
+        *rpc_ports,
+        *(port for gateway in added for port in (gateway.port, gateway.admin.port)),
+    ]
     taken += _inner_ports(config)
     others = ports.next_free(LOOPBACK, rpc_ports.rpc_port + 1, 2 * config.replicas - 2, taken)
     public = [rpc_ports.rpc_port, *others[: config.replicas - 1]]
@@ -152,7 +157,7 @@ def with_rpc_ports(
             at = msgspec.structs.replace(known.admin, port=admin_port)
             gateways.append(msgspec.structs.replace(known, port=port, admin=at))
         elif gateways:
-            # It closes what the first one closes, but only --host opens it to other machines.
+            # It has the first one's restrictions, but only --host opens it to other machines.
             like = msgspec.structs.replace(
                 gateways[0], own_process=msgspec.UNSET, processes=msgspec.UNSET
             )
@@ -165,8 +170,7 @@ def with_rpc_ports(
 
 
 def with_gateway_processes(config: ClusterConfig, count: int | None) -> ClusterConfig:
-    """A copy of the configuration with `count` processes behind its first port for clients. None leaves them as they
-    are."""
+    """Return `config` with `count` processes behind its first client port. None changes nothing."""
     if count is None:
         return config
     first, *others = config.gateways
@@ -176,7 +180,10 @@ def with_gateway_processes(config: ClusterConfig, count: int | None) -> ClusterC
 
 
 def _names(config: ClusterConfig) -> set[str]:
-    return {*(one.name for one in (*config.masters, *config.slaves)), *config.gateway_names}
+    return {
+        *(process.name for process in (*config.masters, *config.slaves)),
+        *config.gateway_names,
+    }
 
 
 def _free_names(kind: str, used: set[str]) -> Iterator[str]:
@@ -184,7 +191,7 @@ def _free_names(kind: str, used: set[str]) -> Iterator[str]:
 
 
 def _inner_ports(config: ClusterConfig) -> list[int]:
-    """The ports between the processes."""
+    """Return the ports of the masters, slaves and etcd members."""
     members = config.etcd.endpoints if config.etcd else ()
-    found = [one.port for one in (*config.masters, *config.slaves)]
+    found = [process.port for process in (*config.masters, *config.slaves)]
     return found + [member.port + offset for member in members for offset in (0, 1)]

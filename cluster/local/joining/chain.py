@@ -31,7 +31,7 @@ from quarkparsec.root.signers.authority import check_trust
 from quarkparsec.types import Hash32, Recipient
 
 SOURCE_RETRY_S: Final = 1.0
-"""Between two rounds of questions to sources that aren't up."""
+"""The pause between two attempts to reach sources that aren't up."""
 
 REASONS_MAX: Final = 32
 """Different reasons that are printed while waiting. A source may put anything into its errors."""
@@ -45,7 +45,7 @@ class Joining(NamedTuple):
     """The options of the launcher for a follower."""
 
     urls: tuple[str, ...] = ()
-    """Empty: as before."""
+    """The sources to follow. If empty, the configured ones stay."""
     trusted: Recipient | None = None
     sync: Literal["full", "snap"] = "full"
     anchor: Hash32 | None = None
@@ -56,13 +56,13 @@ class Joining(NamedTuple):
 def followed_chain(
     path: Path | None, shards: int | None, joining: Joining, track: Track
 ) -> tuple[bytes, Genesis]:
-    """The genesis file of a new follower, and what it says. Without `path`, it is the devnet with as many shards as
-    the source's. Raises InvalidInput, Unavailable."""
+    """Return the text and the parsed genesis file of a new follower, checked against a source if one answers. Without
+    `path`, it is the devnet with the source's number of shards. Raises InvalidInput, Unavailable."""
     if path is not None and joining.is_local:
         return begun_chain(path, shards, track)
     view: NetworkView | None
     if path is None or joining.sync == "snap":
-        if path is not None:  # a mistake in the file is told before the wait
+        if path is not None:  # an error in the file is reported before the wait
             read_genesis(path)
         name, view = wait_for_source(joining.urls)
     else:
@@ -90,14 +90,15 @@ def followed_chain(
         view
         and view.certification
         and not genesis.members
-        and (doubt := asyncio.run(_doubt_of_members(genesis, joining)))
+        and (warning := asyncio.run(_find_members_warning(genesis, joining)))
     ):
-        click.echo(f"Warning: {doubt}", err=True)
+        click.echo(f"Warning: {warning}", err=True)
     return text, genesis
 
 
-async def _doubt_of_members(genesis: Genesis, joining: Joining) -> str:
-    """Why the anchor doesn't show who the members are that have come late; "" if it does."""
+async def _find_members_warning(genesis: Genesis, joining: Joining) -> str | None:
+    """Return why the anchor doesn't authenticate the members that the chain got after its genesis; None if it
+    does."""
     if joining.anchor is None:
         return LATE_MEMBERS
     clients = list(map(SourceClient, joining.urls))
@@ -106,17 +107,18 @@ async def _doubt_of_members(genesis: Genesis, joining: Joining) -> str:
     except Unavailable as error:
         return str(error)
     finally:
-        for each in clients:
-            await each.close()
+        for client in clients:
+            await client.close()
     return (
-        ""
+        None
         if rules_after(genesis, anchor).members
         else f"--anchor is from before the members, and {LATE_MEMBERS}"
     )
 
 
 def begun_chain(path: Path, shards: int | None, track: Track) -> tuple[bytes, Genesis]:
-    """The genesis file of a chain that has begun elsewhere. It keeps the record of a migration."""
+    """Return the text and the parsed genesis file of a chain that was started elsewhere. A record of a migration is
+    preserved."""
     text = read_genesis(path)
     if b'"migrated"' in text and "migrated" in raw_fields(text):
         return text, parse_genesis(text, track=track)
@@ -124,45 +126,46 @@ def begun_chain(path: Path, shards: int | None, track: Track) -> tuple[bytes, Ge
 
 
 def check_followable(genesis: Genesis, trusted: Recipient | None) -> None:
-    """Raise InvalidInput unless somebody is known to sign the chain's first blocks."""
+    """Raise InvalidInput for a development chain, or unless `genesis` or `trusted` names the signer of the first
+    blocks."""
     if genesis.development:
-        raise InvalidInput("a development chain can go back, so it can't be followed")
+        raise InvalidInput("a development chain can be reverted, so it can't be followed")
     check_trust(genesis, trusted)
 
 
 async def ask_network(url: str) -> tuple[int, NetworkView]:
-    """The head of a cluster, and its place in the network. Raises Unavailable."""
+    """Return the head and the network status of the cluster at `url`. Raises Unavailable."""
     client = SourceClient(url)
     try:
         view = await client.call(ClusterView, "qp_getCluster")
     except QuarkparsecError as error:
         lacks_method = isinstance(error, RpcError) and error.code == METHOD_NOT_FOUND
         kind = _NoSource if lacks_method else Unavailable
-        raise kind(f"{client.name} doesn't say which chain it has: {error}") from error
+        raise kind(f"{client.name} didn't report which chain it has: {error}") from error
     finally:
         await client.close()
     if view.network is None:
-        raise _NoSource(f"{client.name} runs a release that knows no followers")
+        raise _NoSource(f"{client.name} runs a release that doesn't support followers")
     return int(view.epoch, 16), view.network
 
 
 def wait_for_source(
     urls: Sequence[str], *, needs_producer: bool = False
 ) -> tuple[str, NetworkView]:
-    """The name of the first source that answers, and what it says. Until then, each new reason is printed.
+    """Wait until one of `urls` answers, and return its name and network status. Each new error is printed meanwhile.
 
     `needs_producer`: without members, a follower only counts once it reaches the producer. Raises Unavailable if no
     URL is a source's.
     """
-    said: set[str] = set()
+    printed: set[str] = set()
     while True:
         try:
             return asyncio.run(_first_answer(urls, needs_producer=needs_producer))
         except _NoSource:
             raise
         except Unavailable as error:
-            if str(error) not in said and len(said) < REASONS_MAX:
-                said.add(str(error))
+            if str(error) not in printed and len(printed) < REASONS_MAX:
+                printed.add(str(error))
                 click.echo(f"Waiting for a source: {error}", err=True)
         time.sleep(SOURCE_RETRY_S)
 
@@ -170,7 +173,8 @@ def wait_for_source(
 async def _first_answer(
     urls: Sequence[str], *, needs_producer: bool = False
 ) -> tuple[str, NetworkView]:
-    """The name of a source and what it says. Raises Unavailable, with a reason that may pass if there is one."""
+    """Return the name and the network status of the first of `urls` that answers. Raises Unavailable, preferring a
+    temporary error."""
     errors: list[Unavailable] = []
     for url in urls:
         try:

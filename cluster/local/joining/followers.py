@@ -1,4 +1,4 @@
-"""`--clusters`: further clusters on this machine, which follow the first one.
+"""`--clusters` and `--members`: further clusters on this machine, which follow the first one and may be its members.
 
 Each has a data directory inside the first one's, one replica, and ports that are ten higher than those before it.
 All have the first one's users and certificate.
@@ -21,7 +21,7 @@ from cluster.local.directory.ports import PortReservations, reserve_client_ports
 from cluster.local.directory.rollback import Rollback
 from cluster.local.directory.shape import LOOPBACK, RpcPorts
 from cluster.local.joining.chain import Joining, check_followable
-from cluster.local.options.access_options import sharing_access
+from cluster.local.options.access_options import with_parent_access
 from cluster.local.settings.starts import record_start
 from cluster.network.keys import MEMBER_KEY_FILE, add_key, read_keys
 from quarkparsec.chain.members.quorum import usual_threshold
@@ -40,17 +40,18 @@ _RETRY_S: Final = 0.2
 
 
 def check_can_have_followers(options: Options, count: int, members: int) -> None:
-    """Raise InvalidInput if the options forbid so many followers, of which some are to be members."""
+    """Raise InvalidInput if `options` rule out `count` local followers, `members` of which are to be members."""
     if count and options.dev:
         raise InvalidInput(
-            "a development chain can go back, so it can't be followed; leave out --dev"
+            "a development chain can be reverted, so it can't be followed; leave out --dev"
         )
     if members and options.joining.urls:
         raise InvalidInput("only a chain's producer can give it members; leave out --follow")
 
 
 def check_followers(first: Plan, options: Options, count: int, ports: PortReservations) -> None:
-    """Reserve their ports for clients, before the first cluster is written. Raises InvalidInput, Rejected."""
+    """Check that the `first` cluster can have `count` followers, and reserve their client ports, before anything is
+    written. Raises InvalidInput, Rejected."""
     if count:
         check_followable(first.genesis, first.config.trusted)
     if max(options.rpc_ports) + PORT_STEP * count > 65_535:
@@ -66,8 +67,8 @@ def _ports_of(number: int, options: Options) -> RpcPorts:
     return RpcPorts(*(port and port + PORT_STEP * number for port in options.rpc_ports))
 
 
-def _is_passed_on(field: str) -> bool:
-    """Whether the flag for a field of cluster.json also holds for the followers."""
+def _applies_to_followers(field: str) -> bool:
+    """Return whether the flag for this `field` of cluster.json also applies to the followers."""
     own = "slaves", "replicas", "gateways.processes", "follow", "anchor"
     return field not in own and not field.startswith("backup.")
 
@@ -81,10 +82,12 @@ def prepare_followers(
     locks: ExitStack,
     rollback: Rollback,
 ) -> list[tuple[DataDirectory, ClusterConfig]]:
-    """The data directories and configurations. They stay locked in `locks`. Raises InvalidInput, Rejected,
-    OSError."""
+    """Write the data directories of `count` followers, and return them with their configurations. They stay locked
+    until `locks` is closed. Raises InvalidInput, Rejected, OSError."""
     found = []
-    changes = {field: it for field, it in options.changes.items() if _is_passed_on(field)}
+    changes = {
+        field: value for field, value in options.changes.items() if _applies_to_followers(field)
+    }
     changes |= {"authentication": False, "tls": False}  # the first one's take their place
     changes |= {"trust": data(config.trusted)} if config.trusted else {}
     for number in range(1, count + 1):
@@ -104,60 +107,61 @@ def prepare_followers(
             changes=changes | {"follow": (url,)},
         )
         plan = directory.plan(own, ports, untracked)
-        plan = plan._replace(config=sharing_access(plan.config, config))
+        plan = plan._replace(config=with_parent_access(plan.config, config))
         reserve_ports(plan.config, ports)
         directory.write(plan, own.joining, rollback)
         found.append((directory, plan.config))
         lock.share()
     for directory, _ in found:
-        record_start("run", directory, locks, rollback, applies=_is_passed_on)
+        record_start("run", directory, locks, rollback, applies=_applies_to_followers)
     return found
-
-
-# `--members`: the followers on this machine become the members of the first cluster's chain, to try that out.
-#
-# The launcher does what their operators would: it gives each a key, and then names them in a change of rules.
 
 
 async def announce_members(
     console: Console, first: DataDirectory, followers: Sequence[DataDirectory], timeout_s: float
 ) -> None:
-    """Give the chain these members, unless it has some, and print who they are."""
+    """Make `followers` the members of the `first` cluster's chain, unless it has members, and print who they are."""
     try:
         lines = [*_lines(await _rules_with_members(first, followers, timeout_s), followers)]
     except (InvalidInput, Rejected, Unavailable, OSError) as error:
-        lines = [f"Warning: the chain has got no members: {error}"]
+        lines = [f"Warning: couldn't add members to the chain: {error}"]
     console.print("\n".join(lines), soft_wrap=True, highlight=False, markup=False)
 
 
 async def _rules_with_members(
     first: DataDirectory, followers: Sequence[DataDirectory], timeout_s: float
 ) -> Any:
-    rules = AdminStatus.read(await _ask(first, timeout_s, "admin_status")).rules
-    for each in (rules, *rules["upcoming"]):
-        if each.get("members"):
-            return rules | each
+    """Return the chain's rules with members. If it has none, do what operators would: give each follower a key, and
+    name them in a change of rules."""
+    rules = AdminStatus.read(await _call_with_retries(first, timeout_s, "admin_status")).rules
+    for version in (rules, *rules["upcoming"]):
+        if version.get("members"):
+            return rules | version
     members = []
     for follower in followers:
         path = follower.path / MEMBER_KEY_FILE
         address = data(next(iter(read_keys(path)), None) or add_key(path))
-        await _ask(follower, timeout_s, "admin_beginAttesting", address)
+        await _call_with_retries(follower, timeout_s, "admin_beginAttesting", address)
         members.append({"address": address, "label": follower.path.name})
     change = {"members": members, "threshold": usual_threshold(len(members))}
-    return ChangedRules.read(await _ask(first, timeout_s, "admin_changeRules", change)).after
+    return ChangedRules.read(
+        await _call_with_retries(first, timeout_s, "admin_changeRules", change)
+    ).after
 
 
 def _lines(rules: Any, followers: Sequence[DataDirectory]) -> Iterator[str]:
-    paths = [each.path / MEMBER_KEY_FILE for each in followers]
+    paths = [follower.path / MEMBER_KEY_FILE for follower in followers]
     files = {data(address): path for path in paths for address in read_keys(path)}
-    for member in sorted(rules["members"], key=lambda each: each["label"]):
+    for member in sorted(rules["members"], key=lambda member: member["label"]):
         where = files.get(member["address"], "none of these clusters")
         yield f"member     {member['label']} {member['address']} (key in {where})"
     yield f"threshold  {int(rules['threshold'], 16)} of {len(rules['members'])} must sign"
 
 
-async def _ask(directory: DataDirectory, timeout_s: float, method: str, *params: object) -> Any:
-    """A cluster that has just started, or that is catching up, refuses for a while."""
+async def _call_with_retries(
+    directory: DataDirectory, timeout_s: float, method: str, *params: object
+) -> Any:
+    """Call an admin `method`, retrying for `timeout_s`, because a cluster refuses while it starts or catches up."""
     clock = asyncio.get_running_loop()
     deadline_s = clock.time() + timeout_s
     async with admin_client(directory.path) as admin:

@@ -48,7 +48,8 @@ class SyncProgress:
 async def until_synced(
     console: Console, read: Callable[[], Awaitable[tuple[int, int] | None]]
 ) -> None:
-    """Show a follower's blocks until it has caught up. `read` gives its head and its source's; None once it has."""
+    """Show a follower's progress until it has caught up. `read` returns its head and its source's head, or None once
+    it has."""
     with closing(SyncProgress(console, "importing blocks")) as progress:
         while (heads := await read()) is not None:
             progress.show(*heads)

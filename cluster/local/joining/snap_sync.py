@@ -1,7 +1,7 @@
 """`--sync snap`: downloads the databases of a new follower before its processes start.
 
-quarkparsec/network/snap_sync.py decides. The databases grow in a folder inside the data directory. While that
-exists, the next start goes on with them, and nothing else uses the directory.
+The logic is in `snap_sync.py` and `root_download.py` of quarkparsec/network/. The databases grow in a folder inside
+the data directory. While that exists, the next start resumes the download, and nothing else uses the directory.
 """
 
 from __future__ import annotations
@@ -66,8 +66,9 @@ SUMMARIES_AT_ONCE: Final = 100
 """A batch of requests for root blocks has about so many shards' summaries."""
 
 UNPROVED: Final = (
-    "the sources have pruned under release 0.9.0, so only the producer vouches for the list of contracts and for the "
-    "hashes of earlier blocks. The members and the state are proved. Once the producer and the members are upgraded, "
+    "the sources have pruned under release 0.9.0, so the list of contracts and the hashes of earlier blocks are "
+    "signed only by the producer. The members and the state are proved. "
+    "Once the producer and the members are upgraded, "
     "`quarkparsec audit` checks the rest"
 )
 
@@ -78,7 +79,8 @@ class _Page(msgspec.Struct):
 
 
 def snap_sync(console: Console, identity: Identity, folder: Path) -> None:
-    """Give the processes their databases, and delete `folder`. Raises Rejected, Unavailable, DiskFault, OSError."""
+    """Download the state into `folder`, move the databases to the processes, and delete `folder`. Raises Rejected,
+    Unavailable, DiskFault, OSError."""
     download, complete = folder / "download", folder / "complete"
     if complete.exists():  # some of it has been handed out
         shutil.rmtree(complete)
@@ -106,7 +108,7 @@ def snap_sync(console: Console, identity: Identity, folder: Path) -> None:
                     f"the sources drop their states faster than they can be fetched: {error}"
                 ) from error
             console.print(
-                f"Beginning with a newer block, because {error}", markup=False, highlight=False
+                f"Restarting from a newer block, because {error}", markup=False, highlight=False
             )
     rename(download, complete)
     distribute(complete, identity.folder, identity.genesis, identity.config)
@@ -155,7 +157,7 @@ class _Download:
     async def _fetch_root(self, store: LevelDBStore) -> None:
         if RootDownload(self._genesis, store).is_done:
             self._console.print(
-                f"Going on with the state after block {RootStore(store).head_number():,}",
+                f"Resuming the download of the state after block {RootStore(store).head_number():,}",
                 highlight=False,
             )
             return
@@ -167,7 +169,8 @@ class _Download:
             await self._from_any(fetcher.fetch, download)
 
     async def _fetch_anchor(self, block_hash: Hash32) -> RootBlock:
-        """Ask again for a while, because a source may fail, or be behind the anchor. Raises Unavailable."""
+        """Fetch the trusted block `block_hash`, with retries, because a source may fail or be behind it. Raises
+        Unavailable."""
         fetch = partial(fetch_anchor, self._sources, self._genesis, block_hash, self._trusted)
         for rounds in range(1, ROUNDS_MAX + 1):
             try:
@@ -177,13 +180,14 @@ class _Download:
         return await fetch()
 
     async def _pause(self, rounds: int, warning: str) -> None:
-        """Wait after all sources have failed so often in a row."""
+        """Back off exponentially after `rounds` rounds in which all sources failed. Prints `warning` halfway to
+        giving up."""
         if rounds == ROUNDS_MAX // 2:
             self._warn(warning)
         await asyncio.sleep(2**rounds / 8)
 
-    def _warn(self, words: str) -> None:
-        self._console.print(f"Warning: {words}", markup=False, highlight=False, soft_wrap=True)
+    def _warn(self, message: str) -> None:
+        self._console.print(f"Warning: {message}", markup=False, highlight=False, soft_wrap=True)
 
     async def _fetch_shards(self, pivot: int, shards: list[ShardDownload]) -> None:
         waiting = iter(shards)
@@ -219,7 +223,8 @@ class _Download:
         fetch: Callable[[SourceClient], Awaitable[None]],
         download: RootDownload | ShardDownload,
     ) -> None:
-        """Try the sources in turn. Raises PrunedHistory if none has the pivot any more, and Unavailable."""
+        """Run `fetch` against the sources in turn, until one completes `download`. Raises PrunedHistory if none has
+        the pivot any more, and Unavailable."""
         rounds, furthest = 0, b""
         while True:
             errors: list[QuarkparsecError] = []
@@ -232,21 +237,25 @@ class _Download:
                     errors.append(error)
                     reason = f"{source.name}: {error}"
                     self._sources.append(self._sources.pop(self._sources.index(source)))
-            if any(isinstance(each, RpcError) and each.code == PRUNED_HISTORY for each in errors):
+            if any(
+                isinstance(failure, RpcError) and failure.code == PRUNED_HISTORY
+                for failure in errors
+            ):
                 raise PrunedHistory(reason)
             if download.start > furthest:
                 rounds, furthest = 0, download.start
             if (rounds := rounds + 1) > ROUNDS_MAX:
                 raise Unavailable(
-                    f"no source gives the state ({reason}); the same command goes on where this has stopped"
+                    f"no source serves the state ({reason}); run the same command again to resume"
                 )
-            await self._pause(rounds, f"no source gives the state yet ({reason})")
+            await self._pause(rounds, f"no source serves the state yet ({reason})")
 
 
 async def _resume(
     fetch: Callable[[], Awaitable[None]], download: RootDownload | ShardDownload
 ) -> None:
-    """If a download that has begun turns out false, another source may be to blame. So this one gets a second try."""
+    """Run `fetch`. If a partial `download` proves invalid, run it once more, because the bad data may have come from
+    another source."""
     if download.start:
         with suppress(InvalidInput):
             return await fetch()
@@ -254,7 +263,8 @@ async def _resume(
 
 
 def _steps_of(shard: ShardDownload) -> int:
-    """Addresses are spread evenly. Accounts are taken for one half of the work, and storage for the other."""
+    """Estimate the progress of `shard`, out of _STEPS. Addresses are uniform, and accounts and storage count as half
+    of the work each."""
     if shard.is_done:
         return _STEPS
     start = shard.start
@@ -262,9 +272,6 @@ def _steps_of(shard: ShardDownload) -> int:
     if start.startswith(STORAGE):
         return _STEPS // 2 + within
     return within if start[:1] <= ACCOUNT else _STEPS // 2
-
-
-# Snap sync's requests for root blocks. quarkparsec/network/root_download.py decides.
 
 
 class NothingCertified(Exception):
@@ -279,10 +286,10 @@ class RootFetcher:
     ) -> None:
         """`show` gets the progress: a block, and the pivot."""
         self._prover, self._download, self._show = prover, download, show
-        self._passed_over: Final[set[SourceClient]] = set()
+        self._skipped: Final[set[SourceClient]] = set()
 
     async def fetch(self, source: SourceClient) -> None:
-        """Complete the download. Raises NothingCertified, too."""
+        """Complete the download of the root chain from `source`. Raises NothingCertified, too."""
         authority, _ = await learn_producers(source, self._prover.first)
         if not authority.has_members:
             await self._fetch_without_members(source)
@@ -298,7 +305,7 @@ class RootFetcher:
             self._try_others_first(source, Uncertified("the members haven't certified any block"))
             await self._fetch_signed(source, proof, proven)
             self._prover.warn(
-                f"no source has a certificate, so only the producer vouches for block {proven.block.number}"
+                f"no source has a certificate, so block {proven.block.number} is signed only by the producer"
             )
             return
         try:
@@ -316,9 +323,10 @@ class RootFetcher:
             self._prover.warn(UNPROVED)
 
     def _try_others_first(self, source: SourceClient, lack: Unavailable) -> None:
-        """Raise an error the first time that a source can prove less than another might."""
-        if source not in self._passed_over:
-            self._passed_over.add(source)
+        """Raise `lack` the first time that `source` offers only a weaker proof, so that the other sources are tried
+        first."""
+        if source not in self._skipped:
+            self._skipped.add(source)
             raise lack
 
     async def _fetch_certified(
@@ -332,7 +340,7 @@ class RootFetcher:
             self._show(download.place[1], proven.block.number)
 
     async def _can_send(self, source: SourceClient, block: RootBlock) -> bool:
-        """Whether the follower could import a block from this source. Its producer may never have signed it."""
+        """Return whether `source` can deliver `block` for import. Its producer may never have signed it."""
         request, bytes_max = Request(block.number, 1, None, 0), range_bytes_max(block.shard_count)
         try:
             answer = await fetch(source, self._prover.first.genesis, request, b"", bytes_max)
@@ -342,6 +350,7 @@ class RootFetcher:
         return True
 
     async def _page(self, source: SourceClient, certified: RootBlock, wants_parent: bool) -> bytes:
+        """Fetch the next page of landmarks up to the block `certified`."""
         first = self._download.place[1]
         try:
             return await source.call(
@@ -355,8 +364,8 @@ class RootFetcher:
             raise RpcError(PRUNED_HISTORY, "the blocks before a migration can't be checked")
         last = max(1, certified.number - wants_parent)
         stop = min(last, first + (SUMMARIES_AT_ONCE - 1) // certified.shard_count) + 1
-        calls = [("qp_getRootBlock", [quantity(each)]) for each in range(first, stop)]
-        blocks = [each.value(bytes) for each in await source.batch(calls)] if calls else []
+        calls = [("qp_getRootBlock", [quantity(number)]) for number in range(first, stop)]
+        blocks = [reply.value(bytes) for reply in await source.batch(calls)] if calls else []
         return pack_certified(Landmarks(last, first, stop, blocks, []), b"")
 
     async def _fetch_signed(self, source: SourceClient, proof: BlockProof, pivot: Proven) -> None:

@@ -1,4 +1,4 @@
-"""Gives JSON-RPC users and TLS, for all gateways together.
+"""Applies the flags for JSON-RPC authentication and TLS, which hold for all gateways.
 
 An option that names a file or a method also turns its feature on: a forgotten switch must not leave a port open.
 """
@@ -21,7 +21,8 @@ from quarkparsec.errors import InvalidInput
 def with_users(
     config: ClusterConfig, is_on: bool | None, fields: dict[str, Any], folder: Path
 ) -> ClusterConfig:
-    """A copy of the configuration with these fields of `authentication`. Raises InvalidInput."""
+    """Return `config` with authentication switched by `is_on`, and these `fields` of it changed. Raises
+    InvalidInput."""
     if is_on is False or not (config.authentication or is_on or any(fields.values())):
         return replace(config, authentication=UNSET)
     users = replace(config.authentication or Authentication(), **fields)
@@ -40,7 +41,7 @@ def with_users(
 def with_tls(
     config: ClusterConfig, is_on: bool | None, fields: dict[str, Any], folder: Path
 ) -> ClusterConfig:
-    """A copy of the configuration with these fields of `tls`. Raises InvalidInput."""
+    """Return `config` with TLS switched by `is_on`, and these `fields` of it changed. Raises InvalidInput."""
     tls = replace(config.tls or Tls("", ""), **fields)
     if is_on is False or not (is_on or tls.cert or tls.key):
         return replace(config, tls=UNSET)
@@ -61,7 +62,8 @@ def give_token_key(folder: Path, config: ClusterConfig, rollback: Rollback) -> N
 
 
 def check_access(folder: Path, config: ClusterConfig) -> None:
-    """Raise InvalidInput for a file that the gateways would miss, or refuse again and again."""
+    """Raise InvalidInput if a key, certificate or token list is missing or invalid, so that the gateways would fail
+    to start."""
     if config.authentication:
         from cluster.access.tokens import load_own_key
 
@@ -71,8 +73,8 @@ def check_access(folder: Path, config: ClusterConfig) -> None:
         watch_certificate(folder, config.tls)
 
 
-def sharing_access(config: ClusterConfig, parent: ClusterConfig) -> ClusterConfig:
-    """A copy of the configuration with the users and the certificate of the cluster in the parent folder."""
+def with_parent_access(config: ClusterConfig, parent: ClusterConfig) -> ClusterConfig:
+    """Return `config` with the authentication and TLS files of `parent`, the cluster in the parent folder."""
 
     def above(path: str) -> str:
         return str(Path("..") / path)

@@ -23,7 +23,7 @@ OFF: Final = "off"
 
 
 def with_backup(config: ClusterConfig, fields: dict[str, Any]) -> ClusterConfig:
-    """A copy of the configuration with these fields of `backup`. Raises InvalidInput."""
+    """Return `config` with these `fields` of `backup` changed. Raises InvalidInput."""
     place = fields.get("to")
     if place == OFF:
         return replace(config, backup=UNSET)
@@ -41,7 +41,7 @@ def check_recipients(config: ClusterConfig) -> None:
 
 
 def check_backup_settings(config: ClusterConfig, data_dir: Path) -> None:
-    """Raise InvalidInput if no backup could be written, whatever the state of its place. That isn't asked."""
+    """Raise InvalidInput if the backup settings can never work. The destination isn't contacted."""
     check_recipients(config)
     if config.backup:
         open_place(config.backup.to, data_dir)
@@ -53,13 +53,14 @@ def check_can_back_up(
 ) -> None:
     """Raise InvalidInput or Rejected unless the cluster can have its backup.
 
-    Only a new place is asked. One that has been set may be away, and must not keep the chain from starting.
+    Only a destination that differs from `before` is contacted. A configured one may be unreachable, and must not keep
+    the chain from starting.
     """
     if not config.backup:
         return
     if genesis.development:
         raise InvalidInput(
-            "a development chain can go back, so it has no continuous backup; use quarkparsec backup"
+            "a development chain can be reverted, so it has no continuous backup; use quarkparsec backup"
         )
     check_backup_settings(config, data_dir)
     if not before.backup or before.backup.to != config.backup.to:

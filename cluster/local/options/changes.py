@@ -37,14 +37,19 @@ _LISTS: Final = {
 
 
 def with_changes(config: ClusterConfig, changes: Mapping[str, Any], folder: Path) -> ClusterConfig:
-    """A copy of the configuration of the data directory `folder`, with these values by their fields.
+    """Return `config` with `changes` applied, which maps fields of cluster.json to values. `folder` is the data
+    directory.
 
     Defaults are left out, so that earlier releases can read it. Raises InvalidInput, also for a file that it names.
     """
     rest = dict(changes)
 
     def take(prefix: str) -> dict[str, Any]:
-        return {it.removeprefix(prefix): rest.pop(it) for it in [*rest] if it.startswith(prefix)}
+        return {
+            field.removeprefix(prefix): rest.pop(field)
+            for field in [*rest]
+            if field.startswith(prefix)
+        }
 
     config = with_gateway_processes(config, rest.pop("gateways.processes", None))
     config = with_rules(config, take("gateways."))
@@ -53,7 +58,9 @@ def with_changes(config: ClusterConfig, changes: Mapping[str, Any], folder: Path
     config = with_backup(config, take("backup."))
     if given := take("limits."):
         limits = {**(config.limits or {}), **given}.items()
-        changed = {name: it for name, it in limits if read_limits({name: it}) != DEFAULT_LIMITS}
+        changed = {
+            name: value for name, value in limits if read_limits({name: value}) != DEFAULT_LIMITS
+        }
         rest["limits"] = changed or UNSET
     if "keep_blocks" in rest and parse_retention(rest["keep_blocks"]) is None:
         rest["keep_blocks"] = UNSET
@@ -62,13 +69,12 @@ def with_changes(config: ClusterConfig, changes: Mapping[str, Any], folder: Path
     return replace(config, **rest)
 
 
-# `--min-epoch-ms` holds for one start, but an operator's own `min_epoch_ms` in cluster.json lasts.
-#
-# The processes read both from that field. So a file beside it remembers the flag's value, and the one that it covers.
-
-
 class Override(NamedTuple):
-    """The flag of one start."""
+    """The `--min-epoch-ms` of one start, and the value that it hides.
+
+    The flag holds for one start, but the operator's own `min_epoch_ms` in cluster.json lasts. The processes read both
+    from that field, so OVERRIDE_FILE remembers which is which.
+    """
 
     flag_ms: int
     own_ms: int | None
@@ -76,7 +82,8 @@ class Override(NamedTuple):
 
 
 def own_pace(folder: Path, configured_ms: int | None) -> int | None:
-    """The operator's value of `min_epoch_ms`: the configured one, unless the last start's flag has put it there."""
+    """Return the operator's own `min_epoch_ms`: `configured_ms`, unless the last start's flag put that into
+    cluster.json."""
     with suppress(OSError, InvalidInput, *MALFORMED):
         last = read_typed_json(bounded.read_file(folder / OVERRIDE_FILE, bounded.NOTE), Override)
         return last.own_ms if last.flag_ms == configured_ms else configured_ms
@@ -84,7 +91,7 @@ def own_pace(folder: Path, configured_ms: int | None) -> int | None:
 
 
 def record(folder: Path, override: Override | None, rollback: Rollback) -> None:
-    """Remember the flag of this start, or that it has none. Raises OSError."""
+    """Save this start's `override`, or delete the file if there is none. Raises OSError."""
     path = folder / OVERRIDE_FILE
     if override is not None:
         rollback.watch(path)
@@ -94,15 +101,11 @@ def record(folder: Path, override: Override | None, rollback: Rollback) -> None:
         delete_file(path)
 
 
-# Changes who may use the JSON-RPC servers. The lists for HTTP and for WebSockets depend on each other.
-
-
 def with_rules(config: ClusterConfig, rules: dict[str, Any]) -> ClusterConfig:
-    """A copy of the configuration with other rules for its clients. Gateways that a user has added stay as they
-    are."""
+    """Return `config` with the gateways' access `rules` changed. Gateways that a user has added are unchanged."""
     ours, added = config.gateways[: config.replicas], config.gateways[config.replicas :]
     narrowed = [_narrowed(gateway, rules) for gateway in ours]
-    for name, kept in dict.fromkeys(each for lists in narrowed for each in lists.items()):
+    for name, kept in dict.fromkeys(item for lists in narrowed for item in lists.items()):
         flag, other = _LISTS[name]
         warn(
             f"{_LISTS[other][0]} also narrows {flag}, to {','.join(kept) or 'nothing'}; "
@@ -115,7 +118,8 @@ def with_rules(config: ClusterConfig, rules: dict[str, Any]) -> ClusterConfig:
 
 
 def _narrowed(gateway: GatewayConfig, rules: dict[str, Any]) -> dict[str, Any]:
-    """The stored lists that lose entries, because only their counterpart is given and lacks those.
+    """Return the lists of `gateway` that lose entries because `rules` restrict only their counterpart for the other
+    protocol.
 
     Whoever closes something with one flag must not find it open through the other protocol, on the same port.
     """
@@ -130,9 +134,9 @@ def _narrowed(gateway: GatewayConfig, rules: dict[str, Any]) -> dict[str, Any]:
 
 
 def _allowed(entries: tuple[str, ...], by: tuple[str, ...]) -> tuple[str, ...]:
-    """The entries that a list names, or covers with `*` or `localhost`."""
+    """Return the `entries` that the list `by` names, or covers with `*` or `localhost`."""
     listed = frozenset(map(str.lower, by))
-    return tuple([each for each in entries if is_origin_allowed(each, listed)])
+    return tuple([entry for entry in entries if is_origin_allowed(entry, listed)])
 
 
 def _has_usual_origins(gateway: GatewayConfig) -> bool:

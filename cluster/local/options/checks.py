@@ -17,7 +17,7 @@ from quarkparsec.wire.autopilot import check_max_shards
 
 
 def given(read: Callable[[Any], object]) -> Callable[..., object]:
-    """A callback that reads the value of a flag that is given. `read` may raise InvalidInput."""
+    """Wrap `read` as a click callback that skips absent flags, and turns InvalidInput into BadParameter."""
 
     def callback(_: object, __: object, value: object) -> object:
         try:
@@ -29,7 +29,7 @@ def given(read: Callable[[Any], object]) -> Callable[..., object]:
 
 
 def limit(name: str, text: str) -> Written:
-    """A limit as cluster.json has it."""
+    """Validate `text` as the limit `name`, and return it in the form for cluster.json."""
     read_limit(name, text)
     return int(text) if text.isdecimal() and int(text) < 2**63 else text
 
@@ -44,7 +44,7 @@ def shards(count: int) -> int:
 
 @given
 def max_shards(count: int) -> int:
-    """Refuse a number at which splits can't end."""
+    """Refuse a `count` that isn't a valid upper bound for splits."""
     check_max_shards(count)
     return count
 
@@ -58,16 +58,16 @@ def proxies(names: tuple[str, ...]) -> tuple[str, ...]:
 
 @given
 def recipients(text: str) -> tuple[str, ...]:
-    """Split public keys. Unlike a name, one of SSH may end with a slash."""
+    """Split a list of public keys at its commas. Trailing slashes stay, because an SSH key may end with one."""
     return tuple(key.strip() for key in text.split(",") if key.strip())
 
 
 @given
 def methods(names: tuple[str, ...]) -> tuple[str, ...]:
-    """Refuse what no method is called."""
+    """Refuse `names` that don't have the form of a JSON-RPC method."""
     for method in names:
         if not re.fullmatch(r"[a-zA-Z0-9]+_\w+", method, re.ASCII):
-            raise click.BadParameter(f"{method!r} is no name of a method, such as eth_chainId")
+            raise click.BadParameter(f"{method!r} is not a method name, such as eth_chainId")
     return names
 
 
@@ -102,10 +102,10 @@ def apis(_: object, option: click.Parameter, names: tuple[str, ...] | None) -> o
         if lacking := lacking_namespaces(names):
             warn(f"{option.opts[0]}: {lacking}")
         # Otherwise each gateway would repeat the warning at every start.
-        return tuple([each for each in names if not lacking_namespaces([each])])
+        return tuple([name for name in names if not lacking_namespaces([name])])
     return names
 
 
 def warn(message: str) -> None:
-    """Tell of a value that may not do what was meant."""
+    """Print a warning about a flag to standard error."""
     click.echo(f"Warning: {message}", err=True)

@@ -16,12 +16,18 @@ from quarkparsec.codec.quantities import data
 
 
 def flags(*names: str) -> Callable[[Callable[..., Any]], Callable[..., Any]]:
-    """Add the options with these names, or under these headings, to a command."""
+    """Return a decorator that adds the options with these `names`, or under these headings, to a command."""
     return together(
         *(
-            click.option(*it.flags, it.parameter, heading=it.heading, lasts=it.lasts, **it.option)
-            for it in SETTINGS.values()
-            if it.name in names or it.heading in names
+            click.option(
+                *setting.flags,
+                setting.parameter,
+                heading=setting.heading,
+                lasts=setting.lasts,
+                **setting.option,
+            )
+            for setting in SETTINGS.values()
+            if setting.name in names or setting.heading in names
         )
     )
 
@@ -39,7 +45,7 @@ def log_options(command: Callable[..., None]) -> Callable[..., None]:
 
 
 def changes_of(options: Mapping[str, Any]) -> dict[str, Any]:
-    """The values that cluster.json is to remember, by their fields."""
+    """Return the given `options` that are remembered, by their fields in cluster.json."""
     changes = {}
     for setting in SETTINGS.values():
         value = options.get(setting.parameter)

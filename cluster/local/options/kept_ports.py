@@ -1,4 +1,4 @@
-"""A follower that is started without ports comes back on those that it had.
+"""A follower that is restarted without port flags reuses its previous ports.
 
 The default ports won't do: on a machine that it shares with its producer, they are the producer's.
 """
@@ -17,15 +17,16 @@ from quarkparsec.errors import QuarkparsecError
 
 
 def kept_ports(data_dir: Path, context: click.Context) -> dict[str, int]:
-    """The ports that the launcher's command line leaves out, by option. Empty unless the folder is a follower's."""
+    """Return a follower's previous ports for the options that the command line leaves out. Empty for any other
+    cluster."""
     kept: dict[str, int] = {}
     with contextlib.suppress(QuarkparsecError, OSError):  # if that matters, the launcher says so
         held = load_config(data_dir / CONFIG_FILE)
         if held.follow and held.gateways and context.params["rpc_port"] != 0:
             kept = {
-                it.parameter: it.read(held)
-                for it in SETTINGS.values()
-                if it.lasts is Lasts.FOLLOWER
+                setting.parameter: setting.read(held)
+                for setting in SETTINGS.values()
+                if setting.lasts is Lasts.FOLLOWER
             }
     given = {
         name: context.params[name]

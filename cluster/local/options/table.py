@@ -67,7 +67,7 @@ class Setting(NamedTuple):
         return self.name.replace("-", "_").replace(".", "_")
 
     def read(self, config: ClusterConfig) -> Any:
-        """The value of its field, which for gateways is the first one's. None if the file has none."""
+        """Return this setting's value in `config`, for gateways that of the first one. None if it isn't set."""
         top, _, inner = self.field.partition(".")
         value = getattr(config, top, None)
         if top == "limits":
@@ -78,7 +78,7 @@ class Setting(NamedTuple):
 
 
 def _row(flags: str, meaning: str, otherwise: str = "", **option: Any) -> Setting:
-    """`flags` may end with ` -> ` and their field. `otherwise` describes what holds without them."""
+    """Build a row of the table. `flags` may end with ` -> ` and their field. `otherwise` describes the default."""
     flags, _, field = flags.partition(" -> ")
     described = {"help": meaning, "show_default": otherwise or None, "show_envvar": True}
     return Setting(flags.split(), field, {"cls": Option, **described, **option})
@@ -147,7 +147,7 @@ _TABLE: Final = {
         _row(
             "--max-shards -> max_shards",
             "Let the autopilot double the shards up to this power of two, while slaves stay idle under a lasting "
-            "backlog that would divide. A split can't be undone. With 0, it never splits.",
+            "backlog that more shards could run in parallel. A split can't be undone. With 0, it never splits.",
             "0",
             type=int,
             metavar="N",
@@ -247,7 +247,7 @@ _TABLE: Final = {
         ),
         _names(
             "--trusted-proxies -> gateways.trusted_proxies",
-            "Addresses or networks of proxies whose X-Forwarded-For is believed, such as 127.0.0.1,10.0.0.0/24. "
+            "Addresses or networks of proxies whose X-Forwarded-For is trusted, such as 127.0.0.1,10.0.0.0/24. "
             "Limits then count each client behind them. An empty text: none.",
             metavar="ADDRESSES",
             callback=checks.proxies,
@@ -327,7 +327,7 @@ _TABLE: Final = {
         ),
         _row(
             "--backup-wait -> backup.wait",
-            "Pruning spares a block that isn't stored yet until the block is this old.",
+            "Pruning keeps a block that isn't backed up yet until the block is this old.",
             "1d",
             metavar="TIME",
         ),

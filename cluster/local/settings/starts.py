@@ -1,6 +1,6 @@
 """A launcher's record of the settings with which it has started, in the folder `run`.
 
-cluster.json tells neither the flags of one start, nor who wrote a value, and it may have been edited since.
+cluster.json records neither the flags of one start, nor who wrote a value, and it may have been edited since.
 A launcher locks its record for as long as it runs. Only `quarkparsec settings` depends on it.
 """
 
@@ -41,26 +41,28 @@ _GIVEN: Final[dict[ParameterSource | None, Source]] = {
 
 
 class Start(msgspec.Struct, frozen=True):
-    """The record."""
+    """The settings with which a launcher has started."""
 
     command: str = ""
     """The launcher: run, run-host or run-slave; "" if there is no record."""
     values: Values = {}
 
     def remembered_in(self, values: Values, config: ClusterConfig) -> Values:
-        """The values of a configuration, with those marked that a flag of this start or an earlier one has left."""
+        """Return `values`, marking as remembered those that a flag of this or an earlier start has written into
+        `config`."""
         lasting = {Lasts.REMEMBERED, Lasts.FIXED, *[Lasts.FOLLOWER] * bool(config.follow)}
         return values | {
-            name: Value(it.value, Source.REMEMBERED)
-            for name, it in self.values.items()
+            name: Value(recorded.value, Source.REMEMBERED)
+            for name, recorded in self.values.items()
             if name in SETTINGS.keys() & values.keys()
             and SETTINGS[name].lasts in lasting
-            and it.source in (*_GIVEN.values(), Source.REMEMBERED)
-            and it.value == values[name].value
+            and recorded.source in (*_GIVEN.values(), Source.REMEMBERED)
+            and recorded.value == values[name].value
         }
 
     def first_sync(self, directory: DataDirectory) -> Value:
-        """Tell how the cluster in `directory` began. Only the records hand that on, from start to start."""
+        """Return the `--sync` mode with which the cluster in `directory` was created. Only these records preserve
+        it."""
         if (sync := self.values.get("sync")) is not None:
             return Value(sync.value, Source.REMEMBERED) if sync.source is Source.FLAG else sync
         if directory.chains:
@@ -69,12 +71,12 @@ class Start(msgspec.Struct, frozen=True):
 
 
 def record_path(directory: DataDirectory, slave: str = "") -> Path:
-    """The record of `run` and `run-host`, or that of a slave's `run-slave`."""
+    """Return the path of the record of `run` and `run-host`, or of the `run-slave` of `slave`."""
     return directory.run / (f"{slave}.start.json" if slave else "start.json")
 
 
 def read_start(path: Path) -> Start:
-    """A record. It is empty if the file is missing or damaged."""
+    """Read the record at `path`. Returns an empty one if the file is missing or damaged."""
     with suppress(OSError, InvalidInput, *MALFORMED):
         return read_typed_json(bounded.read_file(path, bounded.NOTE), Start)
     return Start()

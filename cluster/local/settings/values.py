@@ -36,7 +36,7 @@ USUAL_GATEWAY: Final = GatewayConfig(
 _USUAL: Final = ClusterConfig(
     "", "", "", [], [], [USUAL_GATEWAY], authentication=Authentication(), backup=Backup("off")
 )
-"""What a start without flags writes, and the fields that users begin with."""
+"""The configuration that a start without flags writes, with the defaults for authentication and backups."""
 
 VARIABLES: Final = {engine.VARIABLE: "native", "QUARKPARSEC_OPEN_DEV": "0"}
 """The variables that have no flag, with their defaults."""
@@ -65,9 +65,10 @@ Values = dict[str, Value]
 
 
 def configured(config: ClusterConfig, genesis: Genesis) -> Values:
-    """What the files say. Of this machine's further gateways, only that in which they differ from its first."""
+    """Return the settings in `config` and `genesis`. For this machine's further gateways, only the differences from
+    the first are listed."""
     first, *others = (
-        [it for it in config.gateways if is_ours(it.host)]
+        [gateway for gateway in config.gateways if is_ours(gateway.host)]
         or config.gateways[:1]
         or [USUAL_GATEWAY]
     )
@@ -82,21 +83,22 @@ def configured(config: ClusterConfig, genesis: Genesis) -> Values:
 
 
 def differing(process: str, own: Values, shared: Values) -> Values:
-    """The values in which a process differs from the others, with its name before theirs."""
+    """Return those of the `own` values that differ from the `shared` ones, with their names prefixed by `process`."""
     return {
-        f"{process}.{name}": it
-        for name, it in own.items()
-        if name not in shared or it.value != shared[name].value
+        f"{process}.{name}": value
+        for name, value in own.items()
+        if name not in shared or value.value != shared[name].value
     }
 
 
 def from_environment(variable: str, default: object) -> Value:
-    """What a variable of this process says, or else the default."""
+    """Return the value of the environment `variable`, or else `default`."""
     text = os.environ.get(variable)
     return Value(text, Source.ENVIRONMENT) if text else Value(default, Source.DEFAULT)
 
 
 def _with_gateway(config: ClusterConfig, genesis: Genesis, gateway: GatewayConfig) -> Values:
+    """Return the value and the source of each setting that cluster.json holds, as they apply to `gateway`."""
     own, effective, values = (
         replace(config, gateways=[gateway]),
         _effective(config, genesis, gateway),
@@ -114,11 +116,11 @@ def _with_gateway(config: ClusterConfig, genesis: Genesis, gateway: GatewayConfi
 
 
 def _effective(config: ClusterConfig, genesis: Genesis, gateway: GatewayConfig) -> dict[str, Any]:
-    """The fields whose value in force isn't simply what the file has."""
+    """Return the effective values of the fields for which that isn't simply what the file has."""
     limits = config.limits_in_force
     limits = replace(limits, proof_window_ms=limits.proofs_ms(is_archive=genesis.archive))
     backup = config.backup or Backup("off")
-    apis, ws_apis = (gateway.namespaces(is_socket=each) for each in (False, True))
+    apis, ws_apis = (gateway.namespaces(is_socket=is_socket) for is_socket in (False, True))
     return {
         **{f"limits.{name}": limits.written(name) for name in TABLE},
         "limits.history.logs.disable": limits.is_index_disabled,
@@ -127,7 +129,7 @@ def _effective(config: ClusterConfig, genesis: Genesis, gateway: GatewayConfig) 
         **{f"backup.{name}": value for name, value in to_builtins(backup).items()},
         "backup.recipients": list(backup.recipients),
         "max_shards": config.max_shards or 0,
-        "follow": [shown_url(each) for each in dict.fromkeys(config.follow or ())],
+        "follow": [shown_url(url) for url in dict.fromkeys(config.follow or ())],
         "authentication": bool(config.authentication),
         "authentication.algorithm": (config.authentication or Authentication()).algorithm,
         "tls": bool(config.tls),

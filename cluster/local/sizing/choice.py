@@ -1,13 +1,12 @@
 """Divides a machine's cores among the slaves and the gateway processes of a new cluster.
 
-Two thirds are for slaves, but a slave needs a shard, and the slave with the most shards sets the pace. Gateway
+Two thirds are for slaves, but a slave needs a shard, and the slave with the most shards limits the speed. Gateway
 processes get the other cores, up to one for each slave. The master needs little, and gets no core of its own.
 """
 
 from __future__ import annotations
 
 import math
-import sysconfig
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 
@@ -28,31 +27,31 @@ class Choice(NamedTuple):
 
     slaves: int
     gateways: int
-    """Behind the first port for clients."""
+    """The number of gateway processes behind the first client port."""
 
 
 def choose(cores: int, shards: int, replicas: int = 1, slaves: int | None = None) -> Choice:
-    """The processes for so many cores. `slaves`: what the user has asked for, if anything."""
+    """Return the numbers of slaves and gateway processes for `cores`. `slaves` is the user's choice, if any."""
     if slaves is None:
-        shards_of_each = math.ceil(shards / _room_for_slaves(cores))
-        slaves = max(replicas, math.ceil(shards / shards_of_each))
+        shards_per_slave = math.ceil(shards / _slaves_max_for(cores))
+        slaves = max(replicas, math.ceil(shards / shards_per_slave))
     # Each further replica brings a gateway of its own, a master and an etcd member.
     left = (cores - slaves) // replicas
     return Choice(slaves, max(1, min(left, slaves, GATEWAY_PROCESSES_MAX)))
 
 
 def shards_for(cores: int) -> int:
-    """The most shards for which so many cores have room for a slave each."""
-    return 1 << (_room_for_slaves(cores).bit_length() - 1)
+    """Return the largest number of shards for which `cores` allow one slave each."""
+    return 1 << (_slaves_max_for(cores).bit_length() - 1)
 
 
 def cores_for(slaves: int) -> int:
-    """The fewest cores of which so many slaves take no more than their two thirds."""
+    """Return the fewest cores of which `slaves` take at most two thirds."""
     return math.ceil(3 * slaves / 2)
 
 
 def describe(config: ClusterConfig, cores: int, shards: int) -> Iterator[str]:
-    """The lines that tell what a new cluster has got, and how to get more if it has too few shards for its cores."""
+    """Yield the lines that describe a new cluster's processes, with advice if it has too few shards for its cores."""
     slaves = counted(len(config.slaves), "slave")
     gateways = counted(len(config.gateway_names), "gateway")
     yield (
@@ -70,7 +69,7 @@ def describe(config: ClusterConfig, cores: int, shards: int) -> Iterator[str]:
 
 
 def small_machine_notes(shards: int, cores: int) -> Iterator[str]:
-    """The line that tells whoever makes a chain that its shards won't pay on so many cores, if they won't."""
+    """Yield a note if `cores` are too few for several `shards` to be faster than one."""
     if shards > 1 and cores < (BREAK_EVEN_CORES or 0):
         yield (
             f"Note: shards pay from about {BREAK_EVEN_CORES} cores on, and this machine has {cores}. If the chain "
@@ -78,19 +77,5 @@ def small_machine_notes(shards: int, cores: int) -> Iterator[str]:
         )
 
 
-def _room_for_slaves(cores: int) -> int:
+def _slaves_max_for(cores: int) -> int:
     return min(max(SLAVES, 2 * cores // 3), SLAVES_MAX)
-
-
-# Whether this Python was compiled with profile-guided optimisation (PGO), which makes the node faster.
-#
-# scripts/environment.py also runs this file in other interpreters, so it imports only the standard library.
-
-
-def is_optimised() -> bool:
-    """What the record of the interpreter's build says."""
-    if sysconfig.get_config_var("Py_DEBUG"):
-        return False
-    # Debian and Ubuntu optimise their executable, but install the record of another build, the shared library's.
-    is_debians = "deb_system" in sysconfig.get_scheme_names()
-    return is_debians or "--enable-optimizations" in str(sysconfig.get_config_var("CONFIG_ARGS"))

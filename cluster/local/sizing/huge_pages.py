@@ -36,7 +36,7 @@ _MADV_COLLAPSE: Final = 25
 _ANONYMOUS: Final = re.compile(rb"^(\w+)-(\w+) rw-p 0+ 00:00 0 *(?:\[heap\])?$", re.MULTILINE)
 _ENTRY_BYTES: Final = 8
 _PRESENT: Final = 1 << 63
-"""The bit of an entry in /proc/self/pagemap that says so."""
+"""The bit of an entry in /proc/self/pagemap that marks a resident page."""
 
 
 async def use_huge_pages() -> None:
@@ -47,7 +47,7 @@ async def use_huge_pages() -> None:
 
 
 def merge_pages() -> None:
-    """Make one pass, unless the system has no huge pages or its owner has turned them off."""
+    """Collapse filled memory into huge pages, unless the system lacks them or has disabled them."""
     with suppress(OSError):
         if "[never]" not in SETTING.read_text():  # the kernel ignores that for this request
             for start in list(islice(filled_blocks(), HUGE_PAGES_MAX)):
@@ -55,7 +55,8 @@ def merge_pages() -> None:
 
 
 def filled_blocks() -> Iterator[int]:
-    """The addresses at which a huge page would hold private memory that is in use. Raises OSError."""
+    """Yield the aligned addresses at which a huge page would cover private memory that is almost all resident. Raises
+    OSError."""
     pages = HUGE_BYTES // mmap.PAGESIZE
     with Path("/proc/self/pagemap").open("rb", buffering=0) as pagemap:
         for found in _ANONYMOUS.finditer(Path("/proc/self/maps").read_bytes()):

@@ -22,7 +22,8 @@ async def add_slave(
     advanced_s: Callable[[], float],
     on_added: Callable[[], None] = lambda: None,
 ) -> None:
-    """Ask until it is added and connected. Raises Rejected or Unavailable after `timeout_s` without progress.
+    """Call `admin_addSlave` until `slave` is added and connected. Raises Rejected or Unavailable after `timeout_s`
+    without progress.
 
     `advanced_s` returns the time of the latest progress. `on_added` is called once the cluster counts on the slave.
     """
@@ -30,7 +31,7 @@ async def add_slave(
     while True:
         try:
             slaves = (await read_status(admin)).slaves
-            if any(each.name == slave.name and each.connected for each in slaves):
+            if any(known.name == slave.name and known.connected for known in slaves):
                 return
             await admin.call("admin_addSlave", slave.name, slave.host, slave.port)
             on_added()

@@ -58,12 +58,12 @@ class LogFile:
         """The level of the last record, which may have more lines."""
 
     def follow(self) -> list[str]:
-        """The new lines for the console. Makes room if the file is full."""
+        """Return the new lines for the console, and rotate the file if it is full."""
         lines: list[str] = []
         with contextlib.suppress(OSError):  # somebody has deleted it
             lines += self._important(self._read())
             if self._path.stat().st_size > LOG_FILE_BYTES_MAX:
-                self._make_room()
+                self._rotate()
         return lines
 
     def _read(self) -> list[str]:
@@ -78,20 +78,21 @@ class LogFile:
         return added.decode(errors="replace").splitlines()
 
     def _important(self, lines: list[str]) -> Iterator[str]:
+        """Yield those of `lines` that reach the console's level. Lines without a level are wrapped as records."""
         _, log_format, least = self._options
         shown = LEVELS[LEVELS.index(least) :] if least in LEVELS else ()
         for line in filter(None, lines):
             if level := level_of(line):
                 self._level = level
             elif log_format == "json" or not line.startswith(INDENT):
-                # etcd warns of every hiccup, and the master reports a member that is away.
+                # etcd warns of every hiccup, and the master reports an unreachable member.
                 self._level = "info" if self._path.stem.startswith("etcd-") else "error"
                 line = LogLine(time.time(), self._level, self._path.stem, line).written(log_format)
             if self._level in shown:
                 yield line
 
-    def _make_room(self) -> None:
-        with contextlib.suppress(OSError):  # on a full disk, the room matters more than the copy
+    def _rotate(self) -> None:
+        with contextlib.suppress(OSError):  # on a full disk, free space matters more than the copy
             shutil.copyfile(self._path, f"{self._path}.1")
         os.truncate(self._path, 0)
         self._read_bytes = 0
@@ -102,9 +103,9 @@ class _Record(msgspec.Struct):
 
 
 def uncaught_exception(log: Path, start: int) -> str:
-    """The exception that has ended a process whose part of the log begins at `start`; "" if there is none.
+    """Return the last uncaught exception in `log` after the offset `start`, or "" if there is none.
 
-    Python writes it as it is until the process has begun to log. From then on, it is a critical record.
+    Python writes a plain traceback until the process has begun to log. From then on, it is a critical record.
     """
     text = ""
     with contextlib.suppress(OSError, InvalidInput, *MALFORMED), log.open("rb") as file:
@@ -121,8 +122,8 @@ def uncaught_exception(log: Path, start: int) -> str:
     return found[-1] if found else ""
 
 
-class ImpatientOutput(io.StringIO):
-    """Passes text on to a stream, or drops it while the stream's reader takes none."""
+class LossyOutput(io.StringIO):
+    """Forwards text to a stream, and drops it while the stream is blocked."""
 
     def __init__(self, stream: TextIO) -> None:
         super().__init__()
@@ -147,15 +148,15 @@ class ImpatientOutput(io.StringIO):
 
 
 def open_console(options: LogOptions) -> Console:
-    """The console of a launcher."""
-    output = ImpatientOutput(sys.stdout)
+    """Return a launcher's console, which never blocks for long."""
+    output = LossyOutput(sys.stdout)
     if options.format == "json":
         return _JsonConsole(file=output, soft_wrap=True, force_interactive=False)
     return Console(file=output, soft_wrap=True)
 
 
 def print_record(console: Console, line: str) -> None:
-    """Print a line that already has its form."""
+    """Print a log `line` that is already formatted."""
     with contextlib.suppress(OSError):  # nobody reads the console any more
         if console.is_interactive:  # rich puts it above the progress bars
             console.print(line, markup=False, highlight=False, emoji=False, soft_wrap=True)

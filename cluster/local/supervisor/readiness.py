@@ -4,7 +4,7 @@ The admin port accepts only the token of this data directory, and the master ope
 that this is the cluster that was started, not another one on the same ports. Then each shard is asked for a balance
 at the latest block, which it knows once it takes part.
 
-Nobody waits for a process that keeps dying: its cause is told instead.
+A process that keeps crashing isn't waited for: its error is reported instead.
 """
 
 from __future__ import annotations
@@ -33,10 +33,13 @@ class StartFailures:
         """`kinds`: the kind of each process, by its name."""
         self._kinds: Final = kinds
         self._failed: Final[set[str]] = set()
+        """The processes whose last exit was their own fault."""
         self.stuck: Final[dict[str, ProcessExit]] = {}
+        """The processes that have failed at least twice in a row, with their last exit. Its keys are a subset of
+        `_failed`."""
 
     def take(self, name: str, ended: ProcessExit) -> None:
-        """A process has ended, and will be restarted."""
+        """Record that the process `name` has exited, and will be restarted."""
         if not ended.is_own_fault:
             self._failed.discard(name)
             self.stuck.pop(name, None)
@@ -46,7 +49,7 @@ class StartFailures:
             self._failed.add(name)
 
     def cause(self, name: str) -> str:
-        """Why a stuck process has ended, after its name."""
+        """Return the `name` of a stuck process, followed by why it exited."""
         return f"{name} {self.stuck[name].describe()}"
 
     def check(self) -> None:
@@ -58,12 +61,16 @@ class StartFailures:
             kind = self._kinds[name]
             if ended.reason and kind in ("slave", "gateway"):
                 continue
-            if all(each in self.stuck for each, its in self._kinds.items() if its == kind):
+            if all(
+                other in self.stuck
+                for other, other_kind in self._kinds.items()
+                if other_kind == kind
+            ):
                 raise Unavailable(f"the cluster can't start, because {self.cause(name)}")
 
 
 class Readiness:
-    """What is known of a cluster that is starting."""
+    """Polls a starting cluster until it answers."""
 
     def __init__(
         self,
@@ -87,34 +94,34 @@ class Readiness:
         timeout_s: float,
         advanced_s: Callable[[], float] = lambda: -math.inf,
         failures: StartFailures | None = None,
-    ) -> str:
-        """Wait until everything answers. Returns what does not after `timeout_s` without progress, or "".
+    ) -> str | None:
+        """Wait until everything answers, and return None. After `timeout_s` without progress, return what is missing.
 
         `advanced_s` returns the time of the latest progress. Slaves that are stuck by `failures` aren't waited for.
         Raises Unavailable if the cluster can't start without the stuck processes.
         """
         began_s, failures = time.monotonic(), failures or StartFailures({})
-        while missing := await self._look():
+        while missing := await self._find_missing():
             failures.check()
             slaves = self.cluster.slaves if self.cluster else ()
-            away = [each.name for each in slaves if not each.connected]
-            if away and all(name in failures.stuck for name in away):
-                return failures.cause(away[0])
+            disconnected = [slave.name for slave in slaves if not slave.connected]
+            if disconnected and all(name in failures.stuck for name in disconnected):
+                return failures.cause(disconnected[0])
             if time.monotonic() > max(began_s, advanced_s(), self._block_s) + timeout_s:
                 if self.cluster is None and failures.stuck:  # more time wouldn't help
                     raise Unavailable(f"{missing}, and {failures.cause(min(failures.stuck))}")
                 return missing
             await asyncio.sleep(_POLL_S)
-        return ""
+        return None
 
     async def balance(self, recipient: Recipient) -> int | None:
-        """The balance of an account at the latest block; None while its shard does not answer."""
-        answer = await _ask(self._public, "eth_getBalance", data(recipient), "latest")
+        """Return the latest balance of `recipient`, or None while its shard doesn't answer."""
+        answer = await _try_call(self._public, "eth_getBalance", data(recipient), "latest")
         return None if answer is None else int(answer, 16)
 
-    async def _look(self) -> str:
-        """The first thing that is missing."""
-        answer = await _ask(self._admin, "admin_status")
+    async def _find_missing(self) -> str | None:
+        """Return a description of the first thing that isn't ready, or None if everything is."""
+        answer = await _try_call(self._admin, "admin_status")
         if answer is None:
             return "the master is not responding"
         cluster = self.cluster = AdminStatus.read(answer)
@@ -123,19 +130,19 @@ class Readiness:
             if is_awaited and not slave.connected:
                 return f"{slave.name} is not connected"
         if cluster.network.lost_from or cluster.network.lacks_anchor:  # it shows no balances
-            return ""
+            return None
         if self._start_block and (block := cluster.epoch) < self._start_block:
             if block > self._block:
                 self._block, self._block_s = block, time.monotonic()
             return f"the chain is at block {block:,}, and runs no transaction before {self._start_block + 1:,}"
         for shard_id in range(len(cluster.shards)):
-            if await self.balance(_resident(shard_id)) is None:
+            if await self.balance(_address_in(shard_id)) is None:
                 return f"shard {shard_id} is not responding"
-        return ""
+        return None
 
 
-async def _ask(port: RpcClient, method: str, *params: Any) -> Any:
-    """The answer, or None if there is none yet."""
+async def _try_call(port: RpcClient, method: str, *params: Any) -> Any:
+    """Call `method`, and return its result, or None if the call fails or times out."""
     try:
         async with asyncio.timeout(REQUEST_TIMEOUT_MS / 1000):
             return await port.call(method, *params)
@@ -143,6 +150,6 @@ async def _ask(port: RpcClient, method: str, *params: Any) -> Any:
         return None
 
 
-def _resident(shard_id: int) -> Recipient:
-    """An address whose home is that shard. Its balance can be read even if it has no account."""
+def _address_in(shard_id: int) -> Recipient:
+    """Return an address whose home is `shard_id`. Its balance can be read even if it has no account."""
     return Recipient(shard_id.to_bytes(RECIPIENT_BYTES, "big"))

@@ -58,16 +58,16 @@ class Child(NamedTuple):
     shares: GatewayConfig | None = None
     """The gateway whose port it serves together with other processes."""
     repair: tuple[str, ...] = ()
-    """Further arguments for one start, after it has ended by itself again and again."""
+    """Extra arguments for the one start that follows a crash loop."""
 
 
 def etcd_child(name: str) -> Child:
-    """The process of an etcd member."""
+    """Return the child process for the etcd member `name`."""
     return Child(name, ("etcd", "--name", name), repair=("--rebuild",))
 
 
 class Watchdog:
-    """The processes of one cluster, as an async context."""
+    """Supervises the processes of one cluster, as an async context manager."""
 
     def __init__(
         self, console: Console, directory: DataDirectory, children: list[Child], logs: LogOptions
@@ -77,7 +77,9 @@ class Watchdog:
         self._first: Final = children
         self._logs: Final = logs
         self.progress: Final = StartProgress(console)
-        self.failures: Final = StartFailures({each.name: each.arguments[0] for each in children})
+        self.failures: Final = StartFailures(
+            {child.name: child.arguments[0] for child in children}
+        )
         self._is_stopping = False
         self._ports: Final[dict[GatewayConfig | None, SharedPort]] = {}
         self._tasks: Final[dict[Child, asyncio.Task[None]]] = {}
@@ -88,24 +90,24 @@ class Watchdog:
     async def __aenter__(self) -> Self:
         for gateway in {child.shares for child in self._first if child.shares}:
             self._ports[gateway] = SharedPort(gateway)
-        self._following = asyncio.create_task(self._follow())
+        self._following = asyncio.create_task(self._follow_logs())
         await self.keep_only(self._first)
         return self
 
     async def stop_all_but(self, children: list[Child]) -> None:
-        """Stop all other children."""
+        """Stop every running child that isn't in `children`."""
         for child in self._tasks.keys() - children:
             self._tasks[child].cancel()
             await asyncio.wait([self._tasks[child]])
             del self._tasks[child], self._files[child]
 
     async def keep_only(self, children: list[Child]) -> None:
-        """Stop all other children, and start those of these that are new."""
+        """Make `children` the set of running processes: stop the others, and start the new ones."""
         await self.stop_all_but(children)
         for child in children:
             if child not in self._tasks:
                 self._files[child] = LogFile(self._log(child), self._logs)
-                self._tasks[child] = asyncio.create_task(self._keep(child))
+                self._tasks[child] = asyncio.create_task(self._supervise(child))
 
     async def __aexit__(
         self,
@@ -113,7 +115,7 @@ class Watchdog:
         error: BaseException | None,
         trace: TracebackType | None,
     ) -> None:
-        self._following.cancel()  # it is no news that the processes lose each other now
+        self._following.cancel()  # warnings about disconnects are expected from here on
         children = self._tasks.items()
         self._is_stopping = True
         while self._ports:  # or new clients would wait in the queue instead of being refused
@@ -130,14 +132,16 @@ class Watchdog:
         """Wait until every child has exited for good."""
         await asyncio.gather(*self._tasks.values())
 
-    async def _follow(self) -> None:
+    async def _follow_logs(self) -> None:
+        """Copy new important lines of the children's logs to the console, until the task is cancelled."""
         while True:
             await asyncio.sleep(LOG_POLL_MS / 1000)
             # In a thread, or a log's hanging disk would keep processes from being restarted.
             for line in await asyncio.to_thread(_new_lines, [*self._files.values()]):
                 print_record(self._console, line)
 
-    async def _keep(self, child: Child) -> None:
+    async def _supervise(self, child: Child) -> None:
+        """Run `child`, and restart it with backoff until it is removed, refuses its data, or the launcher stops."""
         restarts, crash_loop, repair = Restarts(), CrashLoop(), tuple[str, ...]()
         loop = asyncio.get_running_loop()
         while True:
@@ -161,11 +165,11 @@ class Watchdog:
             delay_ms = restarts.delay_ms(lived_ms, is_own_fault=ended.is_own_fault)
             was_killed = ended.status < 0 and not ended.is_own_fault
             repair = child.repair if crash_loop.is_found(lived_ms, was_killed=was_killed) else ()
-            self._tell(child, ended, delay_ms)
+            self._report_restart(child, ended, delay_ms)
             self.failures.take(child.name, ended)
             await asyncio.sleep(delay_ms / 1000)
 
-    def _tell(self, child: Child, ended: ProcessExit, delay_ms: int) -> None:
+    def _report_restart(self, child: Child, ended: ProcessExit, delay_ms: int) -> None:
         when = f" in {delay_ms} ms" if delay_ms else ""
         where = f". See {self._log(child)}" if ended.is_own_fault else ""
         self._warn(f"{child.name} {ended.describe()}. Restarting it{when}{where}")
@@ -215,14 +219,14 @@ class Watchdog:
         return None
 
     async def _read_output(self, child: Child, process: asyncio.subprocess.Process) -> str:
-        """Pass on progress, and what contracts print. Returns all else that a process writes: the reason for its
-        exit."""
+        """Forward a process's progress reports and contracts' console output. Returns the rest of its standard
+        output, which is the reason for its exit."""
         reason, rest = "", b""
         while process.stdout is not None and (
             piece := await process.stdout.read(io.DEFAULT_BUFFER_SIZE)
         ):
             *lines, rest = (rest + piece).split(b"\n")
-            for line in (each.decode(errors="replace") + "\n" for each in lines):
+            for line in (raw_line.decode(errors="replace") + "\n" for raw_line in lines):
                 if line.startswith(PRINTED):
                     self._console.out(f"console.log: {line[1:-1]}", highlight=False)
                 elif (progress := parse_progress(line)) is None:
@@ -275,7 +279,7 @@ def _new_lines(files: list[LogFile]) -> list[str]:
 
 async def _cancel(tasks: list[asyncio.Task[None]]) -> None:
     for task in tasks:
-        if not task.cancelling():  # a second time, it would give up on its process
+        if not task.cancelling():  # a second time, it would stop waiting for its process
             task.cancel()
     await asyncio.gather(*tasks, return_exceptions=True)
 

@@ -7,14 +7,14 @@ import time
 
 import pytest
 
-from cluster.bus.connection import Complaints
+from cluster.bus.connection import WarningThrottle
 
 
 def test_only_one_of_many_warnings_is_written_and_the_next_one_counts_them(
     caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(time, "monotonic", lambda: 1e11)
-    said = Complaints(logging.getLogger("bus"))
+    said = WarningThrottle(logging.getLogger("bus"))
     for _ in range(1_000):
         said.warn("disconnecting a peer: wrong secret")
     monkeypatch.setattr(time, "monotonic", lambda: 1e12)

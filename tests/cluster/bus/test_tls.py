@@ -17,7 +17,7 @@ import pytest
 
 from cluster.bus import certificate
 from cluster.bus import connection as bus
-from cluster.bus.connection import Complaints, connect, listen
+from cluster.bus.connection import WarningThrottle, connect, listen
 from cluster.bus.tls import Tunnel, tls_context
 from quarkparsec.errors import QuarkparsecError
 from quarkparsec.wire.queries import Encoded, Nothing
@@ -41,7 +41,7 @@ PAYMENT = b"Alice pays Bob"
 
 @pytest.fixture(autouse=True)
 def _first_complaint_is_logged(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(bus, "complaints", Complaints(logging.getLogger("bus")))
+    monkeypatch.setattr(bus, "complaints", WarningThrottle(logging.getLogger("bus")))
 
 
 @contextlib.asynccontextmanager

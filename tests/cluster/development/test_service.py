@@ -87,7 +87,7 @@ def test_a_shard_that_has_lost_writes_takes_the_chain_back_with_a_warning(tmp_pa
         apply(identity)
     shutil.move(tmp_path / "earlier", shard)
     assert apply(identity) == 1
-    assert "goes back from block 3 to 1" in caplog.text
+    assert "is rewound from block 3 to 1" in caplog.text
 
 
 def test_waiting_transactions_outlive_a_restart_but_not_a_revert_or_a_drop(tmp_path):

@@ -19,7 +19,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from cluster.disk.binding import plyvel
-from cluster.disk.cursor import SEEK_DELAY_US_MAX, SEEK_REST_FACTOR, SEEK_US, Cursor
+from cluster.disk.cursor import SEEK_BACKOFF_FACTOR, SEEK_DELAY_US_MAX, SEEK_US, Cursor
 from cluster.disk.leveldb import LevelDBStore
 from quarkparsec.errors import Damaged
 from tests.patience import PATIENCE_S, wait_for
@@ -188,7 +188,7 @@ def test_the_iterator_rests_for_a_while_if_its_seeks_are_slow(
         assert {cursor.get(key) for _ in range(1_000)} == {database.get(key)}
         lookups = counted.lookups
         assert lookups > 900 if rests else lookups == 0
-        later_s = 2 * SEEK_DELAY_US_MAX * SEEK_REST_FACTOR / 1e6
+        later_s = 2 * SEEK_DELAY_US_MAX * SEEK_BACKOFF_FACTOR / 1e6
         monkeypatch.setattr("cluster.disk.cursor.monotonic", lambda: later_s)
         assert (cursor.get(key), counted.lookups) == (database.get(key), lookups)
 

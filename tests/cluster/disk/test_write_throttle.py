@@ -6,7 +6,12 @@ import pytest
 
 from cluster.disk import leveldb, write_throttle
 from cluster.disk.leveldb import STORE_BUFFER_BYTES_MAX, LevelDBStore
-from cluster.disk.write_throttle import DELAY_S_MAX, LOOK_S, THROTTLED_TABLES_MIN, WriteThrottle
+from cluster.disk.write_throttle import (
+    DELAY_S_MAX,
+    RECHECK_INTERVAL_S,
+    THROTTLED_TABLES_MIN,
+    WriteThrottle,
+)
 
 MERGED_TABLES, STOPPING_TABLES = 4, 12
 """LevelDB's kL0_CompactionTrigger and kL0_StopWritesTrigger."""
@@ -53,7 +58,7 @@ def test_a_writer_that_outruns_the_compactions_is_never_stopped():
     for random in map(Random, range(20)):
         most, delays_s = make_blocks(random, random.uniform(1.2, 3))
         assert most < STOPPING_TABLES
-        assert max(delays_s) <= DELAY_S_MAX + LOOK_S
+        assert max(delays_s) <= DELAY_S_MAX + RECHECK_INTERVAL_S
 
 
 def test_without_the_throttle_it_would_be(monkeypatch):
@@ -71,7 +76,7 @@ def test_a_delay_ends_with_the_compaction():
     throttle = WriteThrottle(lambda: next(tables), naps.append)
     throttle.note_write(100 * MIB)
     throttle.wait()
-    assert naps == [LOOK_S] * 2
+    assert naps == [RECHECK_INTERVAL_S] * 2
 
 
 def test_only_a_synced_write_waits_for_all_bytes_and_holds_no_lock(tmp_path, monkeypatch):

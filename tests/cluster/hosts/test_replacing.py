@@ -50,7 +50,7 @@ def test_a_host_that_nobody_hears_is_replaced(replace_third):
 
 
 def test_a_host_that_only_the_new_machine_cannot_reach_stays(replace_third):
-    with pytest.raises(Rejected, match="the other hosts hear slave-2"):
+    with pytest.raises(Rejected, match="the other hosts are connected to slave-2"):
         replace_third(HOSTS[:2], is_heard=True)
 
 

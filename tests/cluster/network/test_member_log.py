@@ -11,6 +11,6 @@ def test_a_time_without_news_neither_repeats_a_warning_nor_hides_its_end(caplog)
         member = MemberProgress(b"a", "bank", 0, is_missing, False, False)
         log.follow(Certification(0, 1, (member,), "", (), 0))
     assert caplog.messages == [
-        "the member bank doesn't sign; ask its operator to look at it",
+        "the member bank doesn't sign; ask its operator to check it",
         "the member bank signs again",
     ]

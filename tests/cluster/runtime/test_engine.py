@@ -69,7 +69,7 @@ def test_a_folder_of_others_is_neither_read_nor_written(folder, whose, monkeypat
         monkeypatch.setattr(engine.os, "geteuid", lambda: folder.stat().st_uid + 1)
     assert cached(folder, "name", lambda: b"second") == b"second"
     assert [path.read_bytes() for path in folder.iterdir()] == before
-    assert f"can't be kept in {folder} (others can write to it)" in caplog.text
+    assert f"can't be cached in {folder} (others can write to it)" in caplog.text
 
 
 def test_the_engine_works_without_a_cache_folder(folder):

@@ -11,7 +11,7 @@ import pytest
 from rich.console import Console
 
 from cluster.local.console import troubles
-from cluster.local.console.troubles import Troubles
+from cluster.local.console.troubles import ProblemReporter
 from quarkparsec.errors import Corrupt
 from quarkparsec.jsonrpc.answers.cluster import ClusterState
 from quarkparsec.shard.failure import judge
@@ -71,7 +71,7 @@ def test_a_lasting_problem_and_its_end_are_each_reported_once(
 
     async def scene() -> None:
         with pytest.raises(asyncio.CancelledError):
-            await Troubles(Console(file=written), Path("/data")).follow(read_view)
+            await ProblemReporter(Console(file=written), Path("/data")).follow(read_view)
 
     run_steadily(scene())
     assert written.getvalue().splitlines() == said
@@ -80,7 +80,7 @@ def test_a_lasting_problem_and_its_end_are_each_reported_once(
 def test_the_repair_command_has_the_data_directory() -> None:
     written = StringIO()
     words = judge(ShardId(2), Corrupt("a checksum"), 0, None).reason
-    Troubles(Console(file=written), Path("/my data")).tell({"shard 2": words})
+    ProblemReporter(Console(file=written), Path("/my data")).tell({"shard 2": words})
     command = shlex.split(written.getvalue().partition("repair it with ")[2])
     assert Path(command[0]).is_file()
     assert command[1:] == ["repair", "--data-dir", "/my data", "--shard", "2"]

@@ -12,7 +12,7 @@ import pytest
 
 from cluster import ROOT
 from cluster.local.supervisor import log_files
-from cluster.local.supervisor.log_files import ImpatientOutput, LogFile, uncaught_exception
+from cluster.local.supervisor.log_files import LogFile, LossyOutput, uncaught_exception
 from cluster.runtime.logs import LogLine, LogOptions
 
 
@@ -63,7 +63,7 @@ def test_a_file_stays_small_while_its_process_keeps_it_open(
 def test_a_console_that_nobody_reads_holds_up_nothing_and_works_again_later() -> None:
     reading, writing = os.pipe()
     with os.fdopen(reading, "rb", buffering=0) as reader, os.fdopen(writing, "w") as writer:
-        output = ImpatientOutput(writer)
+        output = LossyOutput(writer)
         for _ in range(1_000):
             output.write("…" * 5_000)
         assert set(reader.read(2**21).decode()) == {"…"}

@@ -47,7 +47,7 @@ class Port:
             "slave-0 is not connected",
         ),
         ({"admin_status": ALL}, {f"0x{0:040x}": "0x0"}, "shard 1 is not responding"),
-        ({"admin_status": ALL}, BALANCES, ""),
+        ({"admin_status": ALL}, BALANCES, None),
     ],
 )
 def test_missing_parts_are_named(
@@ -58,7 +58,7 @@ def test_missing_parts_are_named(
 
 
 @pytest.mark.parametrize(
-    ("own", "missing"), [("slave-0", ""), ("slave-1", "slave-1 is not connected")]
+    ("own", "missing"), [("slave-0", None), ("slave-1", "slave-1 is not connected")]
 )
 def test_a_host_that_joins_waits_only_for_its_own_slaves(own: str, missing: str) -> None:
     slaves = [{"name": "slave-0", "connected": True}, {"name": "slave-1", "connected": False}]

@@ -4,7 +4,7 @@ import sysconfig
 
 import pytest
 
-from cluster.local.sizing.choice import is_optimised
+from cluster.local.sizing.python_build import is_optimised
 
 
 @pytest.mark.parametrize(
