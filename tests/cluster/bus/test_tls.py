@@ -41,7 +41,7 @@ PAYMENT = b"Alice pays Bob"
 
 @pytest.fixture(autouse=True)
 def _first_complaint_is_logged(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(bus, "complaints", WarningThrottle(logging.getLogger("bus")))
+    monkeypatch.setattr(bus, "throttled_log", WarningThrottle(logging.getLogger("bus")))
 
 
 @contextlib.asynccontextmanager

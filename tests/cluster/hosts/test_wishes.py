@@ -146,5 +146,5 @@ def test_releases_that_cannot_follow_a_wish_are_named():
     view.master = "master-1"
     with pytest.raises(Rejected, match="upgrade it first"):
         check_grants_wishes(view)
-    with pytest.raises(Rejected, match="slave-3 is away"):
+    with pytest.raises(Rejected, match="slave-3 is disconnected"):
         check_all_upgraded(cluster(4, lost="d")[2], "abc")

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 from cluster.network.source_client import SourceClient
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import PrunedHistory
-from quarkparsec.jsonrpc.methods.members import _view
+from quarkparsec.jsonrpc.methods.members import _certificate
 from quarkparsec.jsonrpc.rpc_error import METHOD_NOT_FOUND, PRUNED_HISTORY
 from quarkparsec.network.root_download import certified_page, signed_page
 from quarkparsec.root.members.answers import quorum_changes
@@ -21,7 +21,7 @@ class StoredSource(SourceClient):
         super().__init__(f"http://{name}.invalid")
         self._offer, self._lacks = offer, lacks
 
-    async def _ask(self, body, *_, **__):
+    async def _send(self, body, *_, **__):
         asked = json.loads(body)
         found = list(map(self._answer, asked)) if isinstance(asked, list) else self._answer(asked)
         return json.dumps(found, default=lambda it: b64encode(it).decode()).encode()
@@ -55,7 +55,7 @@ class StoredSource(SourceClient):
 
         def certificate(number):
             found = stored.last if number == "finalized" else stored.from_block(int(number, 16))
-            return found and _view(genesis.hash, found.encode())
+            return found and _certificate(genesis.hash, found.encode()).view()
 
         return {
             "qp_getCluster": lambda: {"epoch": hex(chain.head_number()), "network": network},
@@ -71,7 +71,10 @@ class StoredSource(SourceClient):
             "qp_getRootBlock": lambda number: block(number).encode(),
             "debug_getRawHeader": lambda number: data(block(number).header.encode()),
             "qp_getMemberChanges": lambda count: [
-                {"block": root, "certificate": _view(genesis.hash, proof) if proof else None}
+                {
+                    "block": root,
+                    "certificate": _certificate(genesis.hash, proof).view() if proof else None,
+                }
                 for root, proof in quorum_changes(stored, chain, count).changes
             ],
             "qp_getCertifiedLandmarks": lambda *place: certified_page(genesis, chain, *place),

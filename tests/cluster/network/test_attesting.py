@@ -10,8 +10,10 @@ from msgspec.structs import replace
 from cluster.commands.members import add_key
 from cluster.network import attesting, keys
 from quarkparsec.codec.quantities import parse_data
+from quarkparsec.jsonrpc.answers.admin import AdminStatus
 from quarkparsec.root.members.attester import MaySign
 from tests.cluster.steady_loop import run_steadily
+from tests.jsonrpc.answers.samples import whole
 from tests.simulation.clusters.consortium import members_named
 from tests.simulation.clusters.node import address_of, key_of
 from tests.simulation.lockstep.cluster import MASTER, Cluster, new_disks
@@ -46,7 +48,8 @@ class Leader(Cluster):
     def ask_admin(self, _, method, *params):
         if method == "admin_beginAttesting":
             return self.attesting.begin(parse_data(params[0]), PRODUCES, *params[1:])
-        return {"epoch": "0x0", "rules": {"upcoming": []}, "network": {"role": "producer"}}
+        status = {"epoch": "0x0", "rules": {"upcoming": []}, "network": {"role": "producer"}}
+        return whole(AdminStatus, status)
 
     def _drive(self, step):
         self.told.clear()
