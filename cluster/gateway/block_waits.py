@@ -44,7 +44,7 @@ class BlockWaits:
         """Wait briefly until the head has reached a number, and the blocks with some hashes."""
         root, network = self._router.root, network_of(client)
         # A method asks the master about an unknown hash, and on the producer that settles it.
-        hashes = [each for each in hashes if root.network.follows and not root.has_seen(each)]
+        hashes = [block_hash for block_hash in hashes if root.network.follows and not root.has_seen(block_hash)]
         if number <= root.head().number and not hashes:
             return
         if not self._places_for_named.take(network, 1):
@@ -75,13 +75,13 @@ class BlockWaits:
 
     async def _imported(self, number: int, hashes: Sequence[Hash32]) -> None:
         root, unknown = self._router.root, []
-        for each in hashes:
-            if (found := await root.by_hash(each)) is None:
-                unknown.append(each)
+        for block_hash in hashes:
+            if (found := await root.by_hash(block_hash)) is None:
+                unknown.append(block_hash)
             else:
                 number = max(number, found.number)
         while root.head().number < number or (
-            unknown := [each for each in unknown if not root.has_seen(each)]
+            unknown := [missing for missing in unknown if not root.has_seen(missing)]
         ):
             await self._router.head_changed.wait()
 

@@ -202,7 +202,7 @@ class ClusterNode:
     def cluster_view(self) -> ClusterView:
         root, slaves = self._router.root, self._router.slaves
         head, trouble = root.head(), root.trouble
-        unreachable = {each.name: each.unreachable for each in root.cluster_health.processes}
+        unreachable = {process.name: process.unreachable for process in root.cluster_health.processes}
         shards, leaders = [], set(slaves.topology.holders)
         for summary in head.summaries:
             group = slaves.group(summary.shard_id)
@@ -313,14 +313,14 @@ class ClusterNode:
         slaves, head = self._router.slaves.names, self.last_seen_head().number
         # Whoever listens already gets all that a slave has which has joined since.
         answers = await asyncio.gather(
-            *(self._arrivals_at(each, after.get(each, 0 if after else None)) for each in slaves)
+            *(self._arrivals_at(slave, after.get(slave, 0 if after else None)) for slave in slaves)
         )
         return await with_lost_arrivals(self, head, after, dict(zip(slaves, answers, strict=True)))
 
     async def search(
         self, searches: Sequence[queries.SearchQuery], kind: type[Made]
     ) -> Sequence[Made]:
-        return await asyncio.gather(*(self._router.search(each, kind) for each in searches))
+        return await asyncio.gather(*(self._router.search(query, kind) for query in searches))
 
     def clock_ms(self) -> int:
         return now_ms()
@@ -363,7 +363,7 @@ class ClusterNode:
         sizes = await asyncio.gather(
             *(self._size(ShardId(shard)) for shard in range(head.shard_count))
         )
-        return [ShardLoad(*each) for each in zip(transactions, sizes, strict=True)]
+        return [ShardLoad(*figures) for figures in zip(transactions, sizes, strict=True)]
 
     # --- the user of a development chain
 
@@ -431,13 +431,13 @@ class ClusterNode:
     ) -> Sequence[Result]:
         """Decode answers; large ones in a thread."""
         results = await self._workbench.do(
-            lambda: [read_response(*each) for each in zip(queries, answers, strict=True)],
+            lambda: [read_response(*pair) for pair in zip(queries, answers, strict=True)],
             is_large=sum(map(len, answers)) > LARGE_PIECE_BYTES,
         )
         head, pairs = self.last_seen_head(), zip(queries, results, strict=True)
         rules = rules_after(head, self.first_rules)
         return [
-            await with_history(*each, head, rules, self._router.root.hash_of) for each in pairs
+            await with_history(*pair, head, rules, self._router.root.hash_of) for pair in pairs
         ]
 
     async def _root_block(self, epoch: Epoch, *, or_earlier: bool = False) -> RootBlock:

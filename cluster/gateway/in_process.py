@@ -71,7 +71,7 @@ class LocalLinks:
         self._links: dict[str, _Link] = {}
 
     def follow(self, topology: Topology) -> None:
-        self._links = {each.name: _Link(self._cluster, each.name) for each in topology.slaves}
+        self._links = {slave.name: _Link(self._cluster, slave.name) for slave in topology.slaves}
 
     def link(self, name: str) -> _Link | None:
         return self._links.get(name)

@@ -31,7 +31,7 @@ async def recent_transactions(node: Node, head: RootBlock) -> list[int]:
     """The transactions of each shard in the last LOAD_S; an estimate if that time has many blocks."""
     recent = range(await _first_since(node, head, head.header.timestamp - LOAD_S), head.number + 1)
     size = min(len(recent), SAMPLED_BLOCKS_MAX)
-    sample = [Epoch(recent[each * len(recent) // size]) for each in range(size)]
+    sample = [Epoch(recent[index * len(recent) // size]) for index in range(size)]
     counts = [0.0] * head.shard_count
     for block in await node.root_blocks(sample):
         for shard_id in block.participants:

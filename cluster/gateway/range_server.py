@@ -131,7 +131,7 @@ class RangeServer:
         if block_range is None:
             return _Made(b"", 0)
         size_bytes = sum(
-            len(each) for some in (block_range.roots, *block_range.bodies) for each in some
+            len(encoded) for some in (block_range.roots, *block_range.bodies) for encoded in some
         )
         packed = await self._workbench.do(
             block_range.pack, is_large=size_bytes > LARGE_PIECE_BYTES

@@ -97,15 +97,15 @@ class AccountCache:
             return [None] * len(recipients)
         known = self._known.get_all(recipients if epoch == versions.epoch else ()).items()
         found = {
-            each: info for each, (info, shard, version) in known if version == versions[shard]
+            recipient: info for recipient, (info, shard, version) in known if version == versions[shard]
         }
-        if missing := [each for each in recipients if each not in found]:
+        if missing := [recipient for recipient in recipients if recipient not in found]:
             count = versions.shard_count
             found |= await self._batches.request(
-                [((shard_of(home_key(each), count), count, epoch), each) for each in missing]
+                [((shard_of(home_key(recipient), count), count, epoch), recipient) for recipient in missing]
             )
             found |= await self._away(
-                [each for each in missing if each not in found], count, epoch
+                [recipient for recipient in missing if recipient not in found], count, epoch
             )
         found.pop(HISTORY_ADDRESS, None)  # no shard stores its nonce
         return list(map(found.get, recipients))
@@ -125,9 +125,9 @@ class AccountCache:
         """Ask the shards of those recipients that the directory knows as contracts away from home."""
         located = (await self._router.locate(recipients)).items()
         return await self._batches.request(
-            ((shard_of(key, count), count, epoch), each)
-            for each, (key, _) in located
-            if key != home_key(each)
+            ((shard_of(key, count), count, epoch), recipient)
+            for recipient, (key, _) in located
+            if key != home_key(recipient)
         )
 
     async def _ask(self, route: ShardAt, recipients: list[Recipient]) -> list[AccountInfo | None]:
@@ -208,18 +208,18 @@ class CallCache:
         outputs, simples = self._outputs_after(epoch), list(map(_simple, requests))
         found: dict[SimpleCall, CallOutcome] = {**outputs.get_all(filter(None, simples))}
         pairs = zip(simples, requests, strict=True)
-        if missing := {each: request for each, request in pairs if each and each not in found}:
+        if missing := {simple: request for simple, request in pairs if simple and simple not in found}:
             fresh = await self._share(client, missing, epoch, are_batched=True)
             outputs.put_all(
                 {
-                    call: each
-                    for call, each in fresh.items()
-                    if type(each) is bytes and len(each) <= SMALL_OUTPUT_BYTES_MAX
+                    call: outcome
+                    for call, outcome in fresh.items()
+                    if type(outcome) is bytes and len(outcome) <= SMALL_OUTPUT_BYTES_MAX
                 }
             )
             self._postponed.put_all(dict.fromkeys(missing.keys() - fresh, True))
             found |= fresh
-        return [found.get(each) if each else None for each in simples]
+        return [found.get(simple) if simple else None for simple in simples]
 
     def _outputs_after(self, epoch: Epoch) -> Cache[SimpleCall, bytes]:
         """The known outputs. Only those after the latest block are kept."""
@@ -409,7 +409,7 @@ class Coalescer(Generic[Route, Item, Found]):
                 if not batch.askers and batch.task is not None:
                     batch.task.cancel()
         return {
-            item: found for item, each in packed.items() if (found := each.found[item]) is not None
+            item: found for item, batch in packed.items() if (found := batch.found[item]) is not None
         }
 
     def _queue(self, route: Route) -> _Queue[Item, Found]:

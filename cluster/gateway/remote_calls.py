@@ -88,8 +88,8 @@ class RemoteCalls:
         answer = await self._send(query, CallResponses)
         keys = [first.frame_key, *[key for _, key in others]]
         return [
-            self._error_of(each, key) if isinstance(each, CallResponse) else each
-            for each, key in zip(answer.outcomes, keys, strict=True)
+            self._error_of(outcome, key) if isinstance(outcome, CallResponse) else outcome
+            for outcome, key in zip(answer.outcomes, keys, strict=True)
         ]
 
     async def estimate_gas(self, request: CallMessage, epoch: Epoch) -> Gas:

@@ -84,8 +84,8 @@ class Resubmitter:
             except TooManyResults:
                 log.warning("shard %d has too many waiting transactions to hand on", shard_id)
             else:
-                by_nonce = sorted(waiting, key=lambda each: each.transaction.nonce)
-                await self._repeat([each.transaction.raw for each in by_nonce])
+                by_nonce = sorted(waiting, key=lambda pooled: pooled.transaction.nonce)
+                await self._repeat([pooled.transaction.raw for pooled in by_nonce])
             shard_id = ShardId(shard_id + 1)
 
     def _begin(self, offering: Coroutine[None, None, None]) -> None:

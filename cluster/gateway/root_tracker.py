@@ -140,8 +140,8 @@ class RootTracker:
         """Who is there, according to the master's last report. This process knows its own upkeep better."""
         own = self._credentials.me.name
         processes = [
-            replace(each, upkeep=self._upkeep) if each.name == own else each
-            for each in self._cluster_health.processes
+            replace(process, upkeep=self._upkeep) if process.name == own else process
+            for process in self._cluster_health.processes
         ]
         return replace(self._cluster_health, processes=processes)
 

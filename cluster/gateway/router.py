@@ -105,8 +105,8 @@ class Router:
             self._rearrange,
             self._return,
             self._go_back,
-            on_new_role=lambda: self._tell(lambda it: it.on_new_role()),
-            on_cleared=lambda cleared: self._tell(lambda it: it.on_cleared(cleared)),
+            on_new_role=lambda: self._tell(lambda listener: listener.on_new_role()),
+            on_cleared=lambda cleared: self._tell(lambda listener: listener.on_cleared(cleared)),
         )
         self.root: Final = (LocalRoot if local else RootTracker)(
             identity.masters(),
@@ -245,7 +245,7 @@ class Router:
         mentioned = self.placement.mentions_of(sent)
         if not mentioned:
             return
-        locations = await self.locate(list({each for some in mentioned for each in some}))
+        locations = await self.locate(list({recipient for some in mentioned for recipient in some}))
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(MENTIONED_CODE_TIMEOUT_MS / 1000):
                 for recipients in mentioned:
@@ -328,7 +328,7 @@ class Router:
     def _go_back(self, block: RootBlock, removed: Sequence[RemovedLogs]) -> None:
         self.placement.go_back(block)
         self.filter_positions.go_back(block.number, removed)
-        self._tell(lambda it: it.on_way_back())
+        self._tell(lambda listener: listener.on_way_back())
         self._signal_change()
 
     def _rearrange(self, topology: Topology) -> None:
@@ -338,7 +338,7 @@ class Router:
     def _return(self, shards: Sequence[ShardId]) -> None:
         self._returns += 1
         self._signal_change()
-        self._tell(lambda it: it.on_new_pools(shards))
+        self._tell(lambda listener: listener.on_new_pools(shards))
 
     def _tell(self, notice: Callable[[PoolListener], None]) -> None:
         for listener in self._listeners:

@@ -77,14 +77,14 @@ class Scrapes:
             *(measure_peer(request, SCRAPE_WAIT_MS) for request in requests),
         )
         is_up = {
-            name: each is not None and self._slaves.is_connected(name)
-            for name, each in zip(slaves, of_slaves, strict=True)
+            name: measured is not None and self._slaves.is_connected(name)
+            for name, measured in zip(slaves, of_slaves, strict=True)
         }
         return [
             *self._of_processes(is_up, is_led=of_master is not None),
             *self._of_chain(is_up),
             *self._of_network(is_led=of_master is not None),
-            *(each for some in (of_master, *of_slaves) for each in some or ()),
+            *(measurement for some in (of_master, *of_slaves) for measurement in some or ()),
             *self._meter.measure(),
         ]
 
@@ -132,7 +132,7 @@ def measure_network(status: NetworkStatus, head: int) -> Iterator[Measurement]:
     yield Metric.FOLLOWER_LAG_BLOCKS.at(max(0, status.highest - head))
     yield Metric.FOLLOWER_SYNCING.at(status.is_syncing)
     yield Metric.FOLLOWER_PAUSED.at(status.is_paused)
-    yield Metric.SOURCES_USABLE.at(sum(not each.trouble for each in status.sources))
+    yield Metric.SOURCES_USABLE.at(sum(not source.trouble for source in status.sources))
     yield Metric.PRODUCER_LIED.at(status.has_evidence)
     yield Metric.LOST_BLOCKS.at(max(0, head + 1 - status.lost_from) if status.lost_from else 0)
     if (certification := status.certification) is not None:
@@ -150,13 +150,13 @@ def measure_upkeep(status: ClusterHealth, network: NetworkStatus) -> Iterator[Me
     backup = status.backup or BackupStatus()
     yield Metric.BACKUP_LAG_SECONDS.at(backup.lag_s)
     yield Metric.BACKUP_FAILING.at(bool(backup.fault or backup.gap_end))
-    for each in status.processes:
-        if each.kind == "gateway":
+    for process in status.processes:
+        if process.kind == "gateway":
             yield Metric.CERTIFICATE_EXPIRY_SECONDS.at(
-                each.upkeep.certificate_until_s or 0, each.name
+                process.upkeep.certificate_until_s or 0, process.name
             )
-        elif each.kind == "master":
-            yield Metric.PRODUCER_KEY_MISSING.at(each.lacks_key(network.signs_as), each.name)
+        elif process.kind == "master":
+            yield Metric.PRODUCER_KEY_MISSING.at(process.lacks_key(network.signs_as), process.name)
 
 
 def _of_cluster_health(
@@ -172,16 +172,16 @@ def _of_cluster_health(
         yield Metric.SURVIVABLE_HOSTS.at(survival.hosts)
         zones = survival.hosts if survival.zones is None else survival.zones
         yield Metric.SURVIVABLE_ZONES.at(zones)
-    for each in cluster_health.processes:
-        is_there = each.away_since_s is None
-        yield Metric.PROCESS_UP.at(is_there, each.name, each.kind)
-        yield Metric.PROCESS_STALLED.at(bool(each.fault), each.name, each.kind)
-        if is_there and each.kind != "etcd":
-            yield Metric.LOG_FAILING.at(bool(each.upkeep.log_fault), each.name)
-        if each.kind in ("master", "etcd"):
-            yield Metric.PROCESS_LEADS.at(each.leads, each.name, each.kind)
-        if each.kind == "master" and is_there:
-            yield Metric.STANDBY_LAG_BLOCKS.at(each.lag, each.name)
+    for process in cluster_health.processes:
+        is_there = process.away_since_s is None
+        yield Metric.PROCESS_UP.at(is_there, process.name, process.kind)
+        yield Metric.PROCESS_STALLED.at(bool(process.fault), process.name, process.kind)
+        if is_there and process.kind != "etcd":
+            yield Metric.LOG_FAILING.at(bool(process.upkeep.log_fault), process.name)
+        if process.kind in ("master", "etcd"):
+            yield Metric.PROCESS_LEADS.at(process.leads, process.name, process.kind)
+        if process.kind == "master" and is_there:
+            yield Metric.STANDBY_LAG_BLOCKS.at(process.lag, process.name)
     for shard_id, replicas in enumerate(cluster_health.replicas):
         for replica in replicas:
             is_working = replica.stage.is_working and is_up.get(replica.slave, False)

@@ -27,7 +27,7 @@ class SharedFilters:
         reached."""
         asking = (self._read(keeper, name) for keeper in self._keepers(name))
         outcomes = await asyncio.gather(*asking)
-        filters = [each for each in outcomes if isinstance(each, StoredFilter)]
+        filters = [outcome for outcome in outcomes if isinstance(outcome, StoredFilter)]
         if filters:
             return max(filters, key=lambda stored: stored.version)
         for outcome in outcomes:

@@ -121,7 +121,7 @@ class Slaves:
         if isinstance(message, AtShard):
             return (ShardId(message.shard_id),)
         if isinstance(message, Admit):
-            return {ShardId(each.shard_id) for each in message.submissions}
+            return {ShardId(submission.shard_id) for submission in message.submissions}
         return self.topology.shards_of(name)
 
     async def _ask(self, name: str, message: Message, kind: type[Response]) -> Response:

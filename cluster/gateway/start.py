@@ -90,14 +90,14 @@ class Start:
         def has_started(shard_id: ShardId) -> bool:
             leader = topology.holder(shard_id)
             is_stopped = any(
-                each.slave == leader and each.stage is ReplicaStage.STOPPED
+                replica.slave == leader and replica.stage is ReplicaStage.STOPPED
                 for replicas in root.cluster_health.replicas[shard_id : shard_id + 1]
-                for each in replicas
+                for replica in replicas
             )
             return is_connected(leader) and (is_stopped or shard_id not in root.trouble.shards)
 
         shards = map(ShardId, range(topology.shard_count))
         before = shards if self._awaited is None else self._awaited
-        self._awaited = {each for each in before if not has_started(each)}
+        self._awaited = {shard_id for shard_id in before if not has_started(shard_id)}
         self._looked.set()
         self._looked = asyncio.Event()

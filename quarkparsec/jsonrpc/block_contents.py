@@ -32,6 +32,6 @@ async def _read(
     shards = block.order.shards
     answers = await node.request_all([query(shard_id, block.number) for shard_id in shards])
     by_shard = dict(zip(shards, answers, strict=True))
-    if any(len(by_shard[each]) != block.summaries[each].transaction_count for each in shards):
+    if any(len(by_shard[shard_id]) != block.summaries[shard_id].transaction_count for shard_id in shards):
         raise Unavailable(f"block {block.number} was replaced meanwhile")  # on a development chain
     return block.order.merge(by_shard)

@@ -65,7 +65,7 @@ def block_rewards(
     if not receipts:
         return ["0x0"] * len(percentiles)
     base_fee, gas_used = block.header.base_fee, block.header.gas_used
-    paid = sorted((each.effective_gas_price - base_fee, each.gas_used) for each in receipts)
+    paid = sorted((receipt.effective_gas_price - base_fee, receipt.gas_used) for receipt in receipts)
     rewards, index = [], 0
     gas: int = paid[0][1]
     for percentile in percentiles:
@@ -100,7 +100,7 @@ def fee_history_view(
 def _entry_tip(block: RootBlock) -> int:
     """A block doesn't say which shard ran out of time, so all count that have used half the gas of the fullest."""
     summaries = [block.summaries[shard_id] for shard_id in block.participants]
-    shards = [(each.shard_header().gas_used, each.tips) for each in summaries]
+    shards = [(summary.shard_header().gas_used, summary.tips) for summary in summaries]
     most = max([gas for gas, _ in shards], default=0)
     return 1 + max([tips // gas for gas, tips in shards if 2 * gas > most], default=0)
 

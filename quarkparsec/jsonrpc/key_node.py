@@ -106,7 +106,7 @@ class KeyNode:
         blocks = [
             block._replace(
                 calls=tuple(
-                    [each._replace(request=self._own(each.request)) for each in block.calls]
+                    [call._replace(request=self._own(call.request)) for call in block.calls]
                 )
             )
             for block in wanted.blocks

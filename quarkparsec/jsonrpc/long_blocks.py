@@ -94,7 +94,7 @@ async def is_long(node: Node, block: RootBlock, each_bytes: int, log_bytes: int 
         return False
     try:
         sizes = await node.request_all(
-            [ReadBodySize(each, block.number) for each in block.order.shards]
+            [ReadBodySize(shard_id, block.number) for shard_id in block.order.shards]
         )
     except InvalidInput:  # a slave of release 0.8.0, which has no pages either
         return False
@@ -115,12 +115,12 @@ def stream_block(node: Node, block: RootBlock, full: bool) -> Stream:
         nonlocal body_bytes
         count = 0
         async for some in _stored(node, block, has_receipts=False):
-            entries = [each.entry for each in some]
-            body_bytes += sum(len(as_item(each.raw)) for each in entries)
+            entries = [stored.entry for stored in some]
+            body_bytes += sum(len(as_item(entry.raw)) for entry in entries)
             yield items(
                 [
-                    transaction_view(decode_transaction(each.raw, each.sender), block_mark, index)
-                    for index, each in enumerate(entries, count)
+                    transaction_view(decode_transaction(entry.raw, entry.sender), block_mark, index)
+                    for index, entry in enumerate(entries, count)
                 ]
                 if full
                 else transaction_hashes(entries)
@@ -143,12 +143,12 @@ async def stream_raw_block(node: Node, block: RootBlock) -> Stream:
     """A block in RLP. That begins with its length, so the transactions are read twice."""
     body_bytes = 0
     async for some in _stored(node, block, has_receipts=False):
-        body_bytes += sum(len(as_item(each.entry.raw)) for each in some)
+        body_bytes += sum(len(as_item(stored.entry.raw)) for stored in some)
         yield b""
     before, after = around_transactions(block.header, body_bytes)
     yield b'"0x' + before.hex().encode()
     async for some in _stored(node, block, has_receipts=False):
-        yield b"".join([as_item(each.entry.raw) for each in some]).hex().encode()
+        yield b"".join([as_item(stored.entry.raw) for stored in some]).hex().encode()
     yield after.hex().encode() + b'"'
 
 
@@ -164,7 +164,7 @@ async def raw_receipts(node: Node, block: RootBlock) -> Items:
         )
 
     async for some in _mined(node, block):
-        logs = sum(len(each.receipt.logs) for each in some)
+        logs = sum(len(mined.receipt.logs) for mined in some)
         yield await node.render_view(logs, partial(encode, some))
 
 
@@ -173,7 +173,7 @@ async def receipts(node: Node, block: RootBlock, find_reasons: FindReasons) -> I
     block_mark, waited_ms = mark(block), 0
     async for some in _mined(node, block):
         began_ms, views = node.clock_ms(), list[object]()
-        reasons = await find_reasons([each[:3] for each in some if waited_ms < REASONS_MS_MAX])
+        reasons = await find_reasons([mined[:3] for mined in some if waited_ms < REASONS_MS_MAX])
         waited_ms += node.clock_ms() - began_ms
         for _, entry, receipt, start in some:
             reason = b"" if receipt.status else reasons.get(keccak(entry.raw), b"")
@@ -232,7 +232,7 @@ async def _mined(node: Node, block: RootBlock) -> AsyncIterator[list[_Mined]]:
     """The transactions with their receipts, a few at a time."""
     start = Offsets()
     async for some in _stored(node, block, has_receipts=True):
-        encoded = [each.encoded_receipt for each in some]
+        encoded = [stored.encoded_receipt for stored in some]
         decoded = await node.render_view(
             sum(map(len, encoded)) // STORED_BYTES_PER_ITEM, partial(_decode, encoded)
         )

@@ -221,7 +221,7 @@ class ClusterView(NamedTuple):
         if self.network.follows:
             return None
         replicas = self.cluster_health.replicas[shard_id : shard_id + 1]
-        return next((each.starving for some in replicas for each in some if each.starving), None)
+        return next((replica.starving for some in replicas for replica in some if replica.starving), None)
 
 
 CallOutcome = bytes | QuarkparsecError

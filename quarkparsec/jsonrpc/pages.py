@@ -57,10 +57,10 @@ def _warnings(node: Node) -> str:
 def _starvation(view: ClusterView, *, is_stalled: bool) -> str:
     """The first shard in which a transaction starves, while no blocks come or while they do; "" if there is none."""
     starved = (
-        f"shard {each.shard_id}: transaction {data(starving.transaction_hash)} could run, "
+        f"shard {shard.shard_id}: transaction {data(starving.transaction_hash)} could run, "
         f"but has waited for {starving.waited_s} s"
-        for each in view.shards
-        if (starving := view.starving(each.shard_id)) and starving.is_stalled == is_stalled
+        for shard in view.shards
+        if (starving := view.starving(shard.shard_id)) and starving.is_stalled == is_stalled
     )
     return next(starved, "")
 
@@ -72,7 +72,7 @@ def _trouble(node: Node) -> str:
         view = node.cluster_view()
     except Unavailable as error:
         return str(error)
-    shards = (f"shard {each.shard_id}: {each.trouble}" for each in view.shards if each.trouble)
+    shards = (f"shard {shard.shard_id}: {shard.trouble}" for shard in view.shards if shard.trouble)
     network = view.network
     behind = ""
     if network.is_syncing and head < network.highest:

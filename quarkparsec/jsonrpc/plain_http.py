@@ -111,7 +111,7 @@ def read_plain_head(
 
 def accepts_gzip(codings: str) -> bool:
     """Whether an Accept-Encoding header names gzip, with a weight above 0 (RFC 9110, 12.5.3)."""
-    return any(_GZIP.fullmatch(each.strip()) for each in codings.split(","))
+    return any(_GZIP.fullmatch(coding.strip()) for coding in codings.split(","))
 
 
 def chunk(piece: bytes) -> bytes:

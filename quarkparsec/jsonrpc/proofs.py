@@ -145,10 +145,10 @@ async def prove_parts(
 
 def _roots_if_split(node: Node, block: RootBlock) -> tuple[Hash32, ...]:
     """The state roots of all shards after a block, if some shard may be younger than its state."""
-    head, is_swept = node.head(), not any(each.sweep for each in block.summaries)
+    head, is_swept = node.head(), not any(summary.sweep for summary in block.summaries)
     if block.number == head.number or (is_swept and block.shard_count == head.shard_count):
         return ()
-    return tuple([each.shard_header().state_root for each in block.summaries])
+    return tuple([summary.shard_header().state_root for summary in block.summaries])
 
 
 def _shard_of(node: Node, block: RootBlock, recipient: Recipient, proof: Proof) -> ShardId:

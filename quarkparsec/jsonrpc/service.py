@@ -217,8 +217,8 @@ class Service:
         """Prepare consecutive requests for one method, or invalid ones. The first is at position `start`."""
         if (name := requests[0].method) is None:
             return [
-                _Refusal(at, each.id, False, invalid_request())
-                for at, each in enumerate(requests, start)
+                _Refusal(at, request.id, False, invalid_request())
+                for at, request in enumerate(requests, start)
             ]
         method = self._methods.get(name)
         self._counts.methods["unknown" if method is None else method.name] += len(requests)
@@ -228,8 +228,8 @@ class Service:
             return _calls(method, requests, start, client)
         error = obstacle or method_not_found(name)
         return [
-            _Refusal(at, each.id, each.is_notification, error)
-            for at, each in enumerate(requests, start)
+            _Refusal(at, request.id, request.is_notification, error)
+            for at, request in enumerate(requests, start)
         ]
 
     def _named(self, method: Method, requests: Sequence[Sequence[Any]]) -> list[int | bytes]:
@@ -243,12 +243,12 @@ class Service:
         """The answers to a unit's requests; none if there is no room for them."""
         async with client.batch_limiter:
             answers = await self._run(unit)
-            size_bytes = sum([len(each) for each in answers if isinstance(each, bytes)])
+            size_bytes = sum([len(answer) for answer in answers if isinstance(answer, bytes)])
             return answers if client.add_bytes(size_bytes) else []
 
     async def _run(self, unit: _Unit) -> Answers:
         if isinstance(unit, _Refusal) or len(unit) == 1 or not (run := unit[0].method.run_many):
-            return [await self._run_alone(each) for each in _requests_of(unit)]
+            return [await self._run_alone(request) for request in _requests_of(unit)]
         try:
             outcomes = await run(self._node, [call.arguments for call in unit])
             return [
@@ -301,7 +301,7 @@ class Service:
 
 def _of_batch(answers: Sequence[Reply], client: Client) -> Reply:
     """The answers of a batch as one. Raises Unavailable if there is no room for its streams."""
-    whole = [each for each in answers if isinstance(each, bytes)]
+    whole = [answer for answer in answers if isinstance(answer, bytes)]
     if len(whole) == len(answers):
         return encode_batch(whole) if whole else _SILENCE
     if not client.add_bytes(STREAM_BYTES):
@@ -323,18 +323,18 @@ def _calls(
     is_long = start + len(requests) > RPC_BATCH_PARALLEL_MAX
     hurried = client._replace(may_wait=False) if is_long else client
     calls: list[_Call | _Refusal] = []
-    for position, each in enumerate(requests, start):
+    for position, request in enumerate(requests, start):
         try:
             if not is_paid:
                 client.pay(method.cost)
-            arguments = read_arguments(method.arguments, each.params)
+            arguments = read_arguments(method.arguments, request.params)
         except RpcError as error:
             _drop_frames(error)
-            calls.append(_Refusal(position, each.id, each.is_notification, error))
+            calls.append(_Refusal(position, request.id, request.is_notification, error))
             continue
         if method.sees_client:
             arguments.insert(0, client if position < RPC_BATCH_PARALLEL_MAX else hurried)
-        calls.append(_Call(position, each.id, each.is_notification, method, arguments))
+        calls.append(_Call(position, request.id, request.is_notification, method, arguments))
     return calls
 
 
@@ -421,10 +421,10 @@ async def until_named(node: Node, client: Client, blocks: Sequence[int | bytes])
         head = node.last_seen_head().number
     except Unavailable:  # the methods will say so
         return
-    near = (each for each in blocks if isinstance(each, int) and each <= head + NEAR_BLOCKS_MAX)
+    near = (block for block in blocks if isinstance(block, int) and block <= head + NEAR_BLOCKS_MAX)
     number = max(near, default=0)
     # Each hash costs a question to the master, and a batch of thousands is about old blocks.
-    hashes = list(dict.fromkeys(Hash32(each) for each in blocks if isinstance(each, bytes)))
+    hashes = list(dict.fromkeys(Hash32(block) for block in blocks if isinstance(block, bytes)))
     if number > head or hashes:
         await node.until_blocks(number, hashes[:RPC_BATCH_PARALLEL_MAX], client.network_address)
 

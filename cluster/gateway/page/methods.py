@@ -67,7 +67,7 @@ class SourceShelf:
 
     def _write(self, path: Path, encoded: bytes) -> None:
         make_folder(self._folder)
-        sizes = [each.stat().st_size for each in self._folder.iterdir()]
+        sizes = [file.stat().st_size for file in self._folder.iterdir()]
         if len(sizes) >= SOURCES_MAX or sum(sizes) + len(encoded) > SOURCES_BYTES_MAX:
             raise Rejected(
                 "this gateway has no room for more sources; its operator can delete some"

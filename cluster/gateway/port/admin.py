@@ -56,7 +56,7 @@ class TokenGuard:
             else:
                 return None
         # The secret that has signed the token finds the real reason.
-        return next((each for each in refusals if each != WRONG_SIGNATURE), WRONG_SIGNATURE)
+        return next((refusal for refusal in refusals if refusal != WRONG_SIGNATURE), WRONG_SIGNATURE)
 
 
 def load_token_secret(path: Path) -> bytes:
@@ -75,12 +75,12 @@ def load_token_secrets(path: Path) -> list[bytes]:
         if path.stat().st_mode & 0o077:
             raise InvalidInput(f"{path} is readable by others; run chmod 600 on it")
         lines = [
-            each.removeprefix(b"0x")
-            for each in plain_text(bounded.read_file(path, bounded.SECRET)).split()
+            line.removeprefix(b"0x")
+            for line in plain_text(bounded.read_file(path, bounded.SECRET)).split()
         ]
     except OSError as error:
         raise InvalidInput(f"can't read {path}: {error.strerror}") from error
     # Above all, with an empty secret anyone could make tokens.
     if not lines or not all(map(_SECRET.fullmatch, lines)):
         raise InvalidInput(f"{path} must hold 64 hex digits")
-    return [bytes.fromhex(each.decode()) for each in lines]
+    return [bytes.fromhex(line.decode()) for line in lines]

@@ -52,8 +52,8 @@ async def read_activity(node: LiveNode, after: int, glanced: int) -> list[dict[s
         reported_epochs(max(after, node.first_kept - 1), node.last_seen_head())
     )
     queries = glances_at(blocks, glanced)
-    answers = await asyncio.gather(*(_glance(node, each) for each in queries))
-    shard_ids = (each.shard_id for each in queries)
+    answers = await asyncio.gather(*(_glance(node, query) for query in queries))
+    shard_ids = (query.shard_id for query in queries)
     return activity_views(blocks, dict(zip(shard_ids, answers, strict=True)), node)
 
 

@@ -202,8 +202,8 @@ class Publisher:
 
     def _give_up(self, kind: type[SubscriptionKind], last: Epoch) -> FilterPosition:
         """Go on after pruned blocks. Those who would miss one are disconnected, so that they know."""
-        for each in self._subscriptions.kinds(kind):
-            for subscription in self._audience(each, last):
+        for subscribed in self._subscriptions.kinds(kind):
+            for subscription in self._audience(subscribed, last):
                 subscription.listener.disconnect()
         return self._node.filter_positions.at(last)
 
@@ -272,13 +272,13 @@ class Publisher:
         while self._subscriptions.of(kind):
             report = await _patiently(look)
             listening = self._subscriptions.of(kind)
-            for each in listening:
-                if told.get(each.id) != report.encoded:
-                    each.listener.tell(notifications(kind.namespace, each.id, [report.encoded]))
+            for subscription in listening:
+                if told.get(subscription.id) != report.encoded:
+                    subscription.listener.tell(notifications(kind.namespace, subscription.id, [report.encoded]))
                     pause_ms = WATCH_MS_MIN
                 if report.is_final:
-                    self.unsubscribe(each.listener, each.id)
-            told = dict.fromkeys((each.id for each in listening), report.encoded)
+                    self.unsubscribe(subscription.listener, subscription.id)
+            told = dict.fromkeys((subscription.id for subscription in listening), report.encoded)
             await pause(pause_ms / 1000)
             pause_ms = min(pause_ms * 1.5, WATCH_MS_MAX)
 
@@ -293,9 +293,9 @@ class Publisher:
     def _audience(self, kind: SubscriptionKind, epoch: Epoch | None) -> list[Subscription[Outbox]]:
         """The subscriptions to a kind, except those that began after this block."""
         return [
-            each
-            for each in self._subscriptions.of(kind)
-            if epoch is None or epoch > self._node.filter_positions.find(each.since)
+            subscription
+            for subscription in self._subscriptions.of(kind)
+            if epoch is None or epoch > self._node.filter_positions.find(subscription.since)
         ]
 
 

@@ -67,22 +67,22 @@ class _Asking:
         first, shards = await self._replay(block, own, position), self._shards(self._parent)
         cut = first.cut
         others = [
-            self._replay(block, each, cut)
-            for each in shards
-            if each != own
-            and each in block.participants
-            and (cut.lane > Lane.IN_SHARD or each < own)
+            self._replay(block, shard_id, cut)
+            for shard_id in shards
+            if shard_id != own
+            and shard_id in block.participants
+            and (cut.lane > Lane.IN_SHARD or shard_id < own)
         ]
         answers = [*await asyncio.gather(*others), *([first] if own in shards else [])]
-        return dict([*(word for each in answers for word in each.words), *first.borrowed])
+        return dict([*(word for answer in answers for word in answer.words), *first.borrowed])
 
     async def listed(self, count: int) -> dict[bytes, bytes]:
         """At least the first words of the page before the block. Raises Elsewhere if shards are split meanwhile."""
         head, page = self._router.root.head(), self._page
         asked = self._environment(self._parent), self._holders, page.start, count, page.client
-        queries = [ListStorage(each, head.shard_count, *asked) for each in self._shards(head)]
+        queries = [ListStorage(shard_id, head.shard_count, *asked) for shard_id in self._shards(head)]
         answers = await asyncio.gather(*map(self._ask, queries))
-        return dict(word for each in answers for word in each.words)
+        return dict(word for answer in answers for word in answer.words)
 
     async def _replay(self, block: RootBlock, shard_id: ShardId, until: int | Cut) -> StorageWords:
         asked = self._environment(block), self._holders, until, self._page.client

@@ -57,7 +57,7 @@ class RemoteTraces:
             chosen: Chosen = {wanted.block.shard_id: [wanted.transaction_index]}
         else:
             counts = (
-                (each, block.summaries[each].transaction_count) for each in block.participants
+                (shard_id, block.summaries[shard_id].transaction_count) for shard_id in block.participants
             )
             chosen = {shard_id: range(count) for shard_id, count in counts if count}
         return await self.of_chosen(block, chosen, options, results)
@@ -80,12 +80,12 @@ class RemoteTraces:
             is_some = 1 < len(positions) < block.summaries[shard_id].transaction_count
             only = frozenset(positions if is_some else ())
             traces = await self._ask(shard_id, environment, position, options, results, only)
-            indexes = (index_of(block, shard_id, each) for each in positions)
+            indexes = (index_of(block, shard_id, at) for at in positions)
             return list(zip(indexes, traces, strict=True))
 
-        parts = [asyncio.create_task(of_shard(*each)) for each in chosen.items()]
+        parts = [asyncio.create_task(of_shard(*share)) for share in chosen.items()]
         try:
-            placed = [each for part in await asyncio.gather(*parts) for each in part]
+            placed = [indexed for part in await asyncio.gather(*parts) for indexed in part]
             return [trace for _, trace in sorted(placed, key=itemgetter(0))]
         finally:
             while parts:
@@ -108,8 +108,8 @@ class RemoteTraces:
             shard_id, environment, None, options, TraceResults(client, lambda _: True)
         )
         return {
-            Hash32(each.transaction_hash): parse_data(each.json.strip(b'"').decode())
-            for each in traces
+            Hash32(trace.transaction_hash): parse_data(trace.json.strip(b'"').decode())
+            for trace in traces
         }
 
     async def _parent(self, block: RootBlock) -> RootBlock:
@@ -121,9 +121,9 @@ class RemoteTraces:
     async def _unpaid_tips(self, parent: RootBlock, block: RootBlock) -> dict[ShardId, list[int]]:
         """For each transaction of each shard, the tips before it that the coinbase hasn't got yet."""
         shards = block.order.shards
-        answers = await self._read_receipts([ReadReceipts(each, block.number) for each in shards])
+        answers = await self._read_receipts([ReadReceipts(shard_id, block.number) for shard_id in shards])
         receipts = dict(zip(shards, answers, strict=True))
-        if any(len(receipts[each]) != block.summaries[each].transaction_count for each in shards):
+        if any(len(receipts[shard_id]) != block.summaries[shard_id].transaction_count for shard_id in shards):
             raise Unavailable(f"block {block.number} was replaced meanwhile")
         return unpaid_tips(block.order, receipts, block.header.base_fee, parent.fees_pending)
 
@@ -157,7 +157,7 @@ def _past_block(
     runs = block.order.runs_of(shard_id)
     indexes = []
     if position is None and len(runs) > 1:
-        indexes = [each + run.shift.transactions for run in runs for each in run.positions]
+        indexes = [at + run.shift.transactions for run in runs for at in run.positions]
     shift = block.order.shift(shard_id, position or 0)
     other_logs = [shift.logs]
     if position is None:

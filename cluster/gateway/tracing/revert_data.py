@@ -50,15 +50,15 @@ class RevertData:
         """See `Node.revert_data`."""
         missing = {
             shard_id
-            for each, shard_id in wanted.items()
-            if self._known.get((block.hash, each)) is None
+            for transaction_hash, shard_id in wanted.items()
+            if self._known.get((block.hash, transaction_hash)) is None
         }
         replays = [
-            task for each in sorted(missing) if (task := self._replay(block, each, client, pay))
+            task for shard_id in sorted(missing) if (task := self._replay(block, shard_id, client, pay))
         ]
         if replays:  # they go on for the next request if this one gives up
             await asyncio.wait(replays, timeout=REVERT_WAIT_MS / 1000)
-        return {each: found for each in wanted if (found := self._known.get((block.hash, each)))}
+        return {transaction_hash: found for transaction_hash in wanted if (found := self._known.get((block.hash, transaction_hash)))}
 
     def close(self) -> None:
         """Stop looking."""
@@ -84,5 +84,5 @@ class RevertData:
             if isinstance(error, PrunedHistory) or not isinstance(error, Unavailable):
                 self._hopeless.put((block.hash, shard_id), value=True)
             return
-        for each, output in found.items():
-            self._known.put((block.hash, each), output if len(output) <= REVERT_BYTES_MAX else b"")
+        for transaction_hash, output in found.items():
+            self._known.put((block.hash, transaction_hash), output if len(output) <= REVERT_BYTES_MAX else b"")

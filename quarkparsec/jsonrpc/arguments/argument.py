@@ -34,8 +34,8 @@ def read_arguments(arguments: Sequence[Argument], params: object) -> list[Any]:
     """Read `params`. Raises RpcError."""
     if params is None:
         params = []
-    if type(params) is dict and arguments and all(each.field for each in arguments):
-        params = [params.get(each.field) for each in arguments]
+    if type(params) is dict and arguments and all(argument.field for argument in arguments):
+        params = [params.get(argument.field) for argument in arguments]
     if type(params) is not list:
         raise invalid_params("non-array args")
     if len(params) > len(arguments):

@@ -130,7 +130,7 @@ async def read_together(
     blocks = [block for _, block in requests]
     chosen = Tag.LATEST if Tag.LATEST in blocks else blocks[0]
     if chosen is not None and chosen is not Tag.PENDING:
-        wanted = [each for each, block in requests if block == chosen]
+        wanted = [item for item, block in requests if block == chosen]
         with suppress(QuarkparsecError):
             found = await read(wanted, await resolve_epoch(node, chosen))
             if len(found) == len(blocks):

@@ -70,7 +70,7 @@ class FollowedQuery(NamedTuple):
     def for_search(self) -> LogQuery:
         """The query as eth_getLogs takes it."""
         first, last = (
-            it if isinstance(it, int) else Tag(it.value) for it in (self.first, self.last)
+            bound if isinstance(bound, int) else Tag(bound.value) for bound in (self.first, self.last)
         )
         return LogQuery(self.block_hash, first, last, self.wanted)
 

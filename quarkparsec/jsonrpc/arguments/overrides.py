@@ -47,10 +47,10 @@ _BLOCK_FIELDS: Final = FieldNames(
 
 def parse_state_overrides(value: object) -> tuple[AccountOverride, ...]:
     """Read the overrides of accounts, in the order of their recipients."""
-    overrides = [_parse_account(*each) for each in as_object(value).items()]
+    overrides = [_parse_account(*entry) for entry in as_object(value).items()]
     if sum(map(_size, overrides)) > OVERRIDE_BYTES_MAX:
         raise InvalidInput(f"overrides are too large, at most {OVERRIDE_BYTES_MAX} bytes")
-    return tuple(sorted(overrides, key=lambda each: each.recipient))
+    return tuple(sorted(overrides, key=lambda override: override.recipient))
 
 
 def parse_block_overrides(value: object) -> BlockOverrides:
@@ -112,8 +112,8 @@ def _parse_block_hashes(value: object) -> tuple[tuple[int, Hash32], ...]:
     if len(hashes) > _BLOCK_HASHES_MAX:
         raise InvalidInput(f"expected at most {_BLOCK_HASHES_MAX} blocks")
     return tuple(
-        (int(number) if _DECIMAL.fullmatch(number) else parse_uint64(number), parse_hash(each))
-        for number, each in hashes.items()
+        (int(number) if _DECIMAL.fullmatch(number) else parse_uint64(number), parse_hash(block_hash))
+        for number, block_hash in hashes.items()
     )
 
 

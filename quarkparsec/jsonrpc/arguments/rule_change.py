@@ -112,13 +112,13 @@ def parse_members(value: object) -> Members:
         raise InvalidInput(f"expected a list of at most {MEMBERS_MAX} members")
     found = [
         ChainMember(
-            parse_recipient(each.get("address")),
-            parse_text(each.get("label")),
-            approver=optional(each, "approver", parse_recipient),
+            parse_recipient(member.get("address")),
+            parse_text(member.get("label")),
+            approver=optional(member, "approver", parse_recipient),
         )
-        for each in map(as_object, value)
+        for member in map(as_object, value)
     ]
-    if not all(each.label.isascii() for each in found):
+    if not all(member.label.isascii() for member in found):
         raise InvalidInput(
             "a label has only letters and digits of ASCII, spaces, dots, dashes and underscores"
         )
@@ -129,8 +129,8 @@ def parse_signatures(value: object) -> bytes:
     """Read a signature as wallets give it, or a list of them. Returns them in a row."""
     if not isinstance(value, list):
         return with_usual_parity(parse_short_bytes(value))
-    found = [with_usual_parity(parse_short_bytes(each)) for each in value[: MEMBERS_MAX + 1]]
-    if len(found) > MEMBERS_MAX or any(len(each) != SIGNATURE_BYTES for each in found):
+    found = [with_usual_parity(parse_short_bytes(text)) for text in value[: MEMBERS_MAX + 1]]
+    if len(found) > MEMBERS_MAX or any(len(signature) != SIGNATURE_BYTES for signature in found):
         raise InvalidInput(f"expected at most {MEMBERS_MAX} signatures of {SIGNATURE_BYTES} bytes")
     return b"".join(found)
 

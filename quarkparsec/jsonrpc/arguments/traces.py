@@ -151,7 +151,7 @@ def _time_ms(duration: object) -> int:
 
 def parse_replay_parts(value: object) -> TraceOptions:
     """Read the list of what a replay shows. Raises InvalidInput."""
-    if type(value) is not list or not all(each in REPLAY_PARTS for each in value):
+    if type(value) is not list or not all(part in REPLAY_PARTS for part in value):
         raise InvalidInput(f"expected a list with some of {', '.join(REPLAY_PARTS)}")
     return TraceOptions(tracer="parityReplay", parts=frozenset(value))
 

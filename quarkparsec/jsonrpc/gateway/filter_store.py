@@ -60,7 +60,7 @@ class FilterStore:
         while sum(self._bytes_of.values()) > FILTER_STORE_BYTES_MAX:
             largest = max(self._bytes_of, key=self._bytes_of.__getitem__)
             self._forget(
-                next(name for name, each in self._kept.items() if each.network == largest)
+                next(name for name, entry in self._kept.items() if entry.network == largest)
             )
         return True
 

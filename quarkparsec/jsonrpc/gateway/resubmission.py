@@ -45,12 +45,12 @@ class LocalTransactions:
     def note(self, now_ms: int, accepted: Mapping[Hash32, Submission], shard_count: int) -> None:
         """Shards have accepted transactions."""
         local = self._local
-        for transaction_hash, each in accepted.items():
+        for transaction_hash, submission in accepted.items():
             earlier = local.pop(transaction_hash, None)
             first_ms = now_ms if earlier is None else earlier.first_ms
             offered_ms = None if earlier is None else earlier.offered_ms
             local[transaction_hash] = _Local(
-                each.raw, each.sender, each.shard_id, shard_count, now_ms, first_ms, offered_ms
+                submission.raw, submission.sender, submission.shard_id, shard_count, now_ms, first_ms, offered_ms
             )
         for _ in range(len(local) - RESUBMISSIONS_MAX):
             local.popitem(last=False)
@@ -117,7 +117,7 @@ class Clearings:
     def missed(self, now_ms: int) -> list[PoolsCleared]:
         """The notices for a gateway that connects."""
         notices = (PoolsCleared(sender, now_ms - then_ms) for sender, then_ms in self._done)
-        return [each for each in notices if each.age_ms <= RESUBMISSION_MS]
+        return [notice for notice in notices if notice.age_ms <= RESUBMISSION_MS]
 
 
 def that_returned(

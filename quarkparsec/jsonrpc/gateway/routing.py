@@ -79,11 +79,11 @@ class Placement:
     def recipients_of(self, sent: Iterable[Transaction | CallMessage]) -> list[Recipient]:
         """The recipients whose locations decide the keys of the frames of transactions or calls."""
         recipients: list[Recipient] = []
-        for each in sent:
-            if each.to is not None and each.to not in self._everywhere:
-                recipients.append(each.to)
+        for message in sent:
+            if message.to is not None and message.to not in self._everywhere:
+                recipients.append(message.to)
             else:
-                recipients += self._followed(each)
+                recipients += self._followed(message)
         return list(dict.fromkeys(recipients))
 
     def submissions(
@@ -124,9 +124,9 @@ class Placement:
     def mentions_of(self, sent: Iterable[Transaction | CallMessage]) -> list[Sequence[Recipient]]:
         """For each creation that has any, the recipients that it follows if they are anchors, best first."""
         creations = [
-            each for each in sent if each.to is None or each.to in self._contract_keys.deployers
+            message for message in sent if message.to is None or message.to in self._contract_keys.deployers
         ]
-        return [some for each in creations if (some := self._mentioned(each.to, each.data))]
+        return [some for creation in creations if (some := self._mentioned(creation.to, creation.data))]
 
     def key_of_call(
         self,
@@ -242,7 +242,7 @@ class Placement:
 
     def _followed(self, sent: Transaction | CallMessage) -> list[Recipient]:
         """The recipients that decide about a creation, or a call of a contract that runs in every shard."""
-        named = [each for each in listed(sent.access_list) if each not in self._everywhere]
+        named = [recipient for recipient in listed(sent.access_list) if recipient not in self._everywhere]
         return [*named, *self._mentioned(sent.to, sent.data)]
 
     def _mentioned(self, to: Recipient | None, data: bytes) -> Sequence[Recipient]:

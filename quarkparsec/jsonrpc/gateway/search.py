@@ -73,7 +73,7 @@ class SearchKind(NamedTuple, Generic[Sought]):
 
 
 def _first(found: Iterable[FoundTransaction | None]) -> FoundTransaction | None:
-    return next((each for each in found if each is not None), None)
+    return next((candidate for candidate in found if candidate is not None), None)
 
 
 def _is_committed(status: FoundStatus) -> bool:
@@ -213,11 +213,11 @@ class Search(Generic[Sought]):
     def _hear(
         self, outcomes: Sequence[SlaveResponse[Sought] | QuarkparsecError]
     ) -> Effect[Sought]:
-        answers = [each for each in outcomes if not isinstance(each, QuarkparsecError)]
+        answers = [outcome for outcome in outcomes if not isinstance(outcome, QuarkparsecError)]
         found = self._query.best(answer.found for answer in answers)
         if found is not None:
             return Found(found)
-        error = next((each for each in outcomes if isinstance(each, QuarkparsecError)), None)
+        error = next((outcome for outcome in outcomes if isinstance(outcome, QuarkparsecError)), None)
         if isinstance(error, Elsewhere) or (error is None and not self._counts(answers)):
             return self._pause(REARRANGED_POLL_MS, Unavailable(_MOVING))
         if isinstance(error, Unavailable) and self._will_have_successors(outcomes):

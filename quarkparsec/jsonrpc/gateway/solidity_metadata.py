@@ -62,8 +62,8 @@ def find_sources(wanted: bytes, texts: Sequence[str]) -> NamedSources:
     text, metadata = _find_metadata(wanted, texts)
     offered = [*texts, *(entry.content for entry in metadata.sources.values())]
     # as forge compiles them
-    offered += [each.replace("\r\n", "\n") for each in offered if "\r\n" in each]
-    by_hash = {data(keccak(each.encode())): each for each in offered}
+    offered += [source.replace("\r\n", "\n") for source in offered if "\r\n" in source]
+    by_hash = {data(keccak(source.encode())): source for source in offered}
     files, size_bytes = {}, 0
     for path, entry in metadata.sources.items():
         if entry.keccak256 not in by_hash:

@@ -170,7 +170,7 @@ async def confirm_clock(operator: Operator, seen_s: int) -> dict[str, Any]:
 
 
 def _changed_view(done: RulesChanged) -> dict[str, Any]:
-    before, after = (ChainRules.from_item(rlp.decode(each)) for each in (done.before, done.after))
+    before, after = (ChainRules.from_item(rlp.decode(encoded)) for encoded in (done.before, done.after))
     return ChangedRules(
         done.block, values_view(before), values_view(after), done.proposal or UNSET
     ).view()
@@ -267,7 +267,7 @@ async def get_blocks(operator: Operator, after: int) -> list[dict[str, str | boo
     """The sizes of the blocks after a block number, at most the last 256."""
     head = operator.last_seen_head().number
     first = max(after + 1, operator.first_kept, head - LISTED_BLOCKS_MAX + 1)
-    blocks = await operator.root_blocks([Epoch(each) for each in range(first, head + 1)])
+    blocks = await operator.root_blocks([Epoch(number) for number in range(first, head + 1)])
     is_quiet = operator.is_development and not (await operator.settings()).is_logging
     return [
         BlockSize(

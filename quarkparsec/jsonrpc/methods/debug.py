@@ -174,7 +174,7 @@ async def _history_words(
     """A page of the history contract (EIP-2935) in a block. No shard stores its words."""
     numbers = range(oldest_in_history(since, number), number)
     slots = sorted(
-        (Slot((each % HISTORY_WINDOW).to_bytes(32, "big")) for each in numbers), key=keccak
+        (Slot((earlier % HISTORY_WINDOW).to_bytes(32, "big")) for earlier in numbers), key=keccak
     )
     wanted = tuple([slot for slot in slots if keccak(slot) >= page.start][: page.size])
     words = await node.request(ReadStorage(HISTORY_ADDRESS, number, wanted))

@@ -122,7 +122,7 @@ async def get_producers(node: Node, after: int) -> list[str]:
     found = answer_of(
         "the master", await node.network.ask_master(ReadSuccessions(after)), Successions
     )
-    return [_text(without_bodies(each)) for each in found.blocks]
+    return [_text(without_bodies(block)) for block in found.blocks]
 
 
 async def get_landmarks(node: Node, pivot: int, first: int) -> Any:
@@ -168,7 +168,7 @@ async def _state_page(node: Node, block: RootBlock, shard_id: ShardId, start: by
     if now != then and not b"" < pages[0][1] <= STORAGE:
         parts, first = map(ShardId, range(shard_id + then, now, then)), max(start, STORAGE)
         pages += await node.request_all(
-            [ReadStatePage(each, block.number, then, first) for each in parts]
+            [ReadStatePage(child, block.number, then, first) for child in parts]
         )
     if node.last_seen_head().shard_count != now:
         raise Unavailable("the shards are being split; try again in a moment")
@@ -203,7 +203,7 @@ def _hops(node: Node) -> int | None:
         return 0
     if status.hides_blocks:
         return None
-    return next((each.hops + 1 for each in nearest(status.sources) if each.hops is not None), None)
+    return next((source.hops + 1 for source in nearest(status.sources) if source.hops is not None), None)
 
 
 def _text(value: bytes) -> str:

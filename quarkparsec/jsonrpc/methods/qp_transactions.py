@@ -32,8 +32,8 @@ async def send_raw_transactions(
     """Send consecutive transactions of a batch."""
     outcomes = await node.submit([raw for (raw,) in arguments])
     return [
-        each if isinstance(each, QuarkparsecError) else acknowledgement_view(each)
-        for each in outcomes
+        outcome if isinstance(outcome, QuarkparsecError) else acknowledgement_view(outcome)
+        for outcome in outcomes
     ]
 
 

@@ -40,9 +40,9 @@ async def get_content_from(node: Node, sender: Recipient) -> dict[str, Any]:
     waiting = await read_waiting(node, sender)
     return {
         part: {
-            str(each.transaction.nonce): pending_transaction_view(each.transaction)
-            for each in waiting
-            if each.is_queued == is_queued
+            str(pooled.transaction.nonce): pending_transaction_view(pooled.transaction)
+            for pooled in waiting
+            if pooled.is_queued == is_queued
         }
         for part, is_queued in _PARTS
     }
@@ -74,7 +74,7 @@ async def read_waiting(node: Node, sender: Recipient | None) -> Sequence[Waiting
         left_bytes = TXPOOL_BYTES_MAX
         for shard in shards:
             some = await node.request(ReadWaiting(shard, sender, left_bytes))
-            left_bytes -= sum(len(each.transaction.raw) for each in some)
+            left_bytes -= sum(len(pooled.transaction.raw) for pooled in some)
             waiting += some
         return waiting
 

@@ -45,14 +45,14 @@ class Timekeeper(Protocol):
 def reported_epochs(after: int, head: RootBlock) -> list[Epoch]:
     """The blocks of the next report. If there are too many, the earlier ones are left out."""
     count = min(BLOCKS_MAX, SUMMARIES_MAX // head.shard_count, head.number - after)
-    return [Epoch(each) for each in range(head.number - count + 1, head.number + 1)]
+    return [Epoch(number) for number in range(head.number - count + 1, head.number + 1)]
 
 
 def glances_at(blocks: Sequence[RootBlock], count: int) -> list[ReadGlances]:
     """The queries about the last `count` blocks with transactions. Their hashes choose the sample."""
     places: dict[ShardId, list[TransactionPlace]] = {}
     lot = 0
-    for block in [each for each in blocks if transaction_count(each)][-count:]:
+    for block in [candidate for candidate in blocks if transaction_count(candidate)][-count:]:
         lot = int.from_bytes(block.hash)
         for shard_id in block.participants:
             position = lot % max(1, block.summaries[shard_id].transaction_count)
@@ -80,7 +80,7 @@ def _block_view(
         "number": block.number,
         "ageMs": clock.age_ms(block.number),
         "shardCount": block.shard_count,
-        "shards": [[each, block.summaries[each].transaction_count] for each in working],
+        "shards": [[shard_id, block.summaries[shard_id].transaction_count] for shard_id in working],
         "flows": [[*ends, count] for ends, count in _flows(glances).most_common(FLOWS_MAX)],
         "samples": [
             _specimen_view(shard_id, one, clock.receipt_ms(one.hash, block.number))
@@ -94,8 +94,8 @@ def _flows(glances: Mapping[ShardId, Glance]) -> Counter[tuple[ShardId, ShardId]
     """A credit flows to the shard that gets it, and a ticket to the one that executes it."""
     executors = {
         ticket: shard_id
-        for shard_id, each in glances.items()
-        for ticket in each.crossings.executed
+        for shard_id, glance in glances.items()
+        for ticket in glance.crossings.executed
     }
     flows: Counter[tuple[ShardId, ShardId]] = Counter()
     for shard_id, glance in glances.items():

@@ -32,7 +32,7 @@ class Census:
                 if _has_same_state(then, now):
                     self._sums[now.shard_id] = earlier._sums[now.shard_id]
         self._left: Final = [
-            one.shard_id for one in block.summaries if one.shard_id not in self._sums
+            summary.shard_id for summary in block.summaries if summary.shard_id not in self._sums
         ]
         self._after = b""
 
@@ -60,7 +60,7 @@ class Census:
         """The result of a complete census."""
         return {
             "number": self.block.number,
-            "accounts": sum(each.accounts for each in self._sums.values()),
+            "accounts": sum(shard_sum.accounts for shard_sum in self._sums.values()),
             "balances": quantity(self._balances),
             "feesPending": quantity(self.block.fees_pending),
             "supply": quantity(self.block.supply),
@@ -68,7 +68,7 @@ class Census:
 
     @property
     def _balances(self) -> int:
-        return sum(each.balances for each in self._sums.values())
+        return sum(shard_sum.balances for shard_sum in self._sums.values())
 
 
 def _has_same_state(then: ShardSummary, now: ShardSummary) -> bool:

@@ -72,7 +72,7 @@ class FilterPositions:
         if ways_back < self._complete_since:
             raise PrunedHistory("the removed logs are no longer kept")
         return [
-            each for each in self._dropped if ways_back in each.ways_back and each.number <= epoch
+            block for block in self._dropped if ways_back in block.ways_back and block.number <= epoch
         ]
 
     def go_back(self, epoch: Epoch, removed: Sequence[RemovedLogs] = ()) -> None:
@@ -89,7 +89,7 @@ class FilterPositions:
         earlier = (
             end.ways_back for end in reversed(self._ends) if end.epoch < block.logs[0].epoch
         )
-        size_bytes = sum(notification_bytes(each.data) for each in block.logs)
+        size_bytes = sum(notification_bytes(log.data) for log in block.logs)
         ways_back = range(next(earlier, 0), self.ways_back)
         self._dropped.append(DroppedBlock(block, ways_back, size_bytes))
         self._dropped_bytes += size_bytes

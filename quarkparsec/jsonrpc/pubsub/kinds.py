@@ -60,7 +60,7 @@ class Logs(SubscriptionKind, frozen=True):
 
     @property
     def weight(self) -> int:
-        alternatives = sum(len(each or ()) for each in self.wanted.topics)
+        alternatives = sum(len(choices or ()) for choices in self.wanted.topics)
         return 1 + (len(self.wanted.recipients) + alternatives) // _ITEMS_PER_WEIGHT
 
 

@@ -32,7 +32,7 @@ class SharedPage:
     def __init__(
         self, block: BlockMark, logs: Sequence[_PlacedLog], size_bytes: int, is_removed: bool
     ) -> None:
-        self.index: Final = LogIndex([each.log for each in logs])
+        self.index: Final = LogIndex([placed.log for placed in logs])
         self.size_bytes: Final = size_bytes
         self._block: Final = block
         self._logs: Final = logs
@@ -78,12 +78,12 @@ def removed_pages(
     """The pages of a dropped block for each filter that matches any log."""
     logs = (
         _PlacedLog(
-            Log(Recipient(each.recipient), tuple(map(Hash32, each.topics)), each.data),
-            data(each.transaction_hash),
-            quantity(each.transaction_index),
-            each.log_index,
+            Log(Recipient(row.recipient), tuple(map(Hash32, row.topics)), row.data),
+            data(row.transaction_hash),
+            quantity(row.transaction_index),
+            row.log_index,
         )
-        for each in block.logs
+        for row in block.logs
     )
     pages = _pages(mark_of(Header.decode(block.header)), logs, is_removed=True)
     return _matching(list(pages), filters)
@@ -124,9 +124,9 @@ def _pages(
     block: BlockMark, logs: Iterable[_PlacedLog], *, is_removed: bool = False
 ) -> Iterator[SharedPage]:
     some, size_bytes = [], 0
-    for each in logs:
-        some.append(each)
-        size_bytes += notification_bytes(each.log.data)
+    for placed in logs:
+        some.append(placed)
+        size_bytes += notification_bytes(placed.log.data)
         if size_bytes >= LOG_PAGE_BYTES:
             yield SharedPage(block, some, size_bytes, is_removed)
             some, size_bytes = [], 0

@@ -36,7 +36,7 @@ async def with_lost_arrivals(
     """The result of a poll. `answers`: by slave; None if it gave none. `head`: the latest block before they came."""
     given = {slave: answer for slave, answer in answers.items() if answer is not None}
     entries = {
-        each.raw: Recipient(each.sender) for answer in given.values() for each in answer.arrivals
+        arrival.raw: Recipient(arrival.sender) for answer in given.values() for arrival in answer.arrivals
     }
     silent = len(answers) - len(given)
     has_restarted = any(0 < after.get(slave, 0) < answer.first for slave, answer in given.items())

@@ -29,7 +29,7 @@ def record(required: Mapping[str, Schema], optional: Mapping[str, Schema] | None
 
 def optional_fields(**optional: Schema) -> Schema:
     """An argument's object: any of these fields, any of them null. Others are ignored."""
-    return {"type": "object", "properties": {n: or_null(each) for n, each in optional.items()}}
+    return {"type": "object", "properties": {n: or_null(schema) for n, schema in optional.items()}}
 
 
 def list_of(item: Schema) -> Schema:

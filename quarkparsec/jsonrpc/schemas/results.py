@@ -101,7 +101,7 @@ CALLS: Final = list_of(
 OPERATIONS: Final = list_of(record({"type": INTEGER, **_PARTIES, "value": QUANTITY}))
 
 _BLOCK: Final = {**BLOCK_FIELDS, "transactionCount": INTEGER}
-_BARE_BLOCK: Final = {name: each for name, each in _BLOCK.items() if name != "transactions"}
+_BARE_BLOCK: Final = {name: schema for name, schema in _BLOCK.items() if name != "transactions"}
 _RECEIPT: Final = {**RECEIPT_FIELDS, "logsBloom": NULL, "timestamp": QUANTITY}
 
 BLOCK_DETAILS: Final = record(

@@ -66,8 +66,8 @@ class AccountSearch:
         if epoch is None:
             return None
         block, mined = await self._read(epoch)
-        for each in await self._select(block, mined, self._is_created):
-            return keccak(each.entry.raw), each.entry.sender
+        for creation in await self._select(block, mined, self._is_created):
+            return keccak(creation.entry.raw), creation.entry.sender
         traces = await self._operations(block)
         return await self._node.render_view(_items_of(traces), lambda: self._factory(traces))
 

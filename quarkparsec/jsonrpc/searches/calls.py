@@ -37,7 +37,7 @@ async def search_calls(
         if (found := await search.advance()) is None:
             reached = last
             break
-        if any(each.is_untraced for each in found.shards.values()):
+        if any(involved.is_untraced for involved in found.shards.values()):
             cause = " until the index has traced the blocks of earlier releases"
         deadline.check(found.epoch, cause)
         try:
@@ -54,7 +54,7 @@ async def search_calls(
 
 def _groups(wanted: CallFilter) -> list[frozenset[bytes]]:
     """Whoever makes a call is the transaction's sender, or has been called itself. So both sides are in the index."""
-    sides = [each for each in (wanted.senders, wanted.recipients) if each]
+    sides = [side for side in (wanted.senders, wanted.recipients) if side]
     return [wanted.senders | wanted.recipients] if sides and wanted.is_union else sides
 
 
@@ -67,9 +67,9 @@ async def _calls_in(
     (block,) = await node.root_blocks([found.epoch])
     chosen = {
         shard_id: range(block.summaries[shard_id].transaction_count)
-        if each.is_untraced
-        else each.positions
-        for shard_id, each in found.shards.items()
+        if involved.is_untraced
+        else involved.positions
+        for shard_id, involved in found.shards.items()
     }
     traces = await node.chosen_traces(block, chosen, options, results)
     return [call for trace in traces for call in _calls(trace)]

@@ -92,8 +92,8 @@ class _Tracer:
 
     async def positions_in(self, found: Found) -> _Positions:
         """The account's transactions in a block."""
-        known = {shard_id: set(each.positions) for shard_id, each in found.shards.items()}
-        if any(each.is_untraced for each in found.shards.values()):
+        known = {shard_id: set(involved.positions) for shard_id, involved in found.shards.items()}
+        if any(involved.is_untraced for involved in found.shards.values()):
             for shard_id, position in await self._callers(found.epoch):
                 known.setdefault(shard_id, set()).add(position)
         return {shard_id: sorted(some) for shard_id, some in known.items() if some}
@@ -139,7 +139,7 @@ async def _read(
             if min(kept) >= node.first_kept:
                 raise
         else:
-            found = [(roots[each.block.epoch], each) for some in answers for each in some]
+            found = [(roots[mined.block.epoch], mined) for some in answers for mined in some]
             return sorted(found, key=_place_of, reverse=True)
 
 

@@ -44,7 +44,7 @@ class InvolvedBlocks:
             shards, epochs.stop - 1 if is_newest_first else epochs.start
         )
         """Where the next page of each shard begins that has one."""
-        self._pages: Final = {each: deque[InvolvedBlock]() for each in shards}
+        self._pages: Final = {shard_id: deque[InvolvedBlock]() for shard_id in shards}
         self._passed_over: Final[list[int]] = []
 
     async def advance(self) -> Found | None:
@@ -55,18 +55,18 @@ class InvolvedBlocks:
         if behind := self._behind():
             await self._ask(behind)
         if behind := self._behind():
-            first = min((self._next[each] for each in behind), key=self._rank)
+            first = min((self._next[shard_id] for shard_id in behind), key=self._rank)
             return Found(Epoch(first - self._direction), {})
         epoch = self._first_found()
         if epoch is None:
             return None
         pages = self._pages.items()
-        shards = {each: page.popleft() for each, page in pages if page and page[0].epoch == epoch}
+        shards = {shard_id: page.popleft() for shard_id, page in pages if page and page[0].epoch == epoch}
         return Found(Epoch(epoch), shards)
 
     def has_passed_over(self, epoch: int) -> bool:
         """Whether the search has met an untraced block up to this one, and hasn't named it."""
-        return any(self._rank(each) <= self._rank(epoch) for each in self._passed_over)
+        return any(self._rank(skipped) <= self._rank(epoch) for skipped in self._passed_over)
 
     def _rank(self, epoch: int) -> int:
         return self._direction * epoch

@@ -34,7 +34,7 @@ async def search_logs(
     """
     recipients = list[bytes](sorted(wanted.recipients))
     topics = [list[bytes](sorted(choices or ())) for choices in wanted.topics]
-    places = {ShardId(each): (first, 0) for each in range(node.head().shard_count)}
+    places = {ShardId(shard): (first, 0) for shard in range(node.head().shard_count)}
     results, deadline = _Results(client, node.limits, first, last), Deadline(node, first)
     while places:
         deadline.check(min(places.values())[0])
@@ -84,7 +84,7 @@ class _Results:
         self._held_bytes += max(missing_bytes, 0)
 
     def _cut(self) -> None:
-        self.found.sort(key=lambda each: each[1].epoch)
+        self.found.sort(key=lambda pair: pair[1].epoch)
         size_bytes = 0
         for count, (_, row) in enumerate(self.found, 1):
             size_bytes += row.json_bytes
@@ -96,7 +96,7 @@ class _Results:
                 break
         if self.refusal is not None and self.last == self._first:
             raise self.refusal
-        self.found = [each for each in self.found if each[1].epoch <= self.last]
+        self.found = [pair for pair in self.found if pair[1].epoch <= self.last]
         self.size_bytes = sum(row.json_bytes for _, row in self.found)
 
     def _excess(self, count: int, size_bytes: int) -> str:

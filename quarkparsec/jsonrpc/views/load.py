@@ -11,14 +11,14 @@ from quarkparsec.wire.load import BusyContract, BusySlot, LoadReport
 
 def load_view(report: LoadReport) -> Load:
     """The limit, the advice and the busiest contracts. Percentages are shares of the time of all calls."""
-    total_us = max(1, sum(each.time_us for each in report.contracts))
+    total_us = max(1, sum(row.time_us for row in report.contracts))
     return Load(
         limit=str(report.limit),
         advice=report.advice,
-        calls=sum(each.calls for each in report.contracts),
+        calls=sum(row.calls for row in report.contracts),
         payments=report.payments,
         busy_seconds=round(report.busy_ms / 1_000),
-        contracts=[_contract_view(each, total_us) for each in report.contracts],
+        contracts=[_contract_view(row, total_us) for row in report.contracts],
     )
 
 

@@ -22,7 +22,7 @@ _NO_ISSUANCE: Final = dict.fromkeys(("blockReward", "uncleReward", "issuance"), 
 def details_view(block: dict[str, Any], receipts: list[dict[str, Any]]) -> dict[str, Any]:
     """A block as eth_getBlockByNumber shows it, with the number of its transactions instead of these."""
     shown = {name: value for name, value in block.items() if name != "transactions"}
-    fees = sum(int(each["gasUsed"], 16) * int(each["effectiveGasPrice"], 16) for each in receipts)
+    fees = sum(int(receipt["gasUsed"], 16) * int(receipt["effectiveGasPrice"], 16) for receipt in receipts)
     return {
         "block": shown | {"transactionCount": len(block["transactions"]), "logsBloom": None},
         "issuance": _NO_ISSUANCE,
@@ -37,7 +37,7 @@ def page_view(
     count = len(receipts)
     stop = max(count - page * size, 0)
     part = slice(max(stop - size, 0), stop)
-    transactions = [_shortened(each) for each in block["transactions"][part]]
+    transactions = [_shortened(transaction) for transaction in block["transactions"][part]]
     without = {"logs": None, "logsBloom": None, "timestamp": block["timestamp"]}
     return {
         "fullblock": block | {"transactions": transactions, "transactionCount": count},

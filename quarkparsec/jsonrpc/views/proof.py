@@ -44,7 +44,7 @@ def proof_view(
         "nonce": quantity(account.nonce if account else 0),
         "codeHash": data(account.code_hash if account else EMPTY_HASH),
         "storageHash": data(account.storage_root if account else EMPTY_TRIE_ROOT),
-        "storageProof": [slot_view(*each) for each in zip(keys, proof.slots, strict=True)],
+        "storageProof": [slot_view(*pair) for pair in zip(keys, proof.slots, strict=True)],
         **(_steps_view(recipient, proven, trie) if trie.is_in_header else {}),
     }
 
@@ -59,7 +59,7 @@ def _steps_view(recipient: Recipient, proven: Proven, trie: RootTrie) -> dict[st
         "blockNumber": quantity(block.number),
         "blockHash": data(block.hash),
         "shardCount": quantity(count),
-        "shardCountProof": [list(map(data, trie.prove(each))) for each in (count - 1, count)],
+        "shardCountProof": [list(map(data, trie.prove(shard))) for shard in (count - 1, count)],
         **_shard_view(block, trie, proven.shard_id),
         "home": home,
     }

@@ -20,9 +20,9 @@ def rules_view(block: RootBlock, first_rules: ChainRules) -> dict[str, Any]:
         **values_view(rules),
         "nextProposal": quantity((block.next_rules or rules).proposals + 1),
         "upcoming": [
-            {"atBlock": quantity(one.block), **values_view(one)}
-            for one in block.upcoming
-            if one.values
+            {"atBlock": quantity(change.block), **values_view(change)}
+            for change in block.upcoming
+            if change.values
         ],
     }
 

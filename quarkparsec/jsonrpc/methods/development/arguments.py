@@ -47,7 +47,7 @@ def parse_interval(value: object) -> int:
     """Read milliseconds, or the least and the most of them. The chain has no randomness, so it takes their mean."""
     if type(value) is not list:
         return parse_number(value)
-    bounds = [parse_number(each) for each in value]
+    bounds = [parse_number(bound) for bound in value]
     if len(bounds) != 2 or bounds[0] > bounds[1]:
         raise InvalidInput("expected the shortest and the longest interval")
     return (sum(bounds) + 1) // 2

@@ -145,15 +145,15 @@ async def drop_unless_mined(dev_api: DevApi, transaction_hash: Hash32) -> bool:
 
 async def drop_all(dev_api: DevApi) -> bool:
     """Empty the pools."""
-    for each in await read_waiting(dev_api, None):
-        await dev_api.drop(each.transaction.hash)
+    for pooled in await read_waiting(dev_api, None):
+        await dev_api.drop(pooled.transaction.hash)
     return True
 
 
 async def pending_transactions(dev_api: DevApi) -> list[dict[str, Any]]:
     """All transactions that wait."""
     return [
-        pending_transaction_view(each.transaction) for each in await read_waiting(dev_api, None)
+        pending_transaction_view(pooled.transaction) for pooled in await read_waiting(dev_api, None)
     ]
 
 

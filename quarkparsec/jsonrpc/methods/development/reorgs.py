@@ -47,11 +47,11 @@ async def rollback(dev_api: DevApi, depth: int) -> None:
 
 async def reorg(dev_api: DevApi, depth: int, pairs: Sequence[Pair]) -> None:
     """Replace the last blocks by as many new ones, with the given transactions. The old logs are `removed`."""
-    if late := [each.block_index for each in pairs if each.block_index >= depth]:
+    if late := [pair.block_index for pair in pairs if pair.block_index >= depth]:
         raise invalid_params(
             f"a transaction is for block {late[0]}, but the depth is {depth}, and they count from 0"
         )
-    pairs = sorted(pairs, key=lambda each: each.block_index)
+    pairs = sorted(pairs, key=lambda pair: pair.block_index)
     async with dev_api.signing_lock:
         raws = await _sign_all(dev_api, _last_kept(dev_api, depth), pairs)
         placed = zip(pairs, await dev_api.submissions(raws), strict=True)
@@ -74,7 +74,7 @@ async def _sign_all(dev_api: DevApi, kept: Epoch, pairs: Sequence[Pair]) -> list
     """
     (parent,) = await dev_api.root_blocks([kept])
     rules = next_rules(parent, dev_api.first_rules, NextBlock())
-    counts = Counter(each.block_index for each in pairs)
+    counts = Counter(pair.block_index for pair in pairs)
     nonces: dict[Recipient, int] = {}
     raws = []
     for given, block_index in pairs:
@@ -115,7 +115,7 @@ async def _gas_limit(estimate: Awaitable[int], share: int, *, may_pad: bool) -> 
 
 def parse_pairs(value: object) -> list[Pair]:
     """Read the transactions of a reorg. Raises InvalidInput."""
-    if type(value) is not list or any(type(each) is not list or len(each) != 2 for each in value):
+    if type(value) is not list or any(type(pair) is not list or len(pair) != 2 for pair in value):
         raise InvalidInput(
             "expected a list of pairs, each a transaction and the index of its block"
         )

@@ -196,10 +196,10 @@ async def _signer(dev_api: DevApi, sender: Recipient, account: Account | None) -
     return lambda _: stand_in
 
 
-_NONCE: Final = next(each for each in state.METHODS if each.run is state.get_transaction_count)
+_NONCE: Final = next(method for method in state.METHODS if method.run is state.get_transaction_count)
 _SENDING: Final = (Argument("transaction", parse_sending),)
 _AT_PENDING: Final = tuple(
-    [each._replace(default=Tag.PENDING) if each is BLOCK else each for each in call.ARGUMENTS]
+    [argument._replace(default=Tag.PENDING) if argument is BLOCK else argument for argument in call.ARGUMENTS]
 )
 
 METHODS: Final = (

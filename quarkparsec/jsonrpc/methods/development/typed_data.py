@@ -67,8 +67,8 @@ def _describe(types: Types, name: str) -> str:
             used.add(one)
             waiting += [field.type.partition("[")[0] for field in types[one]]
     return "".join(
-        f"{one}({','.join(f'{field.type} {field.name}' for field in types[one])})"
-        for one in (name, *sorted(used - {name}))
+        f"{type_name}({','.join(f'{field.type} {field.name}' for field in types[type_name])})"
+        for type_name in (name, *sorted(used - {name}))
     )
 
 

@@ -58,7 +58,7 @@ async def calls(
     outcomes: Sequence[CallOutcome | None] = await read_together(
         node, shared, partial(node.call_together, client.network_address)
     )
-    return [data(each) if isinstance(each, bytes) else each for each in outcomes]
+    return [data(outcome) if isinstance(outcome, bytes) else outcome for outcome in outcomes]
 
 
 async def estimate_gas(

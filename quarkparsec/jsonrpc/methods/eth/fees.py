@@ -109,7 +109,7 @@ async def _rewards(
     node: Node, blocks: Sequence[RootBlock], percentiles: Sequence[float]
 ) -> list[list[str]]:
     joined = [participating(block) for block in blocks]
-    found = iter(await node.request_all([ReadReceipts(*each) for some in joined for each in some]))
+    found = iter(await node.request_all([ReadReceipts(*block_id) for some in joined for block_id in some]))
     receipts = [[receipt for _ in some for receipt in next(found)] for some in joined]
     return [
         block_rewards(block, some, percentiles)

@@ -22,15 +22,15 @@ async def simulate(
 ) -> list[dict[str, Any]]:
     """The blocks and results of calls that build on each other; nothing of them is kept."""
     simulation = Simulation(
-        tuple([_block(node, each) for each in wanted.blocks]),
+        tuple([_block(node, given) for given in wanted.blocks]),
         wanted.validates,
         wanted.traces_transfers,
         client.network_address,
     )
     blocks = await node.simulate(simulation, await resolve_state(node, block))
-    items = sum(1 + len(call.logs) for each in blocks for call in each.calls)
+    items = sum(1 + len(call.logs) for simulated in blocks for call in simulated.calls)
     return await node.render_view(
-        items, lambda: [simulated_block_view(each, is_full=wanted.is_full) for each in blocks]
+        items, lambda: [simulated_block_view(simulated, is_full=wanted.is_full) for simulated in blocks]
     )
 
 

@@ -52,7 +52,7 @@ async def get_balances(
 ) -> list[str | None]:
     """The results of many requests for balances."""
     infos = await read_together(node, requests, node.account_infos)
-    return [None if each is None else quantity(each.balance) for each in infos]
+    return [None if info is None else quantity(info.balance) for info in infos]
 
 
 async def get_transaction_count(node: Node, recipient: Recipient, block: BlockReference) -> str:
@@ -67,7 +67,7 @@ async def get_transaction_counts(
 ) -> list[str | None]:
     """The results of many requests for nonces."""
     infos = await read_together(node, requests, node.account_infos)
-    return [None if each is None else quantity(each.nonce) for each in infos]
+    return [None if info is None else quantity(info.nonce) for info in infos]
 
 
 async def get_code(node: Node, recipient: Recipient, block: BlockReference) -> str:
@@ -95,7 +95,7 @@ async def get_storage_values(
     if count > STORAGE_VALUES_MAX:
         raise RpcError(CLIENT_LIMIT_EXCEEDED, f"too many slots (max {STORAGE_VALUES_MAX})")
     epoch = await resolve_state(node, block)
-    queries = [ReadStorage(each, epoch, tuple(slots)) for each, slots in wanted.items()]
+    queries = [ReadStorage(recipient, epoch, tuple(slots)) for recipient, slots in wanted.items()]
     return {
         data(query.recipient): [
             data(word.to_bytes(32, "big")) for word in words or await _spread_words(node, query)

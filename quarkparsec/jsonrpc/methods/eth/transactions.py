@@ -53,8 +53,8 @@ async def send_raw_transactions(
     """Send consecutive transactions of a batch."""
     outcomes = await node.submit([raw for (raw,) in arguments])
     return [
-        each if isinstance(each, QuarkparsecError) else data(each.transaction_hash)
-        for each in outcomes
+        outcome if isinstance(outcome, QuarkparsecError) else data(outcome.transaction_hash)
+        for outcome in outcomes
     ]
 
 
