@@ -1,10 +1,10 @@
-"""Requests that wait until a transaction is committed, or until a block arrives that they name.
+"""Long polling: requests that wait until a transaction is committed, or until a block that they name arrives.
 
 Most libraries look for a receipt at once, and then only every few seconds. So the answer to the first request waits
-for the block, which takes 20 ms. How many may wait is limited, and no client can take all places.
+for the block, which takes 20 ms. The number of waiting requests is limited, and no client can use up that limit.
 
 A block that a request names may already exist elsewhere. A follower waits for its source to send it. The producer's
-master has every block that exists, so its gateway only makes sure that it has heard of them all.
+master has every block that exists, so its gateway only makes sure that it has received them all.
 """
 
 from __future__ import annotations
@@ -25,8 +25,8 @@ from quarkparsec.types import Hash32
 from quarkparsec.wire.connection_limiter import network_of
 from quarkparsec.wire.queries import FoundTransaction
 
-SOURCE_ASKED_MS: Final = 250
-"""How often a follower asks its source whether the transaction has been dropped."""
+SOURCE_POLL_MS: Final = 250
+"""The interval at which a follower asks its source whether an awaited transaction has been dropped."""
 
 
 class BlockWaits:
@@ -37,43 +37,54 @@ class BlockWaits:
         self._search: Final = search
         self._forwarder: Final = admission.forwarder
         self._admission: Final = admission
-        self._places: Final = Shares(BLOCK_WAITS_MAX)
-        self._places_for_named: Final = Shares(NAMED_BLOCK_WAITS_MAX)
+        self._commit_slots: Final = Shares(BLOCK_WAITS_MAX)
+        self._block_slots: Final = Shares(NAMED_BLOCK_WAITS_MAX)
 
     async def until_blocks(self, number: int, hashes: Sequence[Hash32], client: str) -> None:
-        """Wait briefly until the head has reached a number, and the blocks with some hashes."""
+        """Wait up to NAMED_BLOCK_WAIT_MS until the head has reached `number` and the blocks with `hashes`. Return at
+        once if `client` has too many waiting requests.
+        """
         root, network = self._router.root, network_of(client)
         # A method asks the master about an unknown hash, and on the producer that settles it.
-        hashes = [block_hash for block_hash in hashes if root.network.follows and not root.has_seen(block_hash)]
+        hashes = [
+            block_hash
+            for block_hash in hashes
+            if root.network.follows and not root.has_seen(block_hash)
+        ]
         if number <= root.head().number and not hashes:
             return
-        if not self._places_for_named.take(network, 1):
+        if not self._block_slots.take(network, 1):
             return
         try:
             with contextlib.suppress(TimeoutError, Unavailable):
                 async with asyncio.timeout(NAMED_BLOCK_WAIT_MS / 1000):
                     await (
-                        self._imported(number, hashes) if root.network.follows else root.refresh()
+                        self._until_imported(number, hashes)
+                        if root.network.follows
+                        else root.refresh()
                     )
         finally:
-            self._places_for_named.give_back(network, 1)
+            self._block_slots.give_back(network, 1)
 
     async def committed(
         self, transaction_hash: Hash32, client: str, limit_ms: int
     ) -> FoundTransaction | None:
-        """The transaction, once the gateway has seen its block. None if it is dropped, or after `limit_ms`."""
+        """Wait for the block that contains a transaction, and return the transaction. Return None if it is dropped,
+        after `limit_ms`, or if `client` has too many waiting requests.
+        """
         network = network_of(client)
-        if not self._places.take(network, 1):
+        if not self._commit_slots.take(network, 1):
             return None
         try:
             async with asyncio.timeout(limit_ms / 1000):
-                return await self._look_after_every_block(transaction_hash)
+                return await self._poll_until_committed(transaction_hash)
         except TimeoutError:
             return None
         finally:
-            self._places.give_back(network, 1)
+            self._commit_slots.give_back(network, 1)
 
-    async def _imported(self, number: int, hashes: Sequence[Hash32]) -> None:
+    async def _until_imported(self, number: int, hashes: Sequence[Hash32]) -> None:
+        """Wait until this follower has imported block `number` and the blocks with `hashes`."""
         root, unknown = self._router.root, []
         for block_hash in hashes:
             if (found := await root.by_hash(block_hash)) is None:
@@ -85,7 +96,8 @@ class BlockWaits:
         ):
             await self._router.head_changed.wait()
 
-    async def _look_after_every_block(self, transaction_hash: Hash32) -> FoundTransaction | None:
+    async def _poll_until_committed(self, transaction_hash: Hash32) -> FoundTransaction | None:
+        """Search for a transaction after every block until it is committed. Return None once no txpool has it."""
         asked_ms, root = now_ms(), self._router.root
         if root.head().number < self._admission.first_epoch(transaction_hash):
             root.hurry()
@@ -97,7 +109,7 @@ class BlockWaits:
                 return found
             if found is None and not self._forwarder.is_needed:
                 return None
-            if found is None and now_ms() >= asked_ms + SOURCE_ASKED_MS:
+            if found is None and now_ms() >= asked_ms + SOURCE_POLL_MS:
                 asked_ms = now_ms()
                 if not await self._forwarder.is_waiting(transaction_hash):
                     return None

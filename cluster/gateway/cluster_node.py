@@ -30,7 +30,7 @@ from cluster.gateway.tracing.remote_storage import RemoteStorage
 from cluster.gateway.tracing.remote_traces import RemoteTraces
 from cluster.gateway.tracing.revert_data import RevertData
 from cluster.gateway.transaction_search import TransactionSearch
-from cluster.gateway.workbench import Workbench
+from cluster.gateway.worker_thread import WorkerThread
 from cluster.limits import LARGE_PIECE_BYTES, LARGE_VIEW_ITEMS
 from cluster.network.forwarding import Forwarder
 from cluster.runtime.driver import now_ms
@@ -97,7 +97,7 @@ from quarkparsec.wire.operations import (
 
 
 class ClusterNode:
-    """An `Operator` and a `DevApi` that uses a router and an admission."""
+    """The gateway's implementation of `Node`, `Operator` and `DevApi`, whose docstrings describe its methods."""
 
     def __init__(
         self, identity: Identity, router: Router, admission: Admission, version: str
@@ -105,18 +105,18 @@ class ClusterNode:
         self._genesis: Final = identity.genesis
         self.chain_id = self.cluster_id = identity.genesis.chain_id
         self._present_config: Final = identity.present_config
-        self._config: Final = identity.present_config
+
         self._router: Final = router
         self.limits: Final = router.limits
         self.min_epoch_ms: Final = router.genesis.min_epoch_ms
         self.start: Final = router.start
-        self.until_led: Final = router.root.until_led
+        self.until_head_known: Final = router.root.until_head_known
         self.block_hashes = router.root.hashes
         self._admission: Final = admission
         self._search: Final = TransactionSearch(router)
         self._waits: Final = BlockWaits(router, self._search, admission)
-        self._workbench: Final = Workbench()
-        self.network: Final = RangeServer(router, self.request_all, self._workbench)
+        self._worker_thread: Final = WorkerThread()
+        self.network: Final = RangeServer(router, self.request_all, self._worker_thread)
         self._version: Final = version
         self.signing_lock: Final = asyncio.Lock()
         calls, filters = RemoteCalls(router), SharedFilters(router.slaves)
@@ -138,7 +138,7 @@ class ClusterNode:
     def close(self) -> None:
         """Stop the thread for large answers, and the search for revert data."""
         self._reverts.close()
-        self._workbench.close()
+        self._worker_thread.close()
 
     @property
     def client_version(self) -> str:
@@ -165,7 +165,7 @@ class ClusterNode:
         return os.urandom(32)
 
     def head(self) -> RootBlock:
-        self._router.root.check_led()
+        self._router.root.check_head_known()
         return self._router.root.head()
 
     def last_seen_head(self) -> RootBlock:
@@ -178,31 +178,33 @@ class ClusterNode:
         return await pending_block(self._router)
 
     async def until_head_changed(self) -> None:
-        """Wait until the head, or anything else, has changed."""
+        """Wait for a new head, or a change in the routing."""
         await self._router.head_changed.wait()
 
-    async def until_upheaval(self, limit_s: float) -> None:
-        upheaval = self._router.root.upheaval
+    async def until_cluster_changed(self, limit_s: float) -> None:
+        changed = self._router.root.cluster_changed
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(limit_s):
-                await upheaval.wait()
-        upheaval.clear()
+                await changed.wait()
+        changed.clear()
 
     def age_ms(self, epoch: Epoch) -> int | None:
-        heard_ms = self._router.root.heard_ms.get(epoch)
-        return None if heard_ms is None else now_ms() - heard_ms
+        received_ms = self._router.root.received_ms.get(epoch)
+        return None if received_ms is None else now_ms() - received_ms
 
     def receipt_ms(self, transaction_hash: Hash32, epoch: Epoch) -> int | None:
-        heard_ms = self._router.root.heard_ms.get(epoch)
+        received_ms = self._router.root.received_ms.get(epoch)
         admitted_ms = self._admission.admitted_ms(transaction_hash)
-        if heard_ms is None or admitted_ms is None:
+        if received_ms is None or admitted_ms is None:
             return None
-        return max(0, heard_ms - admitted_ms)  # they come over different connections
+        return max(0, received_ms - admitted_ms)  # the block can overtake the acknowledgement
 
     def cluster_view(self) -> ClusterView:
         root, slaves = self._router.root, self._router.slaves
         head, trouble = root.head(), root.trouble
-        unreachable = {process.name: process.unreachable for process in root.cluster_health.processes}
+        unreachable = {
+            process.name: process.unreachable for process in root.cluster_health.processes
+        }
         shards, leaders = [], set(slaves.topology.holders)
         for summary in head.summaries:
             group = slaves.group(summary.shard_id)
@@ -232,24 +234,24 @@ class ClusterNode:
             self._genesis.hash,
             self._genesis.shard_count,
             trouble.clock,
-            len(self._config().hosts),
+            len(self._present_config().hosts),
             slaves.topology.hosts(),
         )
 
     async def render_view(self, items: int, view: Callable[[], Made]) -> Made:
-        return await self._workbench.do(view, is_large=items > LARGE_VIEW_ITEMS)
+        return await self._worker_thread.run(view, is_large=items > LARGE_VIEW_ITEMS)
 
     # --- queries to shards
 
     async def request(self, query: Query[Any, Result]) -> Result:
         if isinstance(query, ReadPendingNonce):
             return cast("Result", await self._pending_nonce(query))
-        (result,) = await self._read([query], [await self._router.request(query)])
+        (result,) = await self._decode_answers([query], [await self._router.request(query)])
         return result
 
     async def request_all(self, queries: Sequence[Query[Any, Result]]) -> Sequence[Result]:
         answers = await asyncio.gather(*(self._router.request(query) for query in queries))
-        return await self._read(queries, answers)
+        return await self._decode_answers(queries, answers)
 
     async def address(self, recipient: Recipient) -> Address:
         return Address(recipient, await self._router.key_of(recipient))
@@ -275,26 +277,26 @@ class ClusterNode:
     ) -> MinedTransaction | BodyEntry | None:
         found = await self._search.find(transaction_hash)
         if found is None or not found.epoch:
-            self._router.root.check_led()  # slaves that are cut off with this gateway lack later blocks
+            self._router.root.check_head_known()  # slaves that are cut off with this gateway lack later blocks
         if found is None:
             return await self.upstream.waiting(transaction_hash) if self.upstream else None
         if not found.epoch or not is_committed(self, found.epoch):
             return BodyEntry.from_item(rlp.decode(found.entry))
-        return await self._mined(found)
+        return await self._decode_mined(found)
 
     async def committed(
         self, transaction_hash: Hash32, client: str, limit_ms: int
     ) -> MinedTransaction | None:
         found = await self._waits.committed(transaction_hash, client, limit_ms)
-        return None if found is None else await self._mined(found)
+        return None if found is None else await self._decode_mined(found)
 
     async def transaction_status(self, transaction_hash: Hash32) -> TransactionStatus | None:
         found = await self._search.find_status(transaction_hash)
         if found is None or found.stage is not Stage.COMMITTED:
-            self._router.root.check_led()
+            self._router.root.check_head_known()
         if found is None:
             return await self.upstream.status(transaction_hash) if self.upstream else None
-        if found.stage is Stage.REFUSED:  # or a split would bring it back
+        if found.stage is Stage.REFUSED:  # otherwise it would be resubmitted after a split
             self._admission.withdraw(transaction_hash)
         is_seen = is_committed(self, found.epoch)
         return TransactionStatus(
@@ -311,7 +313,7 @@ class ClusterNode:
         if self.upstream is not None:
             return await self.upstream.arrivals(after)
         slaves, head = self._router.slaves.names, self.last_seen_head().number
-        # Whoever listens already gets all that a slave has which has joined since.
+        # A client that is already polling gets all arrivals of a slave that has joined since its last poll.
         answers = await asyncio.gather(
             *(self._arrivals_at(slave, after.get(slave, 0 if after else None)) for slave in slaves)
         )
@@ -346,12 +348,12 @@ class ClusterNode:
         slaves, order = self._router.slaves, ClearPools(sender)
         if self.upstream is not None:
             raise Rejected("this cluster follows another one; clear the producer's txpool")
-        if away := [name for name in slaves.names if not slaves.is_connected(name)]:
+        if unreachable := [name for name in slaves.names if not slaves.is_connected(name)]:
             raise Rejected(
-                f"{away[0]} can't be reached, and would bring its transactions back; start it or remove it"
+                f"{unreachable[0]} can't be reached, and would bring its transactions back; start it or remove it"
             )
         count = (await self._order(order, Cleared)).count
-        # In the second turn, journals drop the copies that leaders have withdrawn in the first.
+        # In the second pass, journals drop the copies that leaders have withdrawn in the first.
         for name in 2 * slaves.names:
             count += (await slaves.request(name, order, Cleared)).count
         # Gateways still remember what they have admitted in between.
@@ -400,25 +402,31 @@ class ClusterNode:
         )
         return True
 
-    # --- within
+    # --- internals
 
     async def _order(self, order: Message, kind: type[Result]) -> Result:
+        """Send `order` to the master, and return its answer, which must be a `kind`."""
         return answer_of("the master", await self._router.root.order(order), kind)
 
     async def _pending_nonce(self, query: ReadPendingNonce) -> int:
+        """Return the next nonce after the txpool's transactions. On a follower, the source's txpool counts, too."""
         upstream = self.upstream
         waiting = await upstream.pending_nonce(query.recipient, query.key) if upstream else 0
         query = replace(query, head=self.head().number)
-        (own,) = await self._read([query], [await self._router.request(query)])
+        (own,) = await self._decode_answers([query], [await self._router.request(query)])
         return max(own, waiting)
 
     async def _size(self, shard_id: ShardId) -> int:
+        """Return the size of a shard's database in bytes, or 0 if the shard is unreachable."""
         try:
             return await self.request(ReadSize(shard_id))
         except Unavailable:
             return 0
 
     async def _arrivals_at(self, slave: str, after: int | None) -> queries.ArrivalsResponse | None:
+        """Return the transactions that `slave` has accepted since the cursor `after`, or None if it is
+        unreachable.
+        """
         try:
             return await self._router.slaves.request(
                 slave, queries.ReadArrivals(after), queries.ArrivalsResponse
@@ -426,11 +434,13 @@ class ClusterNode:
         except Unavailable:
             return None
 
-    async def _read(
+    async def _decode_answers(
         self, queries: Sequence[Query[Any, Result]], answers: Sequence[bytes]
     ) -> Sequence[Result]:
-        """Decode answers; large ones in a thread."""
-        results = await self._workbench.do(
+        """Decode the shards' `answers` to `queries`, large ones in the worker thread, and overlay the history
+        contract.
+        """
+        results = await self._worker_thread.run(
             lambda: [read_response(*pair) for pair in zip(queries, answers, strict=True)],
             is_large=sum(map(len, answers)) > LARGE_PIECE_BYTES,
         )
@@ -446,7 +456,8 @@ class ClusterNode:
             raise Unavailable(f"root block {epoch} isn't available")
         return block
 
-    async def _mined(self, found: queries.FoundTransaction) -> MinedTransaction:
-        return await self._workbench.do(
+    async def _decode_mined(self, found: queries.FoundTransaction) -> MinedTransaction:
+        """Decode a committed transaction, in the worker thread if its receipt is large."""
+        return await self._worker_thread.run(
             lambda: MinedTransaction.of(found), is_large=len(found.receipt) > LARGE_PIECE_BYTES
         )

@@ -1,4 +1,4 @@
-"""A gateway's way to a master and to slaves in its own process: function calls instead of connections."""
+"""In-process transport: a gateway reaches a master and slaves in its own process by function calls."""
 
 from __future__ import annotations
 
@@ -13,26 +13,26 @@ from quarkparsec.wire.envelope import Message
 
 
 class LocalCluster(Protocol):
-    """Answers for the master and all slaves."""
+    """A master and its slaves that run in the gateway's process."""
 
     @property
     def head(self) -> RootBlock:
-        """The block that the latest notice has named."""
+        """The root block of the master's latest notice."""
 
     def subscribe(self, subscriber: Callable[[Message], None]) -> None:
-        """Pass on the master's notices."""
+        """Call `subscriber` with every future notice of the master."""
 
     async def ask(self, name: str, message: Message) -> Message:
-        """What the process with this name answers. Raises its errors."""
+        """Send `message` to the master or slave called `name`, and return its answer. Raises its errors."""
 
 
 class LocalRoot(RootTracker):
-    """Follows a master that is never away."""
+    """A `RootTracker` for a master in the same process, which is always connected."""
 
     def attach(self, cluster: LocalCluster, master: str) -> None:
-        """Begin to follow. The head is known at once."""
+        """Subscribe to the notices of `cluster`, whose master is called `master`. The head is known at once."""
         self._cluster, self.master = cluster, master
-        cluster.subscribe(self.hear)
+        cluster.subscribe(self.apply_notice)
 
     @property
     def is_connected(self) -> bool:
@@ -55,6 +55,8 @@ class LocalRoot(RootTracker):
 
 
 class _Link(NamedTuple):
+    """A `Link` to the in-process slave called `name`."""
+
     cluster: LocalCluster
     name: str
     connected: bool = True
@@ -64,7 +66,7 @@ class _Link(NamedTuple):
 
 
 class LocalLinks:
-    """`Links` to slaves that are never away."""
+    """`Links` to slaves in the same process, which are always connected."""
 
     def __init__(self, cluster: LocalCluster) -> None:
         self._cluster: Final = cluster

@@ -1,4 +1,7 @@
-"""The recent load of each shard, by which an operator moves shards. It covers a time, whatever the pace of blocks."""
+"""Load figures: each shard's recent transactions, by which an operator moves shards, and the master's load report.
+
+Transactions are counted over a fixed time, so the figures don't depend on the block rate.
+"""
 
 from __future__ import annotations
 
@@ -15,34 +18,38 @@ from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.load import Limit, LoadReport, ReadLoad
 
 LOAD_S: Final = 600
-"""The time before the head that counts. A burst of seconds is no reason to move a shard, nor is an old one."""
+"""The length of the window, which ends at the head. A short or old burst is no reason to move a shard."""
 
 SAMPLED_BLOCKS_MAX: Final = 1_024
-"""Blocks that are read. Ten minutes may have 30,000, so these are spread evenly over them."""
+"""The most blocks that are read. The window may have 30,000, so the sample is spread evenly over it."""
 
-KEPT_S: Final = 1.0
-"""Clients get the same answer for this long, even if it says that the master gave none."""
+REPORT_CACHE_S: Final = 1.0
+"""How long a load report is cached, even one that says that the master didn't answer."""
 
-PATIENCE_S: Final = 1.5
-"""The time for the master to answer. `status` waits a little longer than this."""
+REPORT_TIMEOUT_S: Final = 1.5
+"""How long the master has to answer. `quarkparsec status` waits a little longer than this."""
 
 
 async def recent_transactions(node: Node, head: RootBlock) -> list[int]:
-    """The transactions of each shard in the last LOAD_S; an estimate if that time has many blocks."""
+    """Count each shard's transactions in the LOAD_S before `head`, from a sample if there are many blocks."""
     recent = range(await _first_since(node, head, head.header.timestamp - LOAD_S), head.number + 1)
     size = min(len(recent), SAMPLED_BLOCKS_MAX)
     sample = [Epoch(recent[index * len(recent) // size]) for index in range(size)]
     counts = [0.0] * head.shard_count
     for block in await node.root_blocks(sample):
         for shard_id in block.participants:
-            parts = range(shard_id, head.shard_count, block.shard_count)  # after later splits
-            for part in parts:
-                counts[part] += block.summaries[shard_id].transaction_count / len(parts)
+            descendants = range(
+                shard_id, head.shard_count, block.shard_count
+            )  # its descendants after splits
+            for descendant in descendants:
+                counts[descendant] += block.summaries[shard_id].transaction_count / len(
+                    descendants
+                )
     return [round(count and count * len(recent) / size) for count in counts]
 
 
 async def _first_since(node: Node, head: RootBlock, time_s: int) -> int:
-    """The first kept block after block 0 that isn't older than a time, by bisection."""
+    """Find by bisection the first kept block after block 0 whose timestamp is at least `time_s`."""
     low, high = max(1, node.first_kept), int(head.number)
     while low < high:
         (block,) = await node.root_blocks([Epoch((low + high) // 2)])
@@ -52,32 +59,29 @@ async def _first_since(node: Node, head: RootBlock, time_s: int) -> int:
     return low
 
 
-# A cache of the master's report on the load. All clients share one query, so no number of them loads the master.
-
-
 class LoadCache:
-    """The last report that one gateway process has got."""
+    """A cache of the master's load report. All clients share one query, so they can't overload the master."""
 
     def __init__(self, request: Callable[[Message], Awaitable[Message]]) -> None:
         """`request` asks the leading master."""
         self._request: Final = request
-        self._asking: asyncio.Task[LoadReport] | None = None
-        self._kept_until_s = 0.0
+        self._query: asyncio.Task[LoadReport] | None = None
+        self._expires_s = 0.0
 
     async def report(self) -> LoadReport:
-        """A recent report, or one that says why there is none."""
-        is_old = asyncio.get_running_loop().time() >= self._kept_until_s
-        if self._asking is None or (self._asking.done() and is_old):
-            self._asking = asyncio.create_task(self._ask())
-        return await asyncio.shield(self._asking)  # a client that leaves doesn't end it
+        """Return a recent load report. If the master gives none, the report has an unknown limit and says why."""
+        is_old = asyncio.get_running_loop().time() >= self._expires_s
+        if self._query is None or (self._query.done() and is_old):
+            self._query = asyncio.create_task(self._fetch())
+        return await asyncio.shield(self._query)  # other clients share the query
 
-    async def _ask(self) -> LoadReport:
+    async def _fetch(self) -> LoadReport:
         try:
-            async with asyncio.timeout(PATIENCE_S):
+            async with asyncio.timeout(REPORT_TIMEOUT_S):
                 return answer_of("the master", await self._request(ReadLoad()), LoadReport)
         except TimeoutError:
             return LoadReport(Limit.UNKNOWN, unknown("the master doesn't answer"))
         except QuarkparsecError as error:
             return LoadReport(Limit.UNKNOWN, unknown(str(error)))
         finally:
-            self._kept_until_s = asyncio.get_running_loop().time() + KEPT_S
+            self._expires_s = asyncio.get_running_loop().time() + REPORT_CACHE_S

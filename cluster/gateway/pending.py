@@ -1,4 +1,4 @@
-"""The next block, as far as a gateway can know it. On a development chain, the master knows more."""
+"""The pending block, as far as a gateway can predict it. On a development chain, the master knows more."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from quarkparsec.wire.queries import Encoded
 
 
 async def next_plan(router: Router, parent: RootBlock) -> EpochPlan:
-    """The values of a block that was made now, after the latest one. Raises Unavailable."""
+    """Predict the time, base fee, seed and rules of the block after the head `parent`. Raises Unavailable."""
     settings = (
         await router.root.request(ReadSettings()) if router.genesis.development else Settings()
     )
@@ -23,16 +23,18 @@ async def next_plan(router: Router, parent: RootBlock) -> EpochPlan:
 
 
 def earliest_timestamp(router: Router, parent: RootBlock) -> int:
-    """The time of a block that was made now, unless it is a development chain's. It may be that of its parent."""
+    """Return the timestamp that a child of `parent` would get now, which may equal the parent's. This ignores a
+    development chain's settings.
+    """
     return max(parent.header.timestamp, _clock_ms(router) // 1_000)
 
 
 def _clock_ms(router: Router) -> int:
-    """The chain doesn't follow a clock that is in doubt, so then the parent's time is the better guess."""
+    """Return the wall clock, or 0 if the master distrusts its clock: the parent's time is then the better guess."""
     return 0 if router.root.trouble.clock else int(1_000 * time.time())
 
 
 async def pending_block(router: Router) -> RootBlock | None:
-    """The next block of a development chain, if it would have transactions. Raises Unavailable."""
+    """Return a development chain's next block if it would have transactions, or else None. Raises Unavailable."""
     answer = await router.root.request(ReadPending()) if router.genesis.development else None
     return RootBlock.decode(answer.value) if isinstance(answer, Encoded) else None

@@ -64,7 +64,7 @@ class RemoteCalls:
         self._router: Final = router
         self._balancer: Final = CallBalancer()
         self._last: tuple[RootBlock, BlockEnvironment] | None = None
-        """The block that the last call saw."""
+        """The root block of the last call, and its environment, which the next call probably needs, too."""
 
     async def call(self, request: CallMessage, epoch: Epoch, *, is_next: bool = False) -> bytes:
         """Run a call and return its output. Raises the same errors as `Node.call`."""
@@ -78,7 +78,9 @@ class RemoteCalls:
         shard_count: int,
         epoch: Epoch,
     ) -> list[CallOutcome | None]:
-        """Run calls of one shard in one message; None for each postponed one. Raises Elsewhere, Unavailable."""
+        """Run `first` and the `others` of its shard in one message. Return each outcome, or None for a postponed
+        call. Raises Elsewhere, Unavailable.
+        """
         environment = await self._environment(epoch, is_next=False)
         shard_id, call = (
             shard_of(first.frame_key, shard_count),
@@ -93,12 +95,12 @@ class RemoteCalls:
         ]
 
     async def estimate_gas(self, request: CallMessage, epoch: Epoch) -> Gas:
-        """The lowest gas limit with which a call succeeds. Raises the same errors as `Node.call`."""
+        """Return the lowest gas limit with which `request` succeeds. Raises the same errors as `Node.call`."""
         environment = await self._environment(epoch, is_next=True)
         return Gas((await self._run(EstimateGas, request, environment)).gas_used)
 
     async def list_accesses(self, request: CallMessage, epoch: Epoch) -> Accesses:
-        """What a call accesses. Raises the same errors as `Node.list_accesses`."""
+        """Return the access list of `request`. Raises the same errors as `Node.list_accesses`."""
         environment = await self._environment(epoch, is_next=True)
         answer, _ = await self._ask(ListAccesses, AccessesResponse, request, environment)
         return Accesses(answer.access_list, answer.gas_used, answer.error)
@@ -106,7 +108,7 @@ class RemoteCalls:
     async def trace(
         self, request: CallMessage, epoch: Epoch, options: TraceOptions, *, is_next: bool = False
     ) -> Trace:
-        """Run a call under the eyes of a tracer. Raises Rejected, Unavailable."""
+        """Run `request` with the tracer of `options`, and return its trace. Raises Rejected, Unavailable."""
         environment = await self._environment(epoch, is_next=is_next)
         kind = partial(TraceCall, options=options)
         answer, _ = await self._ask(kind, Traces, request, environment)
@@ -115,7 +117,7 @@ class RemoteCalls:
     async def simulate(self, wanted: Simulation, epoch: Epoch) -> Sequence[SimulatedBlock]:
         """Run a simulation in the shard of its first call. Raises the same errors as `Node.simulate`."""
         parent = await self._root_block(epoch)
-        environment = await self._following(parent)
+        environment = await self._child_environment(parent)
         requests = [call.request for block in wanted.blocks for call in block.calls]
 
         async def attempt() -> Simulated:
@@ -125,7 +127,7 @@ class RemoteCalls:
             query = Simulate(
                 shard_id,
                 shard_count,
-                _planned(wanted.blocks, iter(keys)),
+                _encode_blocks(wanted.blocks, iter(keys)),
                 environment,
                 wanted.client,
                 parent.header.encode(),
@@ -157,7 +159,9 @@ class RemoteCalls:
         if answer.error == OUT_OF_GAS and answer.gas_used >= limits.call_gas:
             answer = replace(answer, error=f"{OUT_OF_GAS}; {limits.cite('rpc.gascap')}")
         return error_of(
-            answer, _elsewhere(answer, key), development=self._router.genesis.development
+            answer,
+            _unreachable_contract(answer, key),
+            development=self._router.genesis.development,
         )
 
     async def _ask(
@@ -167,7 +171,9 @@ class RemoteCalls:
         request: CallMessage,
         environment: BlockEnvironment,
     ) -> tuple[Response, ShardKey]:
-        """The answer, and the key of the call's frames. If shards are split or moved meanwhile, start over."""
+        """Route `request` and send it as a `kind` of query. Return the answer and the key of the call's frames.
+        Retries if shards are split or moved meanwhile.
+        """
 
         async def attempt() -> tuple[Response, ShardKey]:
             (key,) = await self._router.keys_of_calls([request])
@@ -180,9 +186,9 @@ class RemoteCalls:
         return await self._router.settled(attempt)
 
     async def _send(self, query: OneCall, kind: type[Response]) -> Response:
-        """Ask the shard of a call, or another slave if that one is busy. Raises the call's errors."""
+        """Send `query` to its shard, or to another slave if that shard's leader is busy. Raises the call's errors."""
         slaves, shard_id = self._router.slaves, ShardId(query.shard_id)
-        # What these find depends on the shard in which they run.
+        # The results of these calls depend on the shard in which they run.
         is_old = query.environment.epoch < self._router.genesis.first_block
         needs_shard = is_old or query.call.key is not None or isinstance(query, TraceCall)
         if other := self._balancer.choose(
@@ -190,11 +196,12 @@ class RemoteCalls:
         ):
             slave, moved = other[0], replace(query, shard_id=other[1])
             with suppress(Unavailable):
-                return await self._counted(slave, slaves.request(slave, moved, kind))
+                return await self._await_counted(slave, slaves.request(slave, moved, kind))
         answer = slaves.request_replica(shard_id, query, kind)
-        return await self._counted(slaves.holder(shard_id), answer)
+        return await self._await_counted(slaves.holder(shard_id), answer)
 
-    async def _counted(self, slave: str, answer: Awaitable[Response]) -> Response:
+    async def _await_counted(self, slave: str, answer: Awaitable[Response]) -> Response:
+        """Await `answer`, and meanwhile count it as an open call of `slave` for load balancing."""
         self._balancer.open[slave] += 1
         try:
             return await answer
@@ -202,25 +209,32 @@ class RemoteCalls:
             self._balancer.open[slave] -= 1
 
     async def _environment(self, epoch: Epoch, *, is_next: bool) -> BlockEnvironment:
-        """What a call on the state after an epoch sees: that block, or the next one. A pending block has room."""
+        """Return the block values for a call on the state after `epoch`: that block's, or with `is_next` its child's.
+        A call on the pending block always runs in that block.
+        """
         block = await self._root_block(epoch)
         if is_next and block.number <= self._router.root.head().number:
-            return await self._following(block)
+            return await self._child_environment(block)
         if self._last is None or self._last[0] is not block:
             self._last = block, environment_of(block)
         return self._last[1]
 
-    async def _following(self, block: RootBlock) -> BlockEnvironment:
+    async def _child_environment(self, block: RootBlock) -> BlockEnvironment:
+        """Return the block values of the child of `block`: the real child's if it exists, and otherwise a
+        prediction.
+        """
         if block.number < self._router.root.head().number:
             child = await self._root_block(Epoch(block.number + 1))
             header = child.header
             timestamp = max(header.timestamp, block.header.timestamp + 1)  # as `plan_after`
-            after = _after(block, timestamp, header.base_fee, header.prevrandao, child.rules)
+            after = _environment_after(
+                block, timestamp, header.base_fee, header.prevrandao, child.rules
+            )
             earliest = header.timestamp
         else:
             earliest = earliest_timestamp(self._router, block)
             plan = await next_plan(self._router, block)
-            after = _after(block, plan.timestamp, plan.base_fee, plan.seed, plan.rules)
+            after = _environment_after(block, plan.timestamp, plan.base_fee, plan.seed, plan.rules)
             if (
                 plan.timestamp == block.header.timestamp
             ):  # that second may end before the block comes
@@ -240,14 +254,16 @@ class RemoteCalls:
 def error_of(
     answer: CallResponse, elsewhere: ContractElsewhere | None, *, development: bool
 ) -> Rejected:
-    """Why a call has failed. Hardhat's matchers need data in every such error, and geth sends none."""
+    """Convert the `answer` of a failed call to its error. On a `development` chain, the error always has data,
+    because Hardhat's matchers need that. geth sends none.
+    """
     if answer.error == REVERTED:
         return ExecutionReverted(answer.output, elsewhere)
     return CallFailed(answer.error, has_data=development)
 
 
 def environment_of(block: RootBlock) -> BlockEnvironment:
-    """What a call can read of a block."""
+    """Return the values that a call can read of `block`."""
     header = block.header
     base_fee = to_amount(header.base_fee)
     return BlockEnvironment(
@@ -262,10 +278,10 @@ def environment_of(block: RootBlock) -> BlockEnvironment:
     )
 
 
-def _after(
+def _environment_after(
     parent: RootBlock, timestamp: int, base_fee: Wei, seed: Hash32, rules: ChainRules | None
 ) -> BlockEnvironment:
-    """What a call can read of the block after `parent`, which has these values."""
+    """Return the values that a call can read of the child of `parent`, given its time, base fee, seed and rules."""
     return BlockEnvironment(
         parent.number,
         timestamp,
@@ -279,10 +295,10 @@ def _after(
     )
 
 
-def _planned(
+def _encode_blocks(
     blocks: Sequence[SimulationBlock], keys: Iterator[ShardKey]
 ) -> tuple[PlannedBlock, ...]:
-    """The blocks for a slave. `keys` are those of the frames of all calls."""
+    """Encode the `blocks` of a simulation for a slave. `keys` has the frame key of each call, in order."""
     return tuple(
         [
             PlannedBlock(
@@ -299,8 +315,8 @@ def _planned(
     )
 
 
-def _elsewhere(answer: CallResponse, key: ShardKey) -> ContractElsewhere | None:
-    """The first contract that the call couldn't use because of the contract rule."""
+def _unreachable_contract(answer: CallResponse, key: ShardKey) -> ContractElsewhere | None:
+    """Return the first contract that the call couldn't reach because its shard key differs from `key`, or None."""
     if answer.stub is None:
         return None
     contract, contract_key = answer.stub

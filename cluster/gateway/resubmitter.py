@@ -1,8 +1,8 @@
-"""Offers accepted transactions again when their pool may be gone.
+"""Resubmits accepted transactions when their txpool may have lost them.
 
-A shard that was away is offered the gateway's latest transactions
-(quarkparsec/jsonrpc/gateway/resubmission.py). After a handover, the new producer is offered those, and all that the
-pools have, until it has accepted or refused them.
+When a shard recovers, it is offered the gateway's latest transactions (quarkparsec/jsonrpc/gateway/resubmission.py).
+After a handover, the new producer is offered those, and everything in this cluster's txpools, until it has accepted
+or refused them.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ Verdict = Acknowledged | QuarkparsecError
 
 
 class Resubmitter:
-    """The `PoolListener` of one gateway."""
+    """Resubmits one gateway's transactions after recoveries and handovers; a `PoolListener`."""
 
     def __init__(
         self,
@@ -47,7 +47,7 @@ class Resubmitter:
 
     def offer(self, raws: Sequence[bytes]) -> None:
         """Submit transactions again, in the background."""
-        self._begin(self._repeat(raws))
+        self._spawn(self._resubmit(raws))
 
     def on_new_pools(self, shards: Sequence[ShardId]) -> None:
         self._local.forget_expired(now_ms(), self._router.limits.pool_lifetime_ms)
@@ -56,20 +56,22 @@ class Resubmitter:
     def on_new_role(self) -> None:
         self.on_new_pools(list(map(ShardId, range(SHARDS_MAX))))
         if self._follows:
-            self._begin(self._hand_on_pools())
+            self._spawn(self._forward_txpools())
 
     def on_cleared(self, cleared: PoolsCleared) -> None:
         self._local.forget_cleared(now_ms(), cleared)
 
-    def on_way_back(self) -> None:
+    def on_rewind(self) -> None:
         self._local.clear()
 
     @property
     def _follows(self) -> bool:
         return self._router.root.network.follows
 
-    async def _hand_on_pools(self) -> None:
-        """Give the new producer what waits in this cluster's pools. The gateways remember only the latest."""
+    async def _forward_txpools(self) -> None:
+        """Forward the contents of this cluster's txpools to the new producer. Gateways remember only the latest
+        transactions.
+        """
         shard_id, deadline_ms = ShardId(0), now_ms() + self._router.limits.pool_lifetime_ms
         while self._follows and now_ms() < deadline_ms:
             query = ReadWaiting(shard_id, None, FRAME_BYTES_MAX // 2)
@@ -82,36 +84,39 @@ class Resubmitter:
                 await asyncio.sleep(RESEND_MS / 1000)
                 continue
             except TooManyResults:
-                log.warning("shard %d has too many waiting transactions to hand on", shard_id)
+                log.warning(
+                    "txpool of shard %d is too large to forward to the new producer", shard_id
+                )
             else:
                 by_nonce = sorted(waiting, key=lambda pooled: pooled.transaction.nonce)
-                await self._repeat([pooled.transaction.raw for pooled in by_nonce])
+                await self._resubmit([pooled.transaction.raw for pooled in by_nonce])
             shard_id = ShardId(shard_id + 1)
 
-    def _begin(self, offering: Coroutine[None, None, None]) -> None:
+    def _spawn(self, offering: Coroutine[None, None, None]) -> None:
         task = asyncio.get_running_loop().create_task(offering)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
-    async def _repeat(self, raws: Sequence[bytes]) -> None:
-        """Submit transactions again, a few at a time. Most are refused, because they are in a block by now.
+    async def _resubmit(self, raws: Sequence[bytes]) -> None:
+        """Submit `raws` again in batches. Most are refused, because they are in a block by now.
 
-        An own shard's return brings a new offer. Nothing announces that a new producer is ready, so that one is asked
-        again, for as long as a pool would keep the transactions.
+        A producer tries once, because the next recovery of a shard triggers another offer. Nothing announces that a
+        new producer is ready, so a follower retries temporary refusals, for as long as a txpool would keep the
+        transactions.
         """
         deadline_ms = now_ms() + self._router.limits.pool_lifetime_ms
         for start in range(0, len(raws), ADMISSION_BATCH_MAX):
-            some = raws[start : start + ADMISSION_BATCH_MAX]
-            while some:
-                verdicts = await self._submit(some)
+            batch = raws[start : start + ADMISSION_BATCH_MAX]
+            while batch:
+                verdicts = await self._submit(batch)
                 if not self._follows or now_ms() >= deadline_ms:
                     break
-                if some := list(compress(some, map(is_temporary, verdicts))):
+                if batch := list(compress(batch, map(is_temporary, verdicts))):
                     await asyncio.sleep(RESEND_MS / 1000)
 
 
 def is_temporary(verdict: Verdict) -> bool:
-    """Whether a forwarded transaction was refused only for now: the producer is out of reach, or busy."""
+    """Return whether `verdict` is a refusal that is worth a retry, because the producer is unreachable or busy."""
     if isinstance(verdict, RpcError):
         return verdict.code in (UNAVAILABLE, LIMIT_EXCEEDED)
     return isinstance(verdict, Unavailable)

@@ -1,13 +1,12 @@
-"""What the leading master tells a gateway: root blocks, the topology, and current problems.
+"""Follows the leading master: a gateway's view of the root chain's head, the topology, and current problems.
 
-The gateway caches recent root blocks, and asks the master for older ones.
+The gateway caches recent root blocks, and asks the master for older ones. It treats its head as the latest block only
+while its master's lease holds (cluster/bus/lease_tracker.py).
 
-It calls a block the latest only while its master's lease holds (cluster/bus/lease_tracker.py).
-
-A client may get a receipt from one gateway process, and then ask another that hasn't heard of the block yet.
-Processes that serve one port note their heads on a scoreboard, and a request first waits for the highest one there.
-If there are gateways with other ports, a request first waits for the master's next answer. So it does after
-this process has stood still.
+Reads are monotonic across gateways. A client may get a receipt from one gateway process, and then ask another that
+hasn't received the block yet. Processes that serve one port publish their heads on a scoreboard, and a request first
+waits for the highest one there. If there are gateways with other ports, or this process has just been paused, a
+request first waits for the next renewal of the lease.
 """
 
 from __future__ import annotations
@@ -31,7 +30,7 @@ from cluster.limits import MASTER_RESTART_MS, ROOT_BLOCK_CACHE_MAX
 from cluster.runtime.driver import awake_or_asleep_ms, now_ms
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.errors import InvalidInput, Unavailable, answer_of
-from quarkparsec.jsonrpc.gateway.resubmission import that_returned
+from quarkparsec.jsonrpc.gateway.resubmission import recovered_shards
 from quarkparsec.limits import SUCCESSOR_POLL_MS
 from quarkparsec.primitives.cache import Cache
 from quarkparsec.root.health import NOBODY
@@ -64,19 +63,19 @@ log = logging.getLogger("root")
 
 _LEADERLESS: Final = (
     "no master leads the chain at present; "
-    "if that lasts, start the masters and the etcd members that are away, and check their disks"
+    "if that lasts, start the masters and the etcd members that are down, and check their disks"
 )
 
 
 class RootNotices(NamedTuple):
-    """What a tracker calls when its master reports something."""
+    """The callbacks through which a `RootTracker` passes on its master's notices."""
 
     on_block: Callable[[RootBlock], None] = lambda _: None
     on_topology: Callable[[Topology], None] = lambda _: None
     on_return: Callable[[list[ShardId]], None] = lambda _: None
-    """Gets the shards that take part in the epochs again."""
-    on_way_back: Callable[[RootBlock, Sequence[RemovedLogs]], None] = lambda *_: None
-    """Gets the last block and the removed logs, if a development chain has gone back there."""
+    """Gets the shards that have recovered, and take part in the epochs again."""
+    on_rewind: Callable[[RootBlock, Sequence[RemovedLogs]], None] = lambda *_: None
+    """Gets the new head and the removed logs, after a development chain has been rewound."""
     on_new_role: Callable[[], None] = lambda: None
     on_cleared: Callable[[PoolsCleared], None] = lambda _: None
 
@@ -107,10 +106,11 @@ class RootTracker:
         self.master = ""
         """The name of the last master that led."""
         self._following: asyncio.Task[None] | None = None
-        """What asks the last master for notices and leases. asyncio itself doesn't keep its tasks."""
+        """The task that subscribes to the master's notices and renews the lease. asyncio keeps only a weak reference.
+        """
         self._trouble = TroubleChanged("", {})
-        self._away: Collection[ShardId] | None = None
-        """The shards that are away, if the master has said so since it was connected."""
+        self._unavailable_shards: Collection[ShardId] | None = None
+        """The unavailable shards in the master's last report; None if it hasn't reported on this connection."""
         self.network = NetworkStatus()
         """The cluster's role and sources, according to the master's last report."""
         self._cluster_health = NOBODY
@@ -118,26 +118,29 @@ class RootTracker:
         self._is_connected: Final = asyncio.Event()
         self._lease: Final = LeaseTracker(has_single_master=len(masters) == 1)
         self._head: RootBlock | None = None
+        """The latest block received. Its number only falls when a development chain is rewound."""
         self._has_new_head = asyncio.Event()
         """Set and replaced for each new head."""
-        self._missed = 0
-        """A block that another process has, and for which this one has waited in vain."""
+        self._overdue_block = 0
+        """The highest block of another process for which this one has timed out, or 0. While the head is below it,
+        requests fail instead of waiting.
+        """
         self.first_kept = Epoch(0)
-        """Earlier blocks are pruned."""
+        """The oldest block that isn't pruned."""
         self.backlog_ms = 0
-        """By how much a backlog lengthens the epoch after the head."""
+        """How much longer than usual the master plans the next epoch to take, because of a backlog."""
         self._lingers = False
-        """Whether the master puts that epoch off, because it knows of nobody who waits."""
+        """Whether the master delays the next epoch, because it knows of no waiting client."""
         self._by_number: Cache[int, RootBlock] = Cache(ROOT_BLOCK_CACHE_MAX)
         self._by_hash: Cache[Hash32, RootBlock] = Cache(ROOT_BLOCK_CACHE_MAX)
-        self.upheaval: Final = asyncio.Event()
-        """Set when the trouble or the topology changes."""
-        self.heard_ms: Final[Cache[Epoch, int]] = Cache(ROOT_BLOCK_CACHE_MAX)
-        """When the latest blocks arrived. The first one is left out, because it may be old."""
+        self.cluster_changed: Final = asyncio.Event()
+        """Set when the reported problems, the topology or the cluster's role change."""
+        self.received_ms: Final[Cache[Epoch, int]] = Cache(ROOT_BLOCK_CACHE_MAX)
+        """When each recent block arrived. The first one is left out, because it may be old."""
 
     @property
     def cluster_health(self) -> ClusterHealth:
-        """Who is there, according to the master's last report. This process knows its own upkeep better."""
+        """The master's last report on all processes, with this process's own, newer maintenance report."""
         own = self._credentials.me.name
         processes = [
             replace(process, upkeep=self._upkeep) if process.name == own else process
@@ -146,7 +149,7 @@ class RootTracker:
         return replace(self._cluster_health, processes=processes)
 
     def report(self, upkeep: Upkeep) -> None:
-        """Tell the master what an operator must look after here."""
+        """Send the master this process's maintenance report, `upkeep`."""
         self._upkeep = upkeep
         tell_upkeep(self._connection, upkeep)
 
@@ -160,28 +163,32 @@ class RootTracker:
             if self._following is not None:
                 self._following.cancel()
 
-    def check_led(self) -> None:
-        """Raise Unavailable if a master may have committed blocks that this gateway hasn't heard of."""
+    def check_head_known(self) -> None:
+        """Raise Unavailable if a master may have committed blocks that this gateway hasn't received."""
         if not self._lease.holds():
             raise Unavailable(
                 "the master can't be reached, so the chain's latest block isn't known"
                 if len(self._masters) == 1
                 else "no master leads the chain at present, so its latest block isn't known"
             )
-        if self._missed and self._lacks(self._missed):
-            raise Unavailable(f"the master hasn't told this gateway of block {self._missed} yet")
+        if self._overdue_block and self._is_after_head(self._overdue_block):
+            raise Unavailable(
+                f"this gateway hasn't received block {self._overdue_block} from the master yet"
+            )
 
-    async def until_led(self) -> None:
-        """Wait until the latest block is known. If it hasn't been for a while, don't wait any longer."""
+    async def until_head_known(self) -> None:
+        """Wait until the head is known to be the latest block. After a timeout, later calls return at once until it
+        is.
+        """
         if self._has_other_gateways() or not self._lease.holds() or self._lease.is_outdated:
             await self.refresh()
-        if self.scoreboard is not None and self._lacks(shown := self.scoreboard.head):
+        if self.scoreboard is not None and self._is_after_head(shown := self.scoreboard.head):
             await self._catch_up(shown)
 
     def head(self) -> RootBlock:
-        """The last committed root block. Raises Unavailable before the first connection."""
+        """Return the last root block received. Raises Unavailable before the first connection."""
         if self._head is None:
-            # A single master shares this process, and can't begin on a faulty disk.
+            # A single master shares this process, and can't start on a faulty disk.
             raise Unavailable(
                 disk_monitor.state.fault or "the gateway has not reached the master yet"
             )
@@ -189,15 +196,15 @@ class RootTracker:
 
     @property
     def knows_head(self) -> bool:
-        """Whether a master that surely leads has named the latest block."""
+        """Whether a head has been received, and the master's lease holds."""
         return self._head is not None and self._lease.holds()
 
     def has_just_resumed(self) -> bool:
-        """Whether this process has stood still until a moment ago, so that its peers may have dropped it."""
+        """Return whether this process was paused until a moment ago, so that its peers may have disconnected it."""
         return self._lease.has_just_resumed
 
     async def refresh(self) -> None:
-        """Hear of all blocks that the master has committed by now, unless none has answered for a while."""
+        """Wait until all blocks that the master has committed by now have arrived, unless it has long been silent."""
         await self._lease.until_renewed()
 
     @property
@@ -213,28 +220,30 @@ class RootTracker:
         return TroubleChanged(reason, self._trouble.shards)
 
     async def by_number(self, number: Epoch, *, or_earlier: bool = False) -> RootBlock | None:
-        """The root block of an epoch, or None if it doesn't exist yet. Raises PrunedHistory."""
+        """Return root block `number`, or None if it doesn't exist yet. If it is pruned, raise PrunedHistory, or with
+        `or_earlier` return an earlier one.
+        """
         found = self._by_number.get(number)
         if found is not None or number > self.head().number:
             return found
         return await self._fetch(ReadRootBlock(number, b"", or_earlier))
 
     def has_seen(self, block_hash: Hash32) -> bool:
-        """Whether the block with this hash is a recent one, up to the head. Nobody is asked."""
+        """Return whether `block_hash` is that of a cached block up to the head. The master isn't asked."""
         found = self._by_hash.get(block_hash)
-        return found is not None and not self._lacks(found.number)
+        return found is not None and not self._is_after_head(found.number)
 
     async def by_hash(self, block_hash: Hash32) -> RootBlock | None:
-        """The root block with this hash."""
+        """Return the root block with `block_hash`, or None if the master knows none."""
         found = self._by_hash.get(block_hash)
         return found or await self._fetch(ReadRootBlock(None, block_hash))
 
     async def hash_of(self, number: Epoch) -> Hash32:
-        """The hash of a committed block, which may be pruned. Raises Unavailable."""
+        """Return the hash of the committed block `number`, which may be pruned. Raises Unavailable."""
         return (await self.hashes(number, number))[0]
 
     async def hashes(self, first: Epoch, last: Epoch) -> list[Hash32]:
-        """The hashes of the committed blocks first … last. Raises Unavailable."""
+        """Return the hashes of the committed blocks `first` … `last`. Raises Unavailable."""
         hashes: list[Hash32] = []
         while (number := first + len(hashes)) <= last:
             if (found := self._by_number.get(number)) is not None:
@@ -247,30 +256,32 @@ class RootTracker:
         return hashes
 
     async def request(self, query: Message) -> Message:
-        """Ask the master something that changes nothing. If it ceases to lead meanwhile, ask the next one.
+        """Send the master a read-only `query`, and return its answer. After a failover, retry with the new leader.
 
-        Raises the master's error, or Unavailable if there is none for too long.
+        Raises the master's error, or Unavailable if no master leads for too long.
         """
-        patience_ends_ms = awake_or_asleep_ms() + MASTER_RESTART_MS
+        deadline_ms = awake_or_asleep_ms() + MASTER_RESTART_MS
         while True:
-            master = await self._leading()
+            master = await self._leader_connection()
             try:
                 return await master.request(query)
             except Unavailable:
                 still_leads = self._lease.holds() and not master.lost.is_set()
-                if still_leads or awake_or_asleep_ms() > patience_ends_ms:
+                if still_leads or awake_or_asleep_ms() > deadline_ms:
                     raise
             await asyncio.sleep(SUCCESSOR_POLL_MS / 1000)
 
     def hurry(self) -> None:
-        """Let the next epoch open without lingering, because a client may be waiting for it."""
+        """Ask the master to stop delaying the next epoch, because a client may be waiting for it."""
         if self._lingers and self._connection is not None:
             self._lingers = False
             self._connection.notify(Hurry())
 
     async def order(self, order: Message) -> Message:
-        """Let the master do something. It may have been done even if this raises Unavailable."""
-        return await (await self._leading()).request(order)
+        """Send the master an `order`, once, and return its answer. It may have taken effect even if this raises
+        Unavailable.
+        """
+        return await (await self._leader_connection()).request(order)
 
     # --- what the bus calls
 
@@ -288,22 +299,22 @@ class RootTracker:
         raise InvalidInput(f"a gateway doesn't answer {type(message).__name__}")
 
     def notice(self, connection: Connection, message: Message) -> None:
-        self.hear(message)
+        self.apply_notice(message)
 
-    def hear(self, message: Message) -> None:
-        """Take a notice of the master."""
+    def apply_notice(self, message: Message) -> None:
+        """Update this view from the master's notice `message`, and call the callbacks."""
         if isinstance(message, RootCommitted):
             self.first_kept, self.backlog_ms = (Epoch(message.first_kept), message.backlog_ms)
             self._lingers = message.lingers
-            self._take(self._new_head(message.block))
+            self._advance_head(self._new_head(message.block))
         elif isinstance(message, WentBack):
-            self._go_back(self._new_head(message.block), message.removed)
+            self._rewind(self._new_head(message.block), message.removed)
         elif isinstance(message, TopologyChanged):
             self._notices.on_topology(Topology.decode(message.topology))
-            self.upheaval.set()
+            self.cluster_changed.set()
         elif isinstance(message, TroubleChanged):
-            self._take_trouble(message)
-            self.upheaval.set()
+            self._record_trouble(message)
+            self.cluster_changed.set()
         elif isinstance(message, ClusterHealth):
             self._cluster_health = message
         elif isinstance(message, PoolsCleared):
@@ -311,17 +322,19 @@ class RootTracker:
         elif isinstance(message, NetworkStatus):
             before, self.network = self.network, message
             if before.follows != message.follows:
-                self.upheaval.set()
+                self.cluster_changed.set()
                 self._notices.on_new_role()
 
     def lost(self, master: Connection) -> None:
-        self._connection = self._away = None
+        self._connection = self._unavailable_shards = None
         self._is_connected.clear()
 
-    # --- within
+    # --- internals
 
-    async def _leading(self) -> Connection:
-        """The leading master. Waits for a moment if it is restarting. Raises Unavailable."""
+    async def _leader_connection(self) -> Connection:
+        """Return the connection to the leading master, waiting up to MASTER_RESTART_MS for one. Raises
+        Unavailable.
+        """
         try:
             async with asyncio.timeout(MASTER_RESTART_MS / 1000):
                 while self._connection is None:
@@ -331,29 +344,34 @@ class RootTracker:
             raise Unavailable("the master can't be reached") from error
 
     def _has_other_gateways(self) -> bool:
-        """Whether a gateway with another port may have heard of a block first."""
+        """Return whether a gateway with another port exists, which may have received a block first."""
         own_processes = 1 if self.scoreboard is None else self.scoreboard.processes
         return self._expects_other_gateways or self._lease.gateways > own_processes
 
-    def _lacks(self, number: int) -> bool:
+    def _is_after_head(self, number: int) -> bool:
+        """Return whether block `number` is after this process's head."""
         return number > (0 if self._head is None else self._head.number)
 
     async def _catch_up(self, number: int) -> None:
-        """Wait for a block that another process has heard of, unless an earlier one is already overdue."""
-        if self._lacks(self._missed):
-            self._missed = max(self._missed, number)
+        """Wait for block `number`, which another process has received, unless an earlier wait has already timed
+        out.
+        """
+        if self._is_after_head(self._overdue_block):
+            self._overdue_block = max(self._overdue_block, number)
             return
         try:
             async with asyncio.timeout(MASTER_RESTART_MS / 1000):
-                while self._lacks(number):
+                while self._is_after_head(number):
                     await self._has_new_head.wait()
         except TimeoutError:
-            if self._lease.is_outdated:  # the time has passed while this process stood still
+            if self._lease.is_outdated:  # the timeout passed while this process was paused
                 await self.refresh()
-            self._missed = max(self._missed, number)
+            self._overdue_block = max(self._overdue_block, number)
 
     async def _follow(self, master: Connection) -> None:
-        """Ask for all notices, and then for leases. In that order, the head is known before a lease holds."""
+        """Subscribe to the notices of `master`, and then keep renewing the lease. So the head is known before a lease
+        holds.
+        """
         with contextlib.suppress(Unavailable):
             await master.request(Follow())
         await self._lease.keep_asking(master)
@@ -361,20 +379,21 @@ class RootTracker:
     def _new_head(self, encoded: bytes) -> RootBlock:
         return RootBlock.decode(encoded)
 
-    def _take(self, block: RootBlock) -> None:
-        self._keep(block)
+    def _advance_head(self, block: RootBlock) -> None:
+        """Cache a committed `block`, and make it the head if it is newer."""
+        self._cache(block)
         if self._head is None or block.number > self._head.number:
             if self._head is not None:
-                self.heard_ms.put(block.number, now_ms())
+                self.received_ms.put(block.number, now_ms())
             self._head = block
             if self.scoreboard is not None:
-                self.scoreboard.hear_of(block.number)
+                self.scoreboard.publish_head(block.number)
                 self._has_new_head.set()
                 self._has_new_head = asyncio.Event()
             self._notices.on_block(block)
 
-    def _go_back(self, block: RootBlock, removed: Sequence[RemovedLogs]) -> None:
-        """Forget everything after `block`. Answers that are still on their way end up in the old caches."""
+    def _rewind(self, block: RootBlock, removed: Sequence[RemovedLogs]) -> None:
+        """Rewind to `block`. The caches are replaced, so that answers in flight end up in the old ones."""
         undone = range(block.number + 1, self._head.number + 1 if self._head else 0)
         is_near = self._head is not None and len(undone) <= ROOT_BLOCK_CACHE_MAX
         self._by_number = self._by_number.copy() if is_near else Cache(ROOT_BLOCK_CACHE_MAX)
@@ -382,20 +401,26 @@ class RootTracker:
             self._by_number.pop(Epoch(number))
         self._by_hash = Cache(ROOT_BLOCK_CACHE_MAX)
         self._head = block
-        self._keep(block)
-        self._notices.on_way_back(block, removed)
+        self._cache(block)
+        self._notices.on_rewind(block, removed)
 
-    def _take_trouble(self, message: TroubleChanged) -> None:
-        before, self._trouble, self._away = self._away, message, message.shards
-        returned = that_returned(before, message.shards, self.head().shard_count)
+    def _record_trouble(self, message: TroubleChanged) -> None:
+        """Record the master's report of problems, and announce the shards that have recovered."""
+        before, self._trouble, self._unavailable_shards = (
+            self._unavailable_shards,
+            message,
+            message.shards,
+        )
+        returned = recovered_shards(before, message.shards, self.head().shard_count)
         if returned:
             self._notices.on_return(returned)
 
-    def _keep(self, block: RootBlock) -> None:
+    def _cache(self, block: RootBlock) -> None:
         self._by_number.put(block.number, block)
         self._by_hash.put(block.hash, block)
 
     async def _fetch(self, query: ReadRootBlock) -> RootBlock | None:
+        """Read a root block from the master, and cache it. Return None if there is none."""
         by_number, by_hash = self._by_number, self._by_hash
         answer = await self.request(query)
         if isinstance(answer, Nothing):

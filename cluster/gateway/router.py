@@ -5,8 +5,8 @@ one to each slave. It asks the master's directory for the locations that `quarkp
 needs, and for the filter that spares most of those questions.
 
 Shards may be split or moved while a query is on its way. Then the slave answers Elsewhere. The master will soon
-tell the gateway about the change, and the router asks again. It may also be the slave that hasn't heard of a change
-yet, so the router asks again without any news, too, after pauses that double.
+notify the gateway of the change, and the router retries. It may also be the slave that hasn't received a change
+yet, so the router retries without a notice, too, with exponential backoff.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from cluster.gateway.in_process import LocalCluster, LocalLinks, LocalRoot
 from cluster.gateway.port.scoreboard import Scoreboard
 from cluster.gateway.root_tracker import RootNotices, RootTracker
 from cluster.gateway.slaves import Slaves
-from cluster.gateway.start import Start
+from cluster.gateway.startup import Startup
 from cluster.limits import CONTRACT_FILTER_RETRY_MS
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.transaction import Transaction
@@ -60,30 +60,30 @@ Outcome = TypeVar("Outcome")
 
 
 class Arrangement(NamedTuple):
-    """What the routing of a query depends on."""
+    """The version of the routing. When it changes, a query that failed is worth a retry."""
 
     shard_count: int
     """The number of shards in the last root block."""
     topology: int
     """The version of the topology."""
-    returns: int
-    """How often shards have returned that were away."""
+    recoveries: int
+    """How many times shards have recovered."""
 
 
 class PoolListener(Protocol):
-    """Is told what has happened to waiting transactions, so that it can offer them again, or forget them."""
+    """Receives the events after which admitted transactions must be resubmitted or forgotten."""
 
     def on_new_pools(self, shards: Sequence[ShardId]) -> None:
-        """The pools of these shards may be empty: they were away."""
+        """Handle the recovery of `shards`, whose txpools may now be empty."""
 
     def on_new_role(self) -> None:
-        """The cluster has become the producer, or a follower."""
+        """Handle the cluster's change from follower to producer, or back."""
 
     def on_cleared(self, cleared: PoolsCleared) -> None:
-        """An operator has emptied the pools."""
+        """Handle an operator's clearing of the txpools."""
 
-    def on_way_back(self) -> None:
-        """A development chain has gone back."""
+    def on_rewind(self) -> None:
+        """Handle the rewind of a development chain."""
 
 
 class Router:
@@ -98,15 +98,19 @@ class Router:
         measure: Callable[[], Iterable[Measurement]] = tuple,
         scoreboard: Scoreboard | None = None,
     ) -> None:
-        """`local`: the master and the slaves, if they are in this process. `RootTracker` explains the others."""
+        """`local` is the master and the slaves, if they are in this process. `measure` and `scoreboard` go to
+        `RootTracker`.
+        """
         self._listeners: Final[list[PoolListener]] = []
         notices = RootNotices(
-            self._take_block,
-            self._rearrange,
-            self._return,
-            self._go_back,
-            on_new_role=lambda: self._tell(lambda listener: listener.on_new_role()),
-            on_cleared=lambda cleared: self._tell(lambda listener: listener.on_cleared(cleared)),
+            self._on_block,
+            self._on_topology,
+            self._on_recovery,
+            self._on_rewind,
+            on_new_role=lambda: self._notify_listeners(lambda listener: listener.on_new_role()),
+            on_cleared=lambda cleared: self._notify_listeners(
+                lambda listener: listener.on_cleared(cleared)
+            ),
         )
         self.root: Final = (LocalRoot if local else RootTracker)(
             identity.masters(),
@@ -116,7 +120,7 @@ class Router:
             scoreboard=scoreboard,
             expects_other_gateways=len(identity.config.gateways) > 1,
         )
-        self.start: Final = Start()
+        self.start: Final = Startup()
         self.limits: Final = identity.config.limits_in_force
         timeout_ms = partial(timeout_ms_of, self.limits)
         links = LocalLinks(local) if local else SlaveLinks(credentials, timeout_ms)
@@ -124,7 +128,7 @@ class Router:
         self.genesis: Final = identity.genesis
         self.placement: Final = Placement(identity.genesis)
         self.filter_positions: Final = FilterPositions()
-        self._returns = 0
+        self._recoveries = 0
         self._needs_filter: Final = asyncio.Event()
         self.head_changed = asyncio.Event()
         """Set and replaced when there is a new block, or the arrangement changes."""
@@ -132,7 +136,7 @@ class Router:
             self.root.attach(local, identity.config.masters[0].name)
 
     def subscribe(self, listener: PoolListener) -> None:
-        """Tell `listener` from now on what happens to waiting transactions."""
+        """Notify `listener` of all future events that concern the txpools."""
         self._listeners.append(listener)
 
     async def run(self) -> None:
@@ -152,13 +156,15 @@ class Router:
     async def submissions(
         self, transactions: Sequence[Transaction], shard_count: int
     ) -> list[Submission]:
-        """Where each transaction goes. Later ones may call contracts that earlier ones create."""
+        """Choose the shard and the frame key of each of `transactions`. Later ones may call contracts that earlier
+        ones create.
+        """
         await self._find_anchors(transactions)
         locations = await self.locate(self.placement.recipients_of(transactions))
         return self.placement.submissions(transactions, locations, shard_count)
 
     async def keys_of_calls(self, calls: Sequence[CallMessage]) -> list[ShardKey]:
-        """The key of the frames of each call."""
+        """Return the shard key under which each of `calls` runs."""
         await self._find_anchors(calls)
         locations = await self.locate(self.placement.recipients_of(calls))
         return [
@@ -169,7 +175,9 @@ class Router:
         ]
 
     async def locate(self, recipients: Sequence[Recipient]) -> dict[Recipient, Location]:
-        """The location of each recipient: its contract's key, or its home key."""
+        """Return the location of each of `recipients`: its key as a contract, or its home key. Asks the directory if
+        needed.
+        """
         known = self.placement.known(recipients)
         unknown = [recipient for recipient in recipients if recipient not in known]
         if unknown:
@@ -182,7 +190,7 @@ class Router:
         return known
 
     async def key_of(self, recipient: Recipient) -> ShardKey:
-        """The shard key under which a recipient lives."""
+        """Return the shard key under which `recipient` lives."""
         return (await self.locate([recipient]))[recipient].shard_key
 
     # --- queries
@@ -203,24 +211,25 @@ class Router:
         return await self.settled(ask)
 
     async def settled(self, attempt: Callable[[], Awaitable[Outcome]]) -> Outcome:
-        """Repeat an attempt until no slave answers Elsewhere. Raises Unavailable."""
+        """Retry `attempt` until it no longer raises Elsewhere, and return its result. Raises Unavailable."""
         waited_ms = 0
         while True:
             known = self.arrangement
             with contextlib.suppress(Elsewhere):
                 return await attempt()
-            waited_ms = await self.pause_after_elsewhere(known, waited_ms)
+            waited_ms = await self.back_off(known, waited_ms)
 
     @property
     def arrangement(self) -> Arrangement:
         """The arrangement that this gateway knows. Raises Unavailable."""
         head, topology = self.root.head(), self.slaves.topology
-        return Arrangement(head.shard_count, topology.version, self._returns)
+        return Arrangement(head.shard_count, topology.version, self._recoveries)
 
-    async def pause_after_elsewhere(self, known: Arrangement, waited_ms: int) -> int:
-        """Wait until another attempt is due. Raises Unavailable if the pauses have taken too long.
+    async def back_off(self, known: Arrangement, waited_ms: int) -> int:
+        """Back off before a retry, until the arrangement differs from `known` or the pause ends.
 
-        `waited_ms` is their sum since the arrangement last changed. Returns the new sum.
+        `waited_ms` is the sum of the pauses since the arrangement last changed. Returns the new sum. Raises
+        Unavailable once it has reached CATCH_UP_TIMEOUT_MS.
         """
         if waited_ms >= CATCH_UP_TIMEOUT_MS:
             raise Unavailable("shards are being moved, try again in a moment")
@@ -228,24 +237,30 @@ class Router:
         return 0 if await self.is_rearranged(known, pause_ms) else waited_ms + pause_ms
 
     async def is_rearranged(self, known: Arrangement, timeout_ms: int) -> bool:
-        """Wait until the arrangement isn't `known` any more, but only for `timeout_ms`. Raises Unavailable."""
+        """Wait up to `timeout_ms` for the arrangement to differ from `known`, and return whether it does. Raises
+        Unavailable.
+        """
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(timeout_ms / 1000):
                 while self.arrangement == known:
                     await self.head_changed.wait()
         return self.arrangement != known
 
-    # --- within
+    # --- internals
 
     async def _find_anchors(self, sent: Sequence[Transaction | CallMessage]) -> None:
-        """Read the code of the contracts that creations mention, up to the first anchor of each. Raises Unavailable.
+        """Find out which contracts that the creations in `sent` mention are anchors, which attract a new contract to
+        their key. Raises Unavailable.
 
-        A contract whose shard doesn't answer is passed over: a mention must not make a creation wait for that shard.
+        This reads the code of the mentioned contracts, up to the first anchor of each creation. A contract whose
+        shard doesn't answer is skipped: a mention must not make a creation wait for that shard.
         """
         mentioned = self.placement.mentions_of(sent)
         if not mentioned:
             return
-        locations = await self.locate(list({recipient for some in mentioned for recipient in some}))
+        locations = await self.locate(
+            list({recipient for group in mentioned for recipient in group})
+        )
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(MENTIONED_CODE_TIMEOUT_MS / 1000):
                 for recipients in mentioned:
@@ -265,16 +280,16 @@ class Router:
                 return
 
     async def _ask_at(self, key: ShardKey, query: Query[Any, Any]) -> bytes:
-        """Ask the shard with a key, once. Raises Elsewhere, Unavailable."""
+        """Send `query` to the shard of `key`, without retries. Raises Elsewhere, Unavailable."""
         shard_count = self.root.head().shard_count
         shard_id = shard_of(key, shard_count)
         asked = QueryRequest(shard_id, shard_count, encode_query(query))
         return (await self.slaves.request_replica(shard_id, asked, Response)).value
 
     async def _key_of_place(self, place: Recipient | Address, epoch: Epoch | None) -> ShardKey:
-        """Where an account is found after an epoch, or now.
+        """Return the shard key under which to read the account `place` after `epoch`, or now if that is None.
 
-        A contract is in one place, whatever key is named with it. Before its creation, its address was a user's.
+        A contract has one key, whichever key `place` names. Before its creation, its address was a user's.
         """
         recipient, key = place if isinstance(place, Address) else (place, home_key(place))
         is_old = epoch is not None and epoch < self.genesis.first_block
@@ -287,7 +302,7 @@ class Router:
         return key
 
     async def _is_contract(self, address: Address, epoch: Epoch | None) -> bool:
-        """Whether an address of the directory is a contract after an epoch, or now.
+        """Return whether `address`, which the directory lists, is a contract after `epoch`, or now if that is None.
 
         The directory also has the homes of users who have ever delegated to code.
         """
@@ -310,7 +325,9 @@ class Router:
         return dict(zip(recipients, answer.locations, strict=True))
 
     async def _keep_fetching_filter(self) -> None:
-        """No request waits for the filter: the master may be building it, or be of a release that has none."""
+        """Fetch the directory's Bloom filter in the background, whenever it is needed. No request waits for it: the
+        master may be building it, or be of a release that has none.
+        """
         while True:
             await self._needs_filter.wait()
             with contextlib.suppress(QuarkparsecError):
@@ -321,30 +338,30 @@ class Router:
             await asyncio.sleep(CONTRACT_FILTER_RETRY_MS / 1000)
             self._needs_filter.clear()
 
-    def _take_block(self, block: RootBlock) -> None:
+    def _on_block(self, block: RootBlock) -> None:
         self.placement.take(block)
         self._signal_change()
 
-    def _go_back(self, block: RootBlock, removed: Sequence[RemovedLogs]) -> None:
+    def _on_rewind(self, block: RootBlock, removed: Sequence[RemovedLogs]) -> None:
         self.placement.go_back(block)
         self.filter_positions.go_back(block.number, removed)
-        self._tell(lambda listener: listener.on_way_back())
+        self._notify_listeners(lambda listener: listener.on_rewind())
         self._signal_change()
 
-    def _rearrange(self, topology: Topology) -> None:
+    def _on_topology(self, topology: Topology) -> None:
         self.slaves.follow(topology)
         self._signal_change()
 
-    def _return(self, shards: Sequence[ShardId]) -> None:
-        self._returns += 1
+    def _on_recovery(self, shards: Sequence[ShardId]) -> None:
+        self._recoveries += 1
         self._signal_change()
-        self._tell(lambda listener: listener.on_new_pools(shards))
+        self._notify_listeners(lambda listener: listener.on_new_pools(shards))
 
-    def _tell(self, notice: Callable[[PoolListener], None]) -> None:
+    def _notify_listeners(self, notice: Callable[[PoolListener], None]) -> None:
         for listener in self._listeners:
             notice(listener)
 
     def _signal_change(self) -> None:
-        """Wake the queries that wait for a new arrangement."""
+        """Wake everything that waits for `head_changed`."""
         self.head_changed.set()
         self.head_changed = asyncio.Event()

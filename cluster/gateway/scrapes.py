@@ -1,11 +1,11 @@
-"""`GET /metrics`: the whole cluster, as this gateway sees it.
+"""`GET /metrics`: scatter-gather of the whole cluster's metrics, as this gateway sees them.
 
 The gateway asks the slaves and the leading master at the same time, and that master asks the standbys and the other
-gateways. Nobody waits long for anybody. A slave or a leading master that doesn't answer is shown as down, without its
-other figures. What only the master knows is left out while it is away, because it would be old.
+gateways. All requests have short timeouts. A slave or a leading master that doesn't answer is shown as down, without
+its other figures. What only the master knows is left out while it is unreachable, because it would be stale.
 
-Anybody may scrape. So all scrapes share one survey, and its result is kept for a moment. Without scrapes, nothing is
-asked.
+Anybody may scrape. So all scrapes share one collection, and its result is cached for a moment. Without scrapes,
+nothing is collected.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ from quarkparsec.wire.health import BackupStatus, ClusterHealth, Measurement, Me
 from quarkparsec.wire.network import NetworkStatus
 
 SCRAPE_KEPT_MS: Final = 1_000
-"""Scrapes get the same answer for this long, so no number of them is a load for the cluster."""
+"""How long the metrics are cached, so that no number of scrapes is a load for the cluster."""
 
 
 class Scrapes:
@@ -46,28 +46,29 @@ class Scrapes:
         self._slaves: Final = router.slaves
         self._meter: Final = meter
         self._ranges: Final = ranges
-        self._survey: asyncio.Task[bytes] | None = None
-        self._kept_until_ms = 0
+        self._collection: asyncio.Task[bytes] | None = None
+        self._expires_ms = 0
 
     async def handle(self, body: bytes, client: Client) -> bytes:
-        """All metrics, in Prometheus's text format. They cost a client as much as any answer of that size.
+        """Return all metrics in Prometheus's text format. They cost `client` as much as any answer of that size.
 
-        Raises Unavailable if there is no room for them.
+        Raises Unavailable if they exceed the memory budget.
         """
-        if self._survey is None or (self._survey.done() and now_ms() >= self._kept_until_ms):
-            self._survey = asyncio.create_task(self._make_survey())
-        text = await asyncio.shield(self._survey)  # a client that leaves doesn't end it
+        if self._collection is None or (self._collection.done() and now_ms() >= self._expires_ms):
+            self._collection = asyncio.create_task(self._collect())
+        text = await asyncio.shield(self._collection)  # other clients share the task
         client.add_bytes(len(text))
         check_budget(client)
         return text
 
-    async def _make_survey(self) -> bytes:
+    async def _collect(self) -> bytes:
         try:
             return await asyncio.to_thread(_expose, await self._measure())
         finally:
-            self._kept_until_ms = now_ms() + SCRAPE_KEPT_MS
+            self._expires_ms = now_ms() + SCRAPE_KEPT_MS
 
     async def _measure(self) -> list[Measurement]:
+        """Collect the measurements of the master, all slaves and this gateway."""
         slaves: list[str] = []
         with contextlib.suppress(Unavailable):  # no master has named them yet
             slaves = self._slaves.names
@@ -81,17 +82,26 @@ class Scrapes:
             for name, measured in zip(slaves, of_slaves, strict=True)
         }
         return [
-            *self._of_processes(is_up, is_led=of_master is not None),
-            *self._of_chain(is_up),
-            *self._of_network(is_led=of_master is not None),
-            *(measurement for some in (of_master, *of_slaves) for measurement in some or ()),
+            *self._measure_processes(is_up, is_led=of_master is not None),
+            *self._measure_chain(is_up),
+            *self._measure_following(is_led=of_master is not None),
+            *(
+                measurement
+                for measurements in (of_master, *of_slaves)
+                for measurement in measurements or ()
+            ),
             *self._meter.measure(),
         ]
 
-    def _of_processes(self, is_up: Mapping[str, bool], *, is_led: bool) -> Iterator[Measurement]:
+    def _measure_processes(
+        self, is_up: Mapping[str, bool], *, is_led: bool
+    ) -> Iterator[Measurement]:
+        """Yield which processes are up. `is_up` is by slave, and `is_led` says whether a leading master has
+        answered.
+        """
         yield Metric.CHAIN_UP.at(is_led and not self._root.trouble.chain)
         if is_led:
-            yield from _of_cluster_health(self._root.cluster_health, is_up)
+            yield from _measure_health(self._root.cluster_health, is_up)
             yield from measure_upkeep(self._root.cluster_health, self._root.network)
         if self._root.master:
             yield Metric.PROCESS_UP.at(is_led, self._root.master, "master")
@@ -99,18 +109,19 @@ class Scrapes:
         for name, answers in is_up.items():
             yield Metric.PROCESS_UP.at(answers, name, "slave")
 
-    def _of_chain(self, is_up: Mapping[str, bool]) -> Iterator[Measurement]:
+    def _measure_chain(self, is_up: Mapping[str, bool]) -> Iterator[Measurement]:
+        """Yield the head's figures, and which shards take part."""
         with contextlib.suppress(Unavailable):
-            header, away = self._root.head().header, self._root.trouble.shards
+            header, unavailable = self._root.head().header, self._root.trouble.shards
             yield Metric.BLOCK_NUMBER.at(header.number)
             yield Metric.BLOCK_TIMESTAMP_SECONDS.at(header.timestamp)
             yield Metric.BASE_FEE_WEI.at(header.base_fee)
-            yield from _of_spreading(self._root.head().spreading_under_way)
+            yield from _measure_spreading(self._root.head().spreading_under_way)
             for shard_id, group in enumerate(self._slaves.topology.groups):
-                takes_part = is_up.get(group.leader, False) and shard_id not in away
+                takes_part = is_up.get(group.leader, False) and shard_id not in unavailable
                 yield Metric.SHARD_UP.at(takes_part, shard_id, group.leader)
 
-    def _of_network(self, *, is_led: bool) -> Iterator[Measurement]:
+    def _measure_following(self, *, is_led: bool) -> Iterator[Measurement]:
         yield Metric.FOLLOWERS.at(self._ranges.follower_count, self._gateway)
         if is_led:
             with contextlib.suppress(Unavailable):
@@ -119,14 +130,16 @@ class Scrapes:
                 yield Metric.UNFINALIZED_BYTES.at(self._root.cluster_health.unfinalized_bytes)
 
 
-def _of_spreading(progress: Spreading | None) -> Iterator[Measurement]:
+def _measure_spreading(progress: Spreading | None) -> Iterator[Measurement]:
     for stage in STAGE_NAMES:
         yield Metric.SPREADING.at(progress is not None and progress.stage_name == stage, stage)
     yield Metric.SPREADING_PERCENT.at(progress.percent if progress else 0)
 
 
 def measure_network(status: NetworkStatus, head: int) -> Iterator[Measurement]:
-    """A cluster's place in the network. What concerns only followers is 0 on a producer."""
+    """Yield the metrics of following and of the members, given this cluster's `head`. A follower's metrics are 0 on a
+    producer.
+    """
     yield Metric.FOLLOWING.at(status.follows)
     yield Metric.NETWORK_TROUBLE.at(bool(status.trouble))
     yield Metric.FOLLOWER_LAG_BLOCKS.at(max(0, status.highest - head))
@@ -145,7 +158,7 @@ def measure_network(status: NetworkStatus, head: int) -> Iterator[Measurement]:
 
 
 def measure_upkeep(status: ClusterHealth, network: NetworkStatus) -> Iterator[Measurement]:
-    """The last backup, the gateways' certificates, and the masters' keys."""
+    """Yield the metrics of backups, of the gateways' certificates, and of the masters' producer keys."""
     yield Metric.BACKUP_TIMESTAMP_SECONDS.at(status.backed_up_s)
     backup = status.backup or BackupStatus()
     yield Metric.BACKUP_LAG_SECONDS.at(backup.lag_s)
@@ -159,10 +172,10 @@ def measure_upkeep(status: ClusterHealth, network: NetworkStatus) -> Iterator[Me
             yield Metric.PRODUCER_KEY_MISSING.at(process.lacks_key(network.signs_as), process.name)
 
 
-def _of_cluster_health(
+def _measure_health(
     cluster_health: ClusterHealth, is_up: Mapping[str, bool]
 ) -> Iterator[Measurement]:
-    """What the leading master has said about the others."""
+    """Yield the metrics of hosts, processes and replicas in the leading master's report."""
     if (survival := cluster_health.survival) is not None:
         yield Metric.HOSTS.at(
             len(
@@ -173,14 +186,14 @@ def _of_cluster_health(
         zones = survival.hosts if survival.zones is None else survival.zones
         yield Metric.SURVIVABLE_ZONES.at(zones)
     for process in cluster_health.processes:
-        is_there = process.away_since_s is None
-        yield Metric.PROCESS_UP.at(is_there, process.name, process.kind)
+        is_connected = process.away_since_s is None
+        yield Metric.PROCESS_UP.at(is_connected, process.name, process.kind)
         yield Metric.PROCESS_STALLED.at(bool(process.fault), process.name, process.kind)
-        if is_there and process.kind != "etcd":
+        if is_connected and process.kind != "etcd":
             yield Metric.LOG_FAILING.at(bool(process.upkeep.log_fault), process.name)
         if process.kind in ("master", "etcd"):
             yield Metric.PROCESS_LEADS.at(process.leads, process.name, process.kind)
-        if process.kind == "master" and is_there:
+        if process.kind == "master" and is_connected:
             yield Metric.STANDBY_LAG_BLOCKS.at(process.lag, process.name)
     for shard_id, replicas in enumerate(cluster_health.replicas):
         for replica in replicas:

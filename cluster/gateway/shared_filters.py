@@ -1,6 +1,6 @@
 """A gateway's access to the filters that all gateways share (quarkparsec/jsonrpc/gateway/filter_store.py).
 
-Each filter is kept by two slaves, so it survives the restart of one. The name of the filter decides which.
+Each filter is stored by two slaves, so it survives the restart of one. Rendezvous hashing of its name chooses them.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Unavailable
 from quarkparsec.wire.queries import FilterResponse, ReadFilter, StoredFilter, WriteFilter, Written
 
-_KEEPERS: Final = 2
+_COPIES: Final = 2
 
 
 class SharedFilters:
@@ -23,10 +23,11 @@ class SharedFilters:
         self._slaves: Final = slaves
 
     async def read(self, name: bytes) -> StoredFilter | None:
-        """The newest version of a filter, or None. Raises Unavailable if a slave that may have it can't be
-        reached."""
-        asking = (self._read(keeper, name) for keeper in self._keepers(name))
-        outcomes = await asyncio.gather(*asking)
+        """Return the newest version of the filter `name`, or None. Raises Unavailable if it isn't found, and a slave
+        that may have it is unreachable.
+        """
+        reads = (self._read(slave, name) for slave in self._slaves_of(name))
+        outcomes = await asyncio.gather(*reads)
         filters = [outcome for outcome in outcomes if isinstance(outcome, StoredFilter)]
         if filters:
             return max(filters, key=lambda stored: stored.version)
@@ -42,9 +43,9 @@ class SharedFilters:
         """
         decided: bool | None = None
         error = Unavailable("no slave can be reached")
-        for keeper in self._keepers(order.name):
+        for slave in self._slaves_of(order.name):
             try:
-                is_newest = (await self._slaves.request(keeper, order, Written)).is_newest
+                is_newest = (await self._slaves.request(slave, order, Written)).is_newest
             except Unavailable as unreachable:
                 error = unreachable
                 continue
@@ -55,12 +56,13 @@ class SharedFilters:
             raise error
         return True
 
-    async def _read(self, keeper: str, name: bytes) -> StoredFilter | Unavailable | None:
+    async def _read(self, slave: str, name: bytes) -> StoredFilter | Unavailable | None:
         try:
-            return (await self._slaves.request(keeper, ReadFilter(name), FilterResponse)).stored
+            return (await self._slaves.request(slave, ReadFilter(name), FilterResponse)).stored
         except Unavailable as error:
             return error
 
-    def _keepers(self, name: bytes) -> list[str]:
+    def _slaves_of(self, name: bytes) -> list[str]:
+        """Return the slaves that store the filter `name`, in the same order at every gateway."""
         ranked = sorted(self._slaves.names, key=lambda slave: keccak(name + slave.encode()))
-        return ranked[:_KEEPERS]
+        return ranked[:_COPIES]

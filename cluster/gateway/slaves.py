@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable, Collection
 from typing import Final, Protocol, TypeVar
 
 from cluster.bus.lease_tracker import RECOVERY_MS
-from cluster.gateway.start import Start
+from cluster.gateway.startup import Startup
 from quarkparsec.errors import Unavailable, answer_of
 from quarkparsec.root.topology import ShardGroup, Topology
 from quarkparsec.types import ShardId
@@ -21,6 +21,8 @@ _POLL_S: Final = 0.01
 
 
 class Link(Protocol):
+    """The connection to one slave."""
+
     @property
     def connected(self) -> bool: ...
 
@@ -29,7 +31,7 @@ class Link(Protocol):
 
 
 class Links(Protocol):
-    """The ways to the slaves of a topology."""
+    """The connections to all slaves of a topology."""
 
     def follow(self, topology: Topology) -> None: ...
 
@@ -43,8 +45,8 @@ class Links(Protocol):
 class Slaves:
     """The slaves of the latest topology."""
 
-    def __init__(self, links: Links, start: Start, has_just_resumed: Callable[[], bool]) -> None:
-        """`has_just_resumed`: whether this process has stood still until a moment ago."""
+    def __init__(self, links: Links, start: Startup, has_just_resumed: Callable[[], bool]) -> None:
+        """`has_just_resumed` returns whether this process was paused until a moment ago."""
         self._has_just_resumed: Final = has_just_resumed
         self._start: Final = start
         self._links: Final = links
@@ -72,26 +74,26 @@ class Slaves:
         return [slave.name for slave in self.topology.slaves]
 
     def holder(self, shard_id: ShardId) -> str:
-        """The name of the slave that has a shard."""
+        """Return the name of the slave that leads a shard."""
         return self.topology.holder(shard_id)
 
     def group(self, shard_id: ShardId) -> ShardGroup:
-        """The replicas of a shard."""
+        """Return the replicas of a shard."""
         return self.topology.groups[shard_id]
 
     def is_connected(self, name: str) -> bool:
-        """Whether a slave is connected at present."""
+        """Return whether the slave `name` is connected at present."""
         return self._links.is_connected(name)
 
     def is_replicated(self, shard_id: ShardId) -> bool:
-        """Whether another slave can replace the one that leads a shard."""
+        """Return whether a shard has another replica that can replace its leader."""
         return len(self.group(shard_id).replicas) > 1
 
     async def request_replica(
         self, shard_id: ShardId, message: Message, kind: type[Response]
     ) -> Response:
         """Ask the leader of a shard, or another replica if the leader can't answer. Raises Unavailable."""
-        if self._start.lasts:
+        if self._start.is_starting:
             await self._start.until_shards((shard_id,))
         group = self.topology.groups[shard_id]
         last = group.leader
@@ -108,16 +110,16 @@ class Slaves:
                 return await self._ask(self.holder(shard_id), message, kind)
             if not self._has_just_resumed():
                 raise
-        return await self._ask(last, message, kind)  # the pause may have cut the question off
+        return await self._ask(last, message, kind)  # the pause may have broken the connection
 
     async def request(self, name: str, message: Message, kind: type[Response]) -> Response:
         """Ask a slave for an answer of this type. Raises Unavailable if the slave can't be reached."""
-        if self._start.lasts and self._topology is not None:
-            await self._start.until_shards(self._needed(name, message))
+        if self._start.is_starting and self._topology is not None:
+            await self._start.until_shards(self._shards_needed(name, message))
         return await self._ask(name, message, kind)
 
-    def _needed(self, name: str, message: Message) -> Collection[ShardId]:
-        """The shards that a slave needs for its answer."""
+    def _shards_needed(self, name: str, message: Message) -> Collection[ShardId]:
+        """Return the shards that must have started before the slave `name` can answer `message`."""
         if isinstance(message, AtShard):
             return (ShardId(message.shard_id),)
         if isinstance(message, Admit):
@@ -134,8 +136,8 @@ class Slaves:
         return answer_of(name, await link.request(message), kind)
 
     async def _until_reconnected(self, name: str) -> None:
-        """Wait for a slave if it is this process that was away."""
+        """Wait up to RECOVERY_MS for the slave `name` to reconnect, if this process has just been paused."""
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(RECOVERY_MS / 1000):
-                while self._has_just_resumed() and not self.is_connected(name):  # noqa: ASYNC110 - nobody tells
+                while self._has_just_resumed() and not self.is_connected(name):  # noqa: ASYNC110 - links are polled
                     await asyncio.sleep(_POLL_S)

@@ -1,4 +1,4 @@
-"""Carries out the search for a transaction that quarkparsec/jsonrpc/gateway/search.py decides."""
+"""The driver of the state machine that searches for a transaction (quarkparsec/jsonrpc/gateway/search.py)."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from cluster.gateway.router import Router
 from quarkparsec.errors import QuarkparsecError
-from quarkparsec.jsonrpc.gateway.pointers import has_pointers, keeper_of
+from quarkparsec.jsonrpc.gateway.pointers import has_pointers, pointer_slave_of
 from quarkparsec.jsonrpc.gateway.search import (
     HOW_FAR,
     WHERE,
@@ -35,7 +35,7 @@ from quarkparsec.wire.queries import (
 )
 
 POINTER_TIMEOUT_MS: Final = 1_000
-"""A search goes on without a pointer whose slave takes longer."""
+"""How long a search waits for a pointer before it continues without one."""
 
 
 class TransactionSearch:
@@ -45,20 +45,22 @@ class TransactionSearch:
         self._router: Final = router
 
     async def find(self, transaction_hash: Hash32, epoch: int = 0) -> FoundTransaction | None:
-        """The transaction and its present place, at least up to `epoch`.
+        """Find a transaction in a txpool or a block, once the slaves have applied `epoch`. Return None if it is
+        unknown.
 
         Raises Unavailable if a slave that may have it can't be reached.
         """
-        return await self._look(WHERE, transaction_hash, epoch)
+        return await self._run_search(WHERE, transaction_hash, epoch)
 
     async def find_status(self, transaction_hash: Hash32) -> FoundStatus | None:
-        """How far a transaction has come, at least up to the gateway's head. Raises Unavailable."""
+        """Find the stage of a transaction, once the slaves have applied this gateway's head. Raises Unavailable."""
         head = self._router.root.head().number
-        return await self._look(HOW_FAR, transaction_hash, head)
+        return await self._run_search(HOW_FAR, transaction_hash, head)
 
-    async def _look(
+    async def _run_search(
         self, kind: SearchKind[Sought], transaction_hash: Hash32, epoch: int
     ) -> Sought | None:
+        """Run a `kind` of search to its end, and return what it has found, or None."""
         self._router.root.hurry()
         slaves = self._router.slaves
         keys = self._router.placement.keys_of(transaction_hash)
@@ -79,14 +81,16 @@ class TransactionSearch:
         return None if isinstance(effect, Nowhere) else effect.found
 
     async def _read_pointer(self, transaction_hash: Hash32) -> Sequence[ShardKey]:
-        """The keys of a transaction that another gateway has admitted, if a slave still knows them."""
+        """Return the shard keys in the pointer to a transaction, or none if the pointer is missing or can't be read
+        in time.
+        """
         slaves = self._router.slaves
         if self._router.genesis.development or not has_pointers(slaves.topology):
             return ()
-        keeper = keeper_of(transaction_hash, slaves.topology)
+        slave = pointer_slave_of(transaction_hash, slaves.topology)
         try:
             async with asyncio.timeout(POINTER_TIMEOUT_MS / 1000):
-                return (await slaves.request(keeper, ReadPointer(transaction_hash), Pointer)).keys
+                return (await slaves.request(slave, ReadPointer(transaction_hash), Pointer)).keys
         except (QuarkparsecError, TimeoutError):
             return ()
 
@@ -97,8 +101,9 @@ class TransactionSearch:
         ask: AskSlaves,
         likely: tuple[ShardId, ...],
     ) -> list[SlaveResponse[Sought] | QuarkparsecError]:
-        """The answer of each slave. A single slave is asked without a new task, because most receipts are found that
-        way."""
+        """Query the slaves of `ask`, and return each one's answer or error. A single slave needs no task, and most
+        receipts are found that way.
+        """
         message = kind.request(transaction_hash, ask.epoch)
         if isinstance(message, FindTransaction):
             message = replace(message, likely=likely)

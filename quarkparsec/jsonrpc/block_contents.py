@@ -17,12 +17,12 @@ T = TypeVar("T")
 
 
 async def read_entries(node: Node, block: RootBlock) -> list[BodyEntry]:
-    """All transactions of a block."""
+    """Read all transactions of `block`, in block order."""
     return await _read(node, block, ReadEntries)
 
 
 async def read_receipts(node: Node, block: RootBlock) -> list[Receipt]:
-    """All receipts of a block. Each still has the cumulative gas of its own shard."""
+    """Read all receipts of `block`, in block order. Each still has the cumulative gas of its own shard."""
     return await _read(node, block, ReadReceipts)
 
 
@@ -32,6 +32,9 @@ async def _read(
     shards = block.order.shards
     answers = await node.request_all([query(shard_id, block.number) for shard_id in shards])
     by_shard = dict(zip(shards, answers, strict=True))
-    if any(len(by_shard[shard_id]) != block.summaries[shard_id].transaction_count for shard_id in shards):
+    if any(
+        len(by_shard[shard_id]) != block.summaries[shard_id].transaction_count
+        for shard_id in shards
+    ):
         raise Unavailable(f"block {block.number} was replaced meanwhile")  # on a development chain
     return block.order.merge(by_shard)

@@ -1,4 +1,4 @@
-"""How a call or a simulation fails at a `Node`. `rpc_error` tells clients about these."""
+"""The errors with which a call or a simulation fails at a `Node`. `rpc_error` converts them for clients."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ class CallFailed(Rejected):
     def __init__(self, reason: str, *, has_data: bool = False) -> None:
         super().__init__(reason)
         self.has_data = has_data
-        """Whether the client is told that there is no return data."""
+        """Whether the JSON-RPC error gets a `data` field, which is "0x"."""
 
 
 class SimulationRefused(Rejected):

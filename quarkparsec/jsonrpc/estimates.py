@@ -21,14 +21,20 @@ from quarkparsec.wire.overrides import NO_OVERRIDES, AccountOverride
 
 
 def is_wallet(request: CallMessage, sender: Account | None) -> bool:
-    """Whether code may spend the sender's ether, so that buying spare gas could make a payment fail."""
+    """Return whether `sender` has or gets code that may spend its ether, so that buying spare gas could make a
+    payment fail.
+    """
     return bool(request.authorizations) or (sender is not None and sender.has_code)
 
 
 async def estimate_without_price(
     node: Node, free: CallMessage, epoch: Epoch, quote_price: Callable[[], Awaitable[int]]
 ) -> Gas:
-    """Estimate with free gas, but leave a wallet the ether for its payments at the quoted price. Raises Rejected."""
+    """Estimate the gas of `free`, a call without a gas price. Raises Rejected.
+
+    If the sender is a wallet with code, the estimate is lowered to leave it the ether for its payments once gas costs
+    `quote_price()`.
+    """
     gas = await node.estimate_gas(free, epoch)
     if gas == TRANSACTION_GAS or free.overrides != NO_OVERRIDES:
         return gas
@@ -48,7 +54,9 @@ async def estimate_without_price(
 
 
 async def estimate_regardless_of_funds(node: Node, priced: CallMessage, epoch: Epoch) -> Gas:
-    """Estimate at a price that the node has chosen, for a sender who may get the ether later. Raises Rejected."""
+    """Estimate the gas of `priced`, whose price the node has chosen, even if its sender can't pay for the gas yet.
+    Raises Rejected.
+    """
     sender = await node.request(ReadAccount(priced.sender, epoch))
     balance = sender.balance if sender else 0
     most = rules_in_force(node.head().next_rules, node.first_rules).transaction_gas_limit
@@ -79,7 +87,9 @@ async def estimate_regardless_of_funds(node: Node, priced: CallMessage, epoch: E
 
 
 def _is_clearly_below(gas: int, other_gas: int) -> bool:
-    """Whether two limits differ by more than the tolerance and the 64ths that a few calls keep back."""
+    """Return whether `gas` is below `other_gas` by more than the estimate's tolerance and the 64ths that a few calls
+    keep back.
+    """
     return gas < other_gas * (1 - 4 * TOLERANCE)
 
 

@@ -3,7 +3,7 @@
 A priority fee only helps in a shard that is crowded: more than half full, or out of time. Among equal tips, the
 earlier arrival wins. So a block's *entry tip* is a wei more than the average of its dearest crowded shard, which
 outbids some transaction that got in. The suggestion is the 60th percentile of recent entry tips, as in geth's oracle,
-or next to nothing if no block was crowded. The averages come from the summaries in root blocks, so no receipts are
+or TIP_MIN if no block was crowded. The averages come from the summaries in root blocks, so no receipts are
 read.
 """
 
@@ -22,8 +22,9 @@ SUGGESTION_BLOCKS: Final = 20
 """The number of recent blocks that a suggestion is based on (geth's default)."""
 
 SUGGESTION_BLOCKS_MAX: Final = 200
-"""How far a suggestion looks back for a crowded block while heavy transactions are put off: four seconds at the
-fastest usual pace."""
+"""How far a suggestion looks back for a crowded block while heavy transactions are deferred: four seconds at the
+highest usual block rate.
+"""
 
 SUGGESTION_S: Final = 12
 """Older blocks don't count, except for the latest. On a quiet chain, twenty blocks can reach back for days."""
@@ -41,7 +42,9 @@ _PERCENTILE: Final = 60
 
 
 def suggested_tip(recent: Sequence[RootBlock], now_s: int = 0) -> Wei:
-    """A priority fee per gas that gets a transaction into one of the next blocks; 0 if gas is free."""
+    """Suggest a priority fee per gas from the `recent` blocks, for inclusion in one of the next. Return 0 if gas is
+    free.
+    """
     if recent and not recent[-1].header.base_fee:
         return Wei(0)
     fresh = [block for block in recent if block.header.timestamp >= now_s - SUGGESTION_S]
@@ -52,8 +55,10 @@ def suggested_tip(recent: Sequence[RootBlock], now_s: int = 0) -> Wei:
     return Wei(max(TIP_MIN, min(usual, TIP_MAX)))
 
 
-def hides_a_crowd(recent: Sequence[RootBlock]) -> bool:
-    """Whether heavy transactions waited in these blocks, and only earlier ones show what they pay."""
+def has_hidden_congestion(recent: Sequence[RootBlock]) -> bool:
+    """Return whether the `recent` blocks deferred heavy transactions without being crowded, so that only earlier
+    blocks show the price.
+    """
     is_put_off = any(block.demand == Demand.PUT_OFF for block in recent)
     return is_put_off and not any(map(_is_crowded, recent))
 
@@ -61,11 +66,13 @@ def hides_a_crowd(recent: Sequence[RootBlock]) -> bool:
 def block_rewards(
     block: RootBlock, receipts: Sequence[Receipt], percentiles: Sequence[float]
 ) -> list[str]:
-    """The priority fees at some percentiles of the block's gas, sorted by price."""
+    """Return the priority fees at `percentiles` of the gas of `block`, with its `receipts` sorted by price."""
     if not receipts:
         return ["0x0"] * len(percentiles)
     base_fee, gas_used = block.header.base_fee, block.header.gas_used
-    paid = sorted((receipt.effective_gas_price - base_fee, receipt.gas_used) for receipt in receipts)
+    paid = sorted(
+        (receipt.effective_gas_price - base_fee, receipt.gas_used) for receipt in receipts
+    )
     rewards, index = [], 0
     gas: int = paid[0][1]
     for percentile in percentiles:
@@ -82,7 +89,7 @@ def fee_history_view(
     rewards: Sequence[Sequence[str]] | None,
     next_base_fee: Wei,
 ) -> dict[str, Any]:
-    """The answer of eth_feeHistory for one or more consecutive blocks."""
+    """Build the answer of eth_feeHistory for one or more consecutive `blocks`."""
     base_fees = [block.header.base_fee for block in blocks]
     base_fees.append(next_base_fee)
     view: dict[str, Any] = {
@@ -98,7 +105,10 @@ def fee_history_view(
 
 
 def _entry_tip(block: RootBlock) -> int:
-    """A block doesn't say which shard ran out of time, so all count that have used half the gas of the fullest."""
+    """Return one wei more than the highest average tip among the busy shards of `block`.
+
+    A block doesn't say which shard ran out of time, so all count that have used over half the gas of the fullest.
+    """
     summaries = [block.summaries[shard_id] for shard_id in block.participants]
     shards = [(summary.shard_header().gas_used, summary.tips) for summary in summaries]
     most = max([gas for gas, _ in shards], default=0)
@@ -110,7 +120,9 @@ def _is_crowded(block: RootBlock) -> bool:
 
 
 def _gas_used_ratio(block: RootBlock) -> float:
-    """The load, if the base fee follows that. Unless a shard lacked time, it is the share of the gas."""
+    """Return the share of the gas limit that `block` has used, or its recorded load if that is higher, since the base
+    fee follows that.
+    """
     header, record = block.header, record_of(block.header)
     used = header.gas_used / header.gas_limit if header.gas_limit else 0.0
     return used if record is None else max(used, record.load / FULL)

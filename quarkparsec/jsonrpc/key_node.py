@@ -41,12 +41,14 @@ from quarkparsec.wire.traces import Trace, TraceOptions
 
 _KEY: Final = re.compile(r"/key/([0-9a-fA-F]{8})", re.ASCII)
 
-_ANYBODY: Final = Recipient(bytes(RECIPIENT_BYTES))
+_PLACEHOLDER_SENDER: Final = Recipient(bytes(RECIPIENT_BYTES))
 """Passed as the sender when only the chain id matters, so that no signature is recovered."""
 
 
 def parse_path(path: str) -> ShardKey | None:
-    """The shard key in a URL's path, or None for the cluster's own URL. Raises InvalidInput for any other path."""
+    """Return the shard key in a URL's `path`, or None for the cluster's own URL. Raises InvalidInput for any other
+    path.
+    """
     if path in ("", "/"):
         return None
     named = _KEY.fullmatch(path)
@@ -65,7 +67,7 @@ class KeyNode:
         self.chain_id: Final = key_chain_id(cluster.chain_id, key)
 
     def __getattr__(self, name: str) -> Any:
-        """Whatever doesn't depend on the key is the cluster's: blocks, receipts, logs, filters."""
+        """Delegate to the cluster whatever doesn't depend on the key: blocks, receipts, logs, filters."""
         return getattr(self._cluster, name)
 
     async def request(self, query: Query[Any, Result]) -> Result:
@@ -91,22 +93,24 @@ class KeyNode:
     async def call_together(
         self, client: str, requests: Sequence[CallMessage], epoch: Epoch
     ) -> Sequence[CallOutcome | None]:
-        return await self._cluster.call_together(client, list(map(self._own, requests)), epoch)
+        return await self._cluster.call_together(
+            client, list(map(self._with_key, requests)), epoch
+        )
 
     async def call(self, request: CallMessage, epoch: Epoch, *, is_next: bool = False) -> bytes:
-        return await self._cluster.call(self._own(request), epoch, is_next=is_next)
+        return await self._cluster.call(self._with_key(request), epoch, is_next=is_next)
 
     async def estimate_gas(self, request: CallMessage, epoch: Epoch) -> Gas:
-        return await self._cluster.estimate_gas(self._own(request), epoch)
+        return await self._cluster.estimate_gas(self._with_key(request), epoch)
 
     async def list_accesses(self, request: CallMessage, epoch: Epoch) -> Accesses:
-        return await self._cluster.list_accesses(self._own(request), epoch)
+        return await self._cluster.list_accesses(self._with_key(request), epoch)
 
     async def simulate(self, wanted: Simulation, epoch: Epoch) -> Sequence[SimulatedBlock]:
         blocks = [
             block._replace(
                 calls=tuple(
-                    [call._replace(request=self._own(call.request)) for call in block.calls]
+                    [call._replace(request=self._with_key(call.request)) for call in block.calls]
                 )
             )
             for block in wanted.blocks
@@ -116,17 +120,19 @@ class KeyNode:
     async def trace_call(
         self, request: CallMessage, epoch: Epoch, options: TraceOptions, *, is_next: bool = False
     ) -> Trace:
-        return await self._cluster.trace_call(self._own(request), epoch, options, is_next=is_next)
+        return await self._cluster.trace_call(
+            self._with_key(request), epoch, options, is_next=is_next
+        )
 
-    # --- within
+    # --- internals
 
-    def _own(self, request: CallMessage) -> CallMessage:
+    def _with_key(self, request: CallMessage) -> CallMessage:
         return request._replace(key=self._key) if request.key is None else request
 
     def _refusal(self, raw: bytes) -> QuarkparsecError | None:
-        """The reason to refuse a transaction here, or None."""
+        """Return the error for `raw` if it is malformed or signed for another chain id, or else None."""
         try:
-            signed_for = decode_transaction(raw, _ANYBODY).chain_id
+            signed_for = decode_transaction(raw, _PLACEHOLDER_SENDER).chain_id
         except QuarkparsecError as error:
             return error
         if signed_for == self.chain_id:

@@ -58,7 +58,7 @@ LOG_JSON_BYTES: Final = 400
 """The most JSON that a transaction or its receipt, a hash and a log have, besides two digits for each stored byte."""
 
 REASONS_MS_MAX: Final = 10_000
-"""How long a stream may wait for revert data in all. Later receipts come without."""
+"""The total time that a stream may wait for revert data. Later receipts have no `revertReason`."""
 
 _GAS_PER_BYTE_MIN: Final = 4
 """What a zero of call data costs. All other bytes of a block cost more."""
@@ -83,11 +83,13 @@ class _Mined(NamedTuple):
     entry: BodyEntry
     receipt: Receipt
     start: Offsets
-    """What the block has before the transaction."""
+    """The number of transactions and logs, and the gas, before this transaction in its block."""
 
 
 async def is_long(node: Node, block: RootBlock, each_bytes: int, log_bytes: int = 0) -> bool:
-    """Whether an answer may be too long for memory, if it has so much JSON for each transaction and each log."""
+    """Return whether an answer about `block` may be too long for memory, with `each_bytes` of JSON for each
+    transaction and `log_bytes` for each log.
+    """
     fixed_bytes = each_bytes * transaction_count(block) + log_bytes * log_count(block)
     room_bytes = (RPC_RESPONSE_BYTES_MAX - fixed_bytes) // 2
     if block.header.gas_used // _GAS_PER_BYTE_MIN <= room_bytes:
@@ -102,24 +104,26 @@ async def is_long(node: Node, block: RootBlock, each_bytes: int, log_bytes: int 
 
 
 def is_long_receipt(receipt: Receipt) -> bool:
-    """Whether one receipt may be too long for memory."""
+    """Return whether the JSON of `receipt` may be too long for memory."""
     sizes = (LOG_JSON_BYTES + 70 * len(log.topics) + 2 * len(log.data) for log in receipt.logs)
     return TRANSACTION_JSON_BYTES + sum(sizes) > RPC_RESPONSE_BYTES_MAX
 
 
 def stream_block(node: Node, block: RootBlock, full: bool) -> Stream:
-    """A block with its transactions, or only with their hashes."""
+    """Stream `block` with its `full` transactions, or only with their hashes."""
     block_mark, body_bytes = mark(block), 0
 
     async def transactions() -> Items:
         nonlocal body_bytes
         count = 0
-        async for some in _stored(node, block, has_receipts=False):
-            entries = [stored.entry for stored in some]
+        async for chunk in _read_stored(node, block, has_receipts=False):
+            entries = [stored.entry for stored in chunk]
             body_bytes += sum(len(as_item(entry.raw)) for entry in entries)
             yield items(
                 [
-                    transaction_view(decode_transaction(entry.raw, entry.sender), block_mark, index)
+                    transaction_view(
+                        decode_transaction(entry.raw, entry.sender), block_mark, index
+                    )
                     for index, entry in enumerate(entries, count)
                 ]
                 if full
@@ -140,42 +144,42 @@ def stream_block(node: Node, block: RootBlock, full: bool) -> Stream:
 
 
 async def stream_raw_block(node: Node, block: RootBlock) -> Stream:
-    """A block in RLP. That begins with its length, so the transactions are read twice."""
+    """Stream `block` in RLP. That begins with its length, so the transactions are read twice."""
     body_bytes = 0
-    async for some in _stored(node, block, has_receipts=False):
-        body_bytes += sum(len(as_item(stored.entry.raw)) for stored in some)
+    async for chunk in _read_stored(node, block, has_receipts=False):
+        body_bytes += sum(len(as_item(stored.entry.raw)) for stored in chunk)
         yield b""
     before, after = around_transactions(block.header, body_bytes)
     yield b'"0x' + before.hex().encode()
-    async for some in _stored(node, block, has_receipts=False):
-        yield b"".join([as_item(stored.entry.raw) for stored in some]).hex().encode()
+    async for chunk in _read_stored(node, block, has_receipts=False):
+        yield b"".join([as_item(stored.entry.raw) for stored in chunk]).hex().encode()
     yield after.hex().encode() + b'"'
 
 
 async def raw_receipts(node: Node, block: RootBlock) -> Items:
-    """The receipts of a block, each in its consensus encoding."""
+    """Stream the receipts of `block`, each in its consensus encoding."""
 
-    def encode(some: Sequence[_Mined]) -> bytes:
+    def encode(chunk: Sequence[_Mined]) -> bytes:
         return items(
             [
                 data(receipt.encode(start.gas + receipt.gas_used - receipt.cumulative_gas_used))
-                for _, _, receipt, start in some
+                for _, _, receipt, start in chunk
             ]
         )
 
-    async for some in _mined(node, block):
-        logs = sum(len(mined.receipt.logs) for mined in some)
-        yield await node.render_view(logs, partial(encode, some))
+    async for chunk in _read_mined(node, block):
+        logs = sum(len(mined.receipt.logs) for mined in chunk)
+        yield await node.render_view(logs, partial(encode, chunk))
 
 
 async def receipts(node: Node, block: RootBlock, find_reasons: FindReasons) -> Items:
-    """The receipts of a block."""
+    """Stream the receipts of `block` in JSON, with the revert data from `find_reasons`."""
     block_mark, waited_ms = mark(block), 0
-    async for some in _mined(node, block):
+    async for chunk in _read_mined(node, block):
         began_ms, views = node.clock_ms(), list[object]()
-        reasons = await find_reasons([mined[:3] for mined in some if waited_ms < REASONS_MS_MAX])
+        reasons = await find_reasons([mined[:3] for mined in chunk if waited_ms < REASONS_MS_MAX])
         waited_ms += node.clock_ms() - began_ms
-        for _, entry, receipt, start in some:
+        for _, entry, receipt, start in chunk:
             reason = b"" if receipt.status else reasons.get(keccak(entry.raw), b"")
             if len(receipt.logs) <= PIECE_LOGS_MAX:
                 view = receipt_view(entry, receipt, block_mark, start)
@@ -189,7 +193,7 @@ async def receipts(node: Node, block: RootBlock, find_reasons: FindReasons) -> I
 
 
 def stream_receipt(entry: BodyEntry, receipt: Receipt, block: BlockMark, start: Offsets) -> Stream:
-    """A receipt with many logs. `start` is what its block has before it."""
+    """Stream a `receipt` with many logs. `start` counts what its block has before it."""
 
     def others() -> dict[str, Any]:
         view = receipt_view(entry, replace(receipt, logs=()), block, start)
@@ -200,11 +204,11 @@ def stream_receipt(entry: BodyEntry, receipt: Receipt, block: BlockMark, start: 
 
 
 async def logs(node: Node, block: RootBlock, wanted: LogFilter) -> Items:
-    """The logs of a block that match a filter."""
+    """Stream the logs of `block` that match the filter `wanted`."""
     block_mark = mark(block)
-    async for some in _mined(node, block):
+    async for chunk in _read_mined(node, block):
         pieces = list[bytes]()
-        for _, entry, receipt, start in some:
+        for _, entry, receipt, start in chunk:
             async for piece in _logs_of(entry, receipt, block_mark, start, wanted):
                 pieces.append(piece)
                 if len(receipt.logs) > PIECE_LOGS_MAX:
@@ -218,26 +222,26 @@ async def _logs_of(
 ) -> Items:
     transaction_hash, index = data(keccak(entry.raw)), quantity(start.transactions)
     for first in range(0, len(receipt.logs), PIECE_LOGS_MAX):
-        some = enumerate(receipt.logs[first : first + PIECE_LOGS_MAX], start.logs + first)
+        chunk = enumerate(receipt.logs[first : first + PIECE_LOGS_MAX], start.logs + first)
         yield items(
             [
                 log_view(log, block, transaction_hash, index, log_index)
-                for log_index, log in some
+                for log_index, log in chunk
                 if wanted.matches(log)
             ]
         )
 
 
-async def _mined(node: Node, block: RootBlock) -> AsyncIterator[list[_Mined]]:
-    """The transactions with their receipts, a few at a time."""
+async def _read_mined(node: Node, block: RootBlock) -> AsyncIterator[list[_Mined]]:
+    """Yield the transactions of `block` with their decoded receipts, a few at a time."""
     start = Offsets()
-    async for some in _stored(node, block, has_receipts=True):
-        encoded = [stored.encoded_receipt for stored in some]
+    async for chunk in _read_stored(node, block, has_receipts=True):
+        encoded = [stored.encoded_receipt for stored in chunk]
         decoded = await node.render_view(
             sum(map(len, encoded)) // STORED_BYTES_PER_ITEM, partial(_decode, encoded)
         )
         mined = []
-        for (shard_id, entry, _), receipt in zip(some, decoded, strict=True):
+        for (shard_id, entry, _), receipt in zip(chunk, decoded, strict=True):
             mined.append(_Mined(shard_id, entry, receipt, start))
             count, earlier_logs, gas = start
             start = Offsets(count + 1, earlier_logs + len(receipt.logs), gas + receipt.gas_used)
@@ -248,14 +252,14 @@ def _decode(encoded: Sequence[bytes]) -> list[Receipt]:
     return list(map(Receipt.decode_stored, encoded))
 
 
-async def _stored(
+async def _read_stored(
     node: Node, block: RootBlock, *, has_receipts: bool
 ) -> AsyncIterator[list[_Stored]]:
-    """The transactions in the order of the block, about half a page at a time. Raises Unavailable."""
+    """Yield the transactions of `block` in block order, about half a page at a time. Raises Unavailable."""
     pages = {shard_id: deque[tuple[BodyEntry, bytes]]() for shard_id in block.order.shards}
     page_bytes = min(PAGE_BYTES_MAX, PAGES_BYTES_MAX // max(1, len(pages)))
     replaced = f"block {block.number} was replaced meanwhile"  # on a development chain
-    some, size_bytes = list[_Stored](), 0
+    chunk, size_bytes = list[_Stored](), 0
     for shard_id, positions, _ in block.order.runs:
         page = pages[shard_id]
         for position in positions:
@@ -265,11 +269,11 @@ async def _stored(
             if not page:
                 raise Unavailable(replaced)
             entry, receipt = page.popleft()
-            some.append(_Stored(shard_id, entry, receipt))
+            chunk.append(_Stored(shard_id, entry, receipt))
             size_bytes += len(entry.raw) + len(receipt)
             if size_bytes >= PAGE_BYTES_MAX // 2:
-                yield some
-                some, size_bytes = [], 0
+                yield chunk
+                chunk, size_bytes = [], 0
     if node.is_development and await node.root_block_by_hash(block.hash) is None:
         raise Unavailable(replaced)
-    yield some
+    yield chunk

@@ -43,7 +43,7 @@ class Cost(IntEnum):
 
 
 class Subscriber(Protocol):
-    """A connection over which a client can be told about notifications."""
+    """A connection that can deliver notifications to its client."""
 
     async def subscribe(self, subscription_id: str, kind: SubscriptionKind) -> None:
         """Begin a subscription. Raises Unavailable if there are too many."""
@@ -56,11 +56,11 @@ class Client(NamedTuple):
     """The client that sent a request."""
 
     network_address: str
-    """For whom limits count the request: the client's IP address, or its user if it has one."""
+    """The key under which limits count the request: the client's user if it has one, or else its IP address."""
     spend: Callable[[int], bool]
     """Pays a cost from the client's budget. If there isn't enough left, it pays nothing and returns False."""
     add_bytes: Callable[[int], bool]
-    """Makes room for more bytes of the answer. Once there is none, it always returns False."""
+    """Reserves memory for more bytes of the answer. After the first failure, it always returns False."""
     batch_limiter: AbstractAsyncContextManager[object]
     """Limits how many batched requests run at once for this client's network. Each runs inside this context."""
     may_wait: bool = True
@@ -68,7 +68,7 @@ class Client(NamedTuple):
     subscriber: Subscriber | None = None
     """The client as a subscriber; None if the connection only carries answers, as over HTTP."""
     refusal: Callable[[str], RpcError | None] | None = None
-    """Says why the client may not call the method of a name. None if the port has no users."""
+    """Returns the error if the client may not call the method with a given name. None if the port has no users."""
     ip_address: str | None = None
     """The client's IP address, if `network_address` names a user instead."""
 
@@ -90,4 +90,4 @@ class Method(NamedTuple):
     sees_client: bool = False
     """Whether `run` takes the Client before its arguments."""
     is_read: bool = False
-    """Whether `run_many` may postpone requests. Then `run` answers each of them, in a turn of its own."""
+    """Whether `run_many` may postpone requests. `run` then answers each of them separately."""

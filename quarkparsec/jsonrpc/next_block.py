@@ -19,12 +19,14 @@ from quarkparsec.wire.epoch import Round
 
 
 def rules_after(parent: RootBlock, first_rules: ChainRules) -> ChainRules | None:
-    """The rules that the next block will name. A new chain's first block has the latest ones."""
+    """Return the rules that the child of `parent` will name. A new chain's first block has the latest ones."""
     return parent.next_rules if parent.number else next_rules(parent, first_rules, NextBlock())
 
 
 def next_rules(parent: RootBlock, first_rules: ChainRules, chosen: NextBlock) -> ChainRules:
-    """The rules of a development chain's next block, which is always a true one of the latest revision."""
+    """Return the rules of a development chain's next block, with the user's `chosen` values. It is always in
+    execution order, and of the latest revision.
+    """
     number = Epoch(parent.number + 1)
     rules = (parent.next_rules or first_rules.made_true(number)).revised(number)
     if chosen.coinbase is not None:
@@ -39,7 +41,8 @@ def next_rules(parent: RootBlock, first_rules: ChainRules, chosen: NextBlock) ->
 def plan_after(
     parent: RootBlock, first_rules: ChainRules, clock_ms: int, settings: Settings
 ) -> EpochPlan:
-    """What would be decided for the next epoch now, if no shard had work. `clock_ms` is the clock on the wall.
+    """Return the plan that the epoch after `parent` would get now, if no shard had work. `clock_ms` is the wall
+    clock.
 
     Its time is at least a second after the parent's, unless the settings let blocks share seconds. Some contracts do
     something once per second, such as storing a price. If the latest block has already done that, an estimate with
@@ -57,5 +60,5 @@ def plan_after(
 
 
 def empty_block(parent: RootBlock, plan: EpochPlan) -> RootBlock:
-    """The block of that plan, if it stays empty."""
+    """Build the child of `parent` that `plan` gives without any transactions."""
     return build_root_block(parent, plan, {}, Wei(0))

@@ -80,7 +80,7 @@ class Acknowledged(Struct, frozen=True, gc=False):
 
 
 class TransactionStatus(NamedTuple):
-    """How far a transaction has come."""
+    """The stage that a transaction has reached, and where."""
 
     stage: Stage
     shard_id: ShardId
@@ -123,7 +123,7 @@ class Simulation(NamedTuple):
     traces_transfers: bool
     """Whether there is a log for each payment."""
     client: str
-    """The IP address that it came from."""
+    """The client's IP address."""
 
 
 class Accesses(NamedTuple):
@@ -146,7 +146,7 @@ class StoragePage(NamedTuple):
     size: int
     """How many words it has at most."""
     client: str
-    """The IP address that asks."""
+    """The client's IP address."""
 
 
 class NewArrivals(NamedTuple):
@@ -155,7 +155,7 @@ class NewArrivals(NamedTuple):
     entries: Sequence[tuple[bytes, Recipient]]
     """Each raw transaction and its sender."""
     place: Mapping[str, int]
-    """The place after which the next poll asks."""
+    """The cursor for the next poll."""
 
 
 class SlaveStatus(NamedTuple):
@@ -175,11 +175,11 @@ class ShardStatus(NamedTuple):
     trouble: str
     """Why it doesn't take part, and what to do about it; "" if it does."""
     swept_percent: int
-    """How much has been swept of the entries that the last split left here for the other half."""
+    """The progress of garbage collection after the last split."""
     term: int
     """How often the leader has changed, plus 1."""
     replicas: tuple[SlaveStatus, ...]
-    """The slaves with a replica. The first one leads if nothing speaks against it."""
+    """The slaves with a replica. The first one is the preferred leader."""
 
 
 class ShardLoad(NamedTuple):
@@ -199,7 +199,7 @@ class ClusterView(NamedTuple):
     master: str
     """The master that leads, or led last."""
     cluster_health: ClusterHealth
-    """Who is there, and what the replicas do, as the leading master knows it."""
+    """The state of all processes and replicas, as the leading master knows it."""
     replica_count: int
     """How many replicas each shard should have."""
     trouble: str = ""
@@ -217,11 +217,15 @@ class ClusterView(NamedTuple):
     """The names of the slaves on each host."""
 
     def starving(self, shard_id: ShardId) -> Starving | None:
-        """The transaction that has starved longest in a shard. A follower makes no blocks, so it starves none."""
+        """Return the transaction that has starved longest in a shard, or None. A follower makes no blocks, so it
+        starves none.
+        """
         if self.network.follows:
             return None
         replicas = self.cluster_health.replicas[shard_id : shard_id + 1]
-        return next((replica.starving for some in replicas for replica in some if replica.starving), None)
+        return next(
+            (replica.starving for group in replicas for replica in group if replica.starving), None
+        )
 
 
 CallOutcome = bytes | QuarkparsecError
@@ -229,7 +233,7 @@ CallOutcome = bytes | QuarkparsecError
 
 
 class NetworkApi(RangeReader, Protocol):
-    """A cluster, as those that follow it see it."""
+    """The interface of a cluster for its followers."""
 
     @property
     def genesis(self) -> Genesis:
@@ -237,23 +241,25 @@ class NetworkApi(RangeReader, Protocol):
 
     @property
     def status(self) -> NetworkStatus:
-        """The role and the sources, as the leading master has last told them."""
+        """The cluster's role and sources, as the leading master has last reported them."""
 
-    def meet(self, name: bytes) -> None:
-        """A follower with this name has asked."""
+    def record_follower(self, name: bytes) -> None:
+        """Record a request of the follower `name`, so that it is counted."""
 
     async def hash_of(self, number: Epoch) -> Hash32:
-        """The hash of a kept block."""
+        """Return the hash of the kept block `number`."""
 
     async def packed_range(self, first: int, count: int, client: str, wait_ms: int) -> bytes:
-        """About `count` signed blocks from `first` on; b"" if there is none in time. `client` is an IP address."""
+        """Return about `count` signed blocks from `first` on, or b"" if there is none within `wait_ms`. `client` is
+        an IP address.
+        """
 
 
 class Upstream(Protocol):
-    """The way from a follower to the producer."""
+    """A follower's connection to its sources, and through them to the producer."""
 
     async def relay(self, method: str, *params: object) -> Any:
-        """What a source answers. Nothing has checked that."""
+        """Call `method` at a source, and return its unverified result."""
 
 
 class Node(Protocol):
@@ -294,67 +300,74 @@ class Node(Protocol):
 
     @property
     def filter_positions(self) -> FilterPositions:
-        """Says where clients that follow the chain go on."""
+        """The record of rewinds, which says where a filter or a subscription continues."""
 
     @property
     def network(self) -> NetworkApi:
-        """What it has for other clusters."""
+        """The interface for other clusters."""
 
     @property
     def upstream(self) -> Upstream | None:
         """The cluster that this one follows, which has the pools; None if it follows none."""
 
     def entropy(self) -> bytes:
-        """32 unpredictable bytes."""
+        """Return 32 unpredictable bytes."""
 
     def head(self) -> RootBlock:
-        """The last committed root block. Raises Unavailable if nobody can be sure of that now."""
+        """Return the last committed root block. Raises Unavailable if the node can't be sure that it is the
+        latest.
+        """
 
     def last_seen_head(self) -> RootBlock:
-        """The last root block that the node has heard of. It is committed, but there may be later ones."""
+        """Return the last root block that the node has received. It is committed, but there may be later ones."""
 
     async def next_plan(self) -> EpochPlan:
-        """The values that the next block is expected to have. Its time is later than the head's."""
+        """Predict the values of the next block. Its time is later than the head's."""
 
     async def pending_block(self) -> RootBlock | None:
-        """The next block with the transactions that wait, if the node can know it and there are any."""
+        """Return the next block with the pending transactions, or None if there are none or the node can't know
+        it.
+        """
 
     def cluster_view(self) -> ClusterView:
-        """The shards and slaves, as far as the node knows them now."""
+        """Return the shards and slaves, as far as the node knows them now."""
 
     async def load_report(self) -> LoadReport:
-        """The leading master's report on the last minute. If it gives none, one that says why."""
+        """Return the leading master's report on the last minute. If it gives none, the report says why."""
 
     async def render_view(self, items: int, view: Callable[[], Made]) -> Made:
-        """Make a view of `items` transactions and logs. Large ones are made where they don't block others."""
+        """Call `view`, which renders `items` transactions and logs. A large one runs where it doesn't block other
+        requests.
+        """
 
     # --- shards
 
     async def request(self, query: Query[Any, Result]) -> Result:
-        """Ask the shard that can answer a query."""
+        """Send `query` to the shard that can answer it, and return the result."""
 
     async def request_all(self, queries: Sequence[Query[Any, Result]]) -> Sequence[Result]:
-        """Ask several queries at once."""
+        """Send `queries` concurrently, and return their results in order."""
 
     async def address(self, recipient: Recipient) -> Address:
-        """The address where a recipient lives."""
+        """Return the 24-byte address at which `recipient` lives."""
 
     # --- root blocks
 
     async def root_blocks(self, epochs: Sequence[Epoch]) -> Sequence[RootBlock]:
-        """The root blocks of some epochs, none after the head."""
+        """Return the root blocks of `epochs`, none of which is after the head."""
 
     async def block_hashes(self, first: Epoch, last: Epoch) -> Sequence[Hash32]:
-        """The hashes of the kept blocks first … last. That costs much less than reading the blocks."""
+        """Return the hashes of the kept blocks `first` … `last`. That costs much less than reading the blocks."""
 
     async def last_kept_block(self, epoch: Epoch) -> RootBlock:
-        """The root block of an epoch or, if that is pruned, an earlier one with the same rules."""
+        """Return the root block of `epoch` or, if that is pruned, an earlier one with the same rules."""
 
     async def root_block_by_hash(self, block_hash: Hash32) -> RootBlock | None:
-        """The root block with that hash, or None."""
+        """Return the root block with `block_hash`, or None."""
 
     async def until_blocks(self, number: int, hashes: Sequence[Hash32], client: str) -> None:
-        """Wait briefly until the head has reached a number and some hashes, if other nodes may have those blocks.
+        """Wait briefly until the head has reached `number` and the blocks with `hashes`, if other nodes may have
+        them.
 
         `client` is the IP address that asks. If too many requests are waiting, it returns at once.
         """
@@ -367,7 +380,7 @@ class Node(Protocol):
     async def find_transaction(
         self, transaction_hash: Hash32
     ) -> MinedTransaction | BodyEntry | None:
-        """A committed transaction, a waiting one (as a BodyEntry), or None."""
+        """Return a committed transaction, one in a txpool (as a BodyEntry), or None."""
 
     async def committed(
         self, transaction_hash: Hash32, client: str, limit_ms: int
@@ -378,21 +391,23 @@ class Node(Protocol):
         """
 
     async def transaction_status(self, transaction_hash: Hash32) -> TransactionStatus | None:
-        """How far a transaction has come; None if it is unknown. COMMITTED means that the head includes it."""
+        """Return the stage of a transaction, or None if it is unknown. COMMITTED means that the head includes it."""
 
     async def arrivals(self, after: Mapping[str, int]) -> NewArrivals:
-        """The transactions that the pools have accepted since the last time. At first, the place is empty."""
+        """Return the transactions that the txpools have accepted since the cursor `after`, which is empty in the
+        first poll.
+        """
 
     async def search(self, searches: Sequence[SearchQuery], kind: type[Made]) -> Sequence[Made]:
         """Let several shards search at once. Returns a page of each. Raises Unavailable, PrunedHistory."""
 
     def clock_ms(self) -> int:
-        """A monotonic time."""
+        """Return a monotonic time."""
 
     # --- filters
 
     async def read_filter(self, name: bytes) -> StoredFilter | None:
-        """A filter that any gateway has written, or None."""
+        """Return the filter `name`, which any gateway may have written, or None."""
 
     async def write_filter(self, order: WriteFilter) -> bool:
         """Write a filter for all gateways. Returns False if there is a newer one."""
@@ -400,29 +415,31 @@ class Node(Protocol):
     # --- execution
 
     async def account_info(self, recipient: Recipient, epoch: Epoch) -> AccountInfo:
-        """The balance and the nonce of an account after an epoch."""
+        """Return the balance and the nonce of `recipient` after `epoch`."""
 
     async def account_infos(
         self, recipients: Sequence[Recipient], epoch: Epoch
     ) -> Sequence[AccountInfo | None]:
-        """The balances and nonces of accounts, read together; None for each that is postponed."""
+        """Read the balances and nonces of `recipients` together. One that must be read alone gets None."""
 
     async def call_together(
         self, client: str, requests: Sequence[CallMessage], epoch: Epoch
     ) -> Sequence[CallOutcome | None]:
-        """The outcomes of a client's calls, run together; None for each that is postponed."""
+        """Run the `requests` of `client` together, and return their outcomes. One that must run alone gets None."""
 
     async def call(self, request: CallMessage, epoch: Epoch, *, is_next: bool = False) -> bytes:
-        """The return data of a call. Raises ExecutionReverted, CallFailed or Rejected.
+        """Run `request`, and return its output. Raises ExecutionReverted, CallFailed or Rejected.
 
         It runs on the state after the epoch, and sees that block, or with `is_next` the one after it.
         """
 
     async def estimate_gas(self, request: CallMessage, epoch: Epoch) -> Gas:
-        """The lowest gas limit with which the call succeeds in the next block. Raises the same errors as `call`."""
+        """Return the lowest gas limit with which `request` succeeds in the block after `epoch`. Raises the same
+        errors as `call`.
+        """
 
     async def list_accesses(self, request: CallMessage, epoch: Epoch) -> Accesses:
-        """What a call accesses in the next block. Raises Rejected if it can't start."""
+        """Return what `request` accesses in the block after `epoch`. Raises Rejected if it can't start."""
 
     async def simulate(self, wanted: Simulation, epoch: Epoch) -> Sequence[SimulatedBlock]:
         """Run a simulation on the state after an epoch. Raises Rejected, often SimulationRefused."""
@@ -448,7 +465,7 @@ class Node(Protocol):
         client: str,
         pay: Callable[[], bool],
     ) -> Mapping[Hash32, bytes]:
-        """What transactions of a block, each in its shard, have reverted with, as far as that can be found soon.
+        """Return the revert data of the `wanted` transactions of `block`, by hash, as far as it can be found quickly.
 
         `client` is the IP address that asks. It has to `pay` for each shard's block that must run again.
         """
@@ -460,17 +477,21 @@ class Node(Protocol):
         options: TraceOptions,
         results: TraceResults,
     ) -> Sequence[Trace]:
-        """The traces of the transactions at these ascending positions of the shards' blocks, in the block's order."""
+        """Trace the transactions at the `chosen` ascending positions of the shards' blocks. Return the traces in
+        block order.
+        """
 
     async def trace_call(
         self, request: CallMessage, epoch: Epoch, options: TraceOptions, *, is_next: bool = False
     ) -> Trace:
-        """The trace of a call, which runs as in `call`. Raises Rejected if it can't begin."""
+        """Trace `request`, which runs as in `call`. Raises Rejected if it can't start."""
 
     async def storage_words(
         self, parent: RootBlock, block: RootBlock, page: StoragePage
     ) -> Sequence[tuple[Slot, bytes]]:
-        """The slots of a page, and their words without leading zeros. Raises Rejected if there are too many."""
+        """Return the slots of `page`, and their words without leading zeros. Raises Rejected if there are too
+        many.
+        """
 
 
 class Operator(Node, Protocol):
@@ -483,7 +504,9 @@ class Operator(Node, Protocol):
         """Record a change of rules in a root block, or only check it. Raises Rejected."""
 
     async def change_producer(self, order: NetworkOrder) -> Message:
-        """Hand over, resume, or follow an appointment. Raises Rejected."""
+        """Send the master an `order` about its role, such as a handover or an appointment, and return its answer.
+        Raises Rejected.
+        """
 
     async def ask_clock(self, order: ClockOrder) -> ClockStatus:
         """Read or confirm the master's clock. Raises Rejected."""
@@ -495,10 +518,10 @@ class Operator(Node, Protocol):
         """Drop the waiting transactions of one sender, or of all, for good. Returns how many. Raises Rejected."""
 
     async def loads(self) -> Sequence[ShardLoad]:
-        """The recent load of each shard, in shard order."""
+        """Return the recent load of each shard, in shard order."""
 
     async def settings(self) -> Settings:
-        """How a development chain behaves at present."""
+        """Return the current settings of a development chain."""
 
 
 class DevApi(Node, Protocol):
@@ -512,16 +535,16 @@ class DevApi(Node, Protocol):
         """Let the master carry out an order, and return its result. Raises Rejected."""
 
     async def settings(self) -> Settings:
-        """How the chain behaves at present."""
+        """Return the chain's current settings."""
 
     async def submissions(self, raws: Sequence[bytes]) -> Sequence[Submission]:
-        """Signed transactions as `submit` would send them to the pools. Raises InvalidInput, Rejected."""
+        """Decode and route `raws` as `submit` would, without sending them. Raises InvalidInput, Rejected."""
 
     async def failure(self, transaction_hash: Hash32) -> Rejected | None:
-        """Why a transaction has failed that was just mined; None if it hasn't, or still waits."""
+        """Return the error of a transaction that was just mined, or None if it has succeeded or is still pending."""
 
     async def dump_state(self) -> bytes:
-        """The latest state, as anvil dumps it."""
+        """Return the latest state in the format of anvil's dumps."""
 
     async def drop(self, transaction_hash: Hash32) -> bool:
         """Remove a transaction from its pool. Returns whether it was there."""

@@ -35,9 +35,9 @@ Add this URL to your wallet as a network, or ask for the latest block:
 
 
 def page(node: Node, path: str, host: str, scheme: str = "http") -> Page:
-    """The page at a path. `host` is where the client found this server."""
+    """Return the page at `path`. `host` is the request's Host header."""
     if path == "/health":
-        trouble = _trouble(node)
+        trouble = _why_unhealthy(node)
         return Page(503, f"{trouble}\n") if trouble else Page(200, f"ok\n{_warnings(node)}")
     if path == "/":
         url = f"{scheme}://{host}/"
@@ -48,25 +48,29 @@ def page(node: Node, path: str, host: str, scheme: str = "http") -> Page:
 
 
 def _warnings(node: Node) -> str:
-    """Lines about a clock in doubt and a transaction that starves. The node works, so a balancer must keep it."""
+    """Return warning lines about a distrusted clock and a starving transaction. The node still works, so a balancer
+    must keep it.
+    """
     view = node.cluster_view()
     found = view.clock_warning, _starvation(view, is_stalled=False)
     return "".join([f"warning: {words}\n" for words in found if words])
 
 
-def _starvation(view: ClusterView, *, is_stalled: bool) -> str:
-    """The first shard in which a transaction starves, while no blocks come or while they do; "" if there is none."""
+def _starvation(view: ClusterView, *, is_stalled: bool) -> str | None:
+    """Describe the first starving transaction of a shard that `is_stalled`, or of one that isn't. Return None if
+    there is none.
+    """
     starved = (
         f"shard {shard.shard_id}: transaction {data(starving.transaction_hash)} could run, "
         f"but has waited for {starving.waited_s} s"
         for shard in view.shards
         if (starving := view.starving(shard.shard_id)) and starving.is_stalled == is_stalled
     )
-    return next(starved, "")
+    return next(starved, None)
 
 
-def _trouble(node: Node) -> str:
-    """What doesn't work; "" if everything does."""
+def _why_unhealthy(node: Node) -> str | None:
+    """Return the reason why `node` is unhealthy, or None if it is healthy."""
     try:
         head = node.head().number
         view = node.cluster_view()
@@ -81,4 +85,6 @@ def _trouble(node: Node) -> str:
         behind = f"this follower is at block {head}, and its source is catching up"
     # If nobody can follow a producer, its members can finalize nothing.
     following = network.trouble or behind if network.follows or network.certification else ""
-    return view.trouble or next(shards, "") or _starvation(view, is_stalled=True) or following
+    return (
+        view.trouble or next(shards, "") or _starvation(view, is_stalled=True) or following or None
+    )

@@ -38,7 +38,7 @@ class PlainHead(NamedTuple):
 
     body_bytes: int
     granted: bytes
-    """The headers that let a web page read the answer."""
+    """The CORS headers, which let a web page read the answer."""
     forwarded_client: str | None = None
     """The client that `X-Forwarded-For` names. It counts only if the peer is a trusted proxy."""
     token: str | None = None
@@ -54,7 +54,8 @@ class PlainHead(NamedTuple):
         is_last: bool = False,
         is_refused: bool = False,
     ) -> bytes:
-        """The head of the answer, in chunks if it has no size. `is_last`: the connection closes after it.
+        """Build the head of the answer, which is chunked if `size_bytes` is None. With `is_last`, the connection
+        closes after it.
 
         `is_refused`: the request had no token for its method.
         """
@@ -80,7 +81,7 @@ class PlainHead(NamedTuple):
 def read_plain_head(
     head: bytes, policy: AccessPolicy, *, has_users: bool = False
 ) -> PlainHead | None:
-    """Read a head without its empty line. None unless it is plain, and the policy accepts it."""
+    """Parse `head`, which lacks its empty line. Return None unless the request is plain, and `policy` accepts it."""
     found = _HEAD.fullmatch(head)
     if found is None or (found[1] and not has_users):
         return None
@@ -110,24 +111,24 @@ def read_plain_head(
 
 
 def accepts_gzip(codings: str) -> bool:
-    """Whether an Accept-Encoding header names gzip, with a weight above 0 (RFC 9110, 12.5.3)."""
+    """Return whether the Accept-Encoding header `codings` names gzip, with a weight above 0 (RFC 9110, 12.5.3)."""
     return any(_GZIP.fullmatch(coding.strip()) for coding in codings.split(","))
 
 
 def chunk(piece: bytes) -> bytes:
-    """A piece of a body without a stated length. It may not be empty."""
+    """Frame a non-empty `piece` for the chunked transfer encoding."""
     return b"%x\r\n%b\r\n" % (len(piece), piece)
 
 
 def unavailable(reason: str, date: bytes) -> bytes:
-    """A whole answer with the status 503."""
+    """Build a whole 503 response with `reason` as its text."""
     text = reason.encode()
     start = b"HTTP/1.1 503 Service Unavailable\r\nContent-Type: text/plain; charset=utf-8\r\n"
     return b"%bDate: %b\r\nContent-Length: %d\r\n\r\n%b" % (start, date, len(text), text)
 
 
 def timed_out(head: PlainHead, answer: bytes, date: bytes) -> bytes:
-    """A whole answer in JSON with the status 503, after which the connection closes."""
+    """Build a whole 503 response with the JSON `answer`, after which the connection closes."""
     start = b"HTTP/1.1 503 Service Unavailable\r\nContent-Type: application/json\r\nConnection: close\r\n"
     return b"%b%bDate: %b\r\nContent-Length: %d\r\n\r\n%b" % (
         start,

@@ -48,27 +48,25 @@ _HOPS_MAX: Final = 16
 """No request passes more proxies. A longer header would only cost time."""
 
 
-# Trusted proxies: finds the client of a request in `X-Forwarded-For`.
-#
-# Each proxy appends the address from which it got the request. The client may have sent any addresses before those.
-# So the header is read from the right, and the first address that isn't a trusted proxy is the client's. The header
-# of a peer that isn't trusted is never read.
-
-
 class TrustedProxies(NamedTuple):
-    """The networks whose `X-Forwarded-For` is believed."""
+    """The networks whose `X-Forwarded-For` header is trusted. That of any other peer is never read.
+
+    Each proxy appends the address from which it got the request. The client may have sent any addresses before those.
+    So the header is read from the right, and the first address that isn't a trusted proxy is the client's.
+    """
 
     networks: tuple[IPv4Network | IPv6Network, ...] = ()
 
     def trusts(self, peer: str) -> bool:
-        """Whether the other end of a connection is a trusted proxy."""
+        """Return whether the address `peer` is a trusted proxy."""
         address = _parse_address(peer) if self.networks else None
         return address is not None and self._includes(address)
 
     def client_in(self, forwarded_for: str) -> str | None:
-        """The client in a trusted proxy's header. None if it names nobody: then the proxy itself is the client.
+        """Return the client in a trusted proxy's header, or None if it names nobody: then the proxy itself is the
+        client.
 
-        Nothing before a malformed hop is believed. The request then counts for the proxy that wrote that hop.
+        Nothing before a malformed hop is trusted. The request then counts for the proxy that wrote that hop.
         """
         client = None
         for hop in reversed(forwarded_for.rsplit(",", _HOPS_MAX)):
@@ -137,7 +135,7 @@ class HttpRefusal(NamedTuple):
 
 
 def refuse(head: RequestHead, policy: AccessPolicy) -> HttpRefusal | None:
-    """The reason to refuse a request without reading its body, or None. Only a POST request has a body."""
+    """Return the reason to refuse a request by its `head` alone, or None. Only a POST request has a body."""
     if not is_host_allowed(head.host, policy.hosts):
         return HttpRefusal(403, _foreign_host(head.host or ""))
     if head.method in ("OPTIONS", "GET", "HEAD"):
@@ -158,7 +156,7 @@ def refuse(head: RequestHead, policy: AccessPolicy) -> HttpRefusal | None:
 def refuse_socket(
     host: str | None, origin: str | None, policy: AccessPolicy
 ) -> HttpRefusal | None:
-    """The reason to refuse a WebSocket, or None. Only browsers send an origin."""
+    """Return the reason to refuse a WebSocket, or None. Only browsers send an `origin`."""
     if not is_host_allowed(host, policy.hosts):
         return HttpRefusal(403, "invalid host specified")
     is_own = bool(host) and origin in (f"http://{host}", f"https://{host}")
@@ -169,7 +167,7 @@ def refuse_socket(
 
 
 def is_host_allowed(host: str | None, hosts: frozenset[str]) -> bool:
-    """Whether a Host header is missing, an IP address or a listed name. The port doesn't matter."""
+    """Return whether the header `host` is missing, an IP address, or a name in `hosts`. The port doesn't matter."""
     if not host:
         return True
     name = _without_port(host).lower()
@@ -177,20 +175,20 @@ def is_host_allowed(host: str | None, hosts: frozenset[str]) -> bool:
 
 
 def is_origin_allowed(origin: str, origins: frozenset[str]) -> bool:
-    """Whether pages of an origin may send requests and read answers."""
+    """Return whether the list `origins` lets pages of `origin` send requests and read answers."""
     origin = origin.lower()
     return ANY in origins or origin in origins or (LOCALHOST in origins and _is_local(origin))
 
 
 def cors_headers(origin: str | None, policy: AccessPolicy) -> dict[str, str]:
-    """Headers that let a listed page read the answer. They never allow credentials."""
+    """Return the headers that let a page of a listed `origin` read the answer. They never allow credentials."""
     if origin is None or not is_origin_allowed(origin, policy.origins):
         return {}
     return {"Access-Control-Allow-Origin": origin, "Vary": "Origin"}
 
 
 def preflight_headers(origin: str | None, policy: AccessPolicy) -> dict[str, str]:
-    """Headers of the answer to OPTIONS, which tell a listed page what it may send."""
+    """Return the headers of the answer to OPTIONS, which tell a page of a listed `origin` what it may send."""
     headers = cors_headers(origin, policy)
     if not headers:
         return {}
@@ -202,20 +200,20 @@ def preflight_headers(origin: str | None, policy: AccessPolicy) -> dict[str, str
 
 
 def is_loopback(name: str) -> bool:
-    """Whether a host name or address always means this machine."""
+    """Return whether the host name or address `name` always means this machine."""
     if name == LOCALHOST or name.endswith(f".{LOCALHOST}"):  # RFC 6761
         return True
     return _is_ip(name) and ip_address(name).is_loopback
 
 
 def _is_local(origin: str) -> bool:
-    """Whether this machine itself serves the pages of an origin."""
+    """Return whether this machine itself serves the pages of `origin`."""
     parts = _ORIGIN.fullmatch(origin)
     return parts is not None and is_loopback(parts[1].strip("[]"))
 
 
 def _foreign_host(host: str) -> str:
-    """Why a Host header is refused, and how to allow it."""
+    """Return the message that refuses the header `host`, and says how to allow it."""
     name = _without_port(host).lower()
     if _NAME.fullmatch(name) is None:
         return "invalid host specified"
@@ -230,7 +228,7 @@ def _is_json(content_type: str | None) -> bool:
 
 
 def _without_port(host: str) -> str:
-    """The name or address in `name`, `name:port`, `[v6]` or `[v6]:port`."""
+    """Return the name or address in `name`, `name:port`, `[v6]` or `[v6]:port`."""
     if host.startswith("["):
         return host[1:].partition("]")[0]
     name, colon, port = host.rpartition(":")

@@ -3,8 +3,9 @@
     state root ──▶ hash of the shard's block ──▶ its header ──▶ the shard's state root ──▶ account ──▶ slot
 
 That alone would let a node answer from any shard, and most shards have nothing of an account. So the number of shards
-is proved, too, which gives the account's home. If the account lives elsewhere, the home's reference to it is proved
-the same way (`state/visibility.py`). The slots of a spread contract are proved in its parts (`state/spreading.py`).
+is proved, too, which gives the account's home. If the account lives elsewhere, the home's forwarding pointer is
+proved the same way (`state/visibility.py`). The slots of a spread contract are proved in its partitions
+(`state/spreading.py`).
 """
 
 from __future__ import annotations
@@ -39,13 +40,13 @@ ATTEMPTS_MAX: Final = 4
 
 
 class Proven(NamedTuple):
-    """An account after a block."""
+    """The proof of an account after a block, and the shard that has made it."""
 
     block: RootBlock
     shard_id: ShardId
     proof: Proof
     home: Proof | None
-    """What the account's home has of it, if that is another shard."""
+    """The proof of the account's forwarding pointer in its home shard, if it lives in another shard."""
 
 
 class RootTrie:
@@ -59,7 +60,7 @@ class RootTrie:
         """False for a block from before a migration, whose header commits to other leaves."""
 
     def prove(self, shard_id: int) -> list[bytes]:
-        """The nodes that lead to the hash of a shard's block, or show that there is no such shard."""
+        """Return the trie nodes that lead to the hash of a shard's block, or show that there is no such shard."""
         return self._trie.prove(keccak(shard_id.to_bytes(SHARD_KEY_BYTES, "big")))
 
 
@@ -115,8 +116,10 @@ async def prove_latest(node: Node, recipient: Recipient, slots: tuple[Slot, ...]
         for block in await node.root_blocks(list(map(Epoch, epochs))):
             shard_id = _shard_of(node, block, recipient, proof)
             is_away = _is_away(block, recipient, shard_id, proof)
-            fits_home = _fits(block, shard_of(home_key(recipient), block.shard_count), home)
-            if _fits(block, shard_id, proof) and (fits_home or not is_away):
+            fits_home = _matches_root(
+                block, shard_of(home_key(recipient), block.shard_count), home
+            )
+            if _matches_root(block, shard_id, proof) and (fits_home or not is_away):
                 return Proven(block, shard_id, proof, home if is_away else None)
     raise Unavailable("the shards change faster than they can be proved, try again in a moment")
 
@@ -124,17 +127,19 @@ async def prove_latest(node: Node, recipient: Recipient, slots: tuple[Slot, ...]
 async def prove_parts(
     node: Node, contract: Proven, recipient: Recipient, slots: tuple[Slot, ...]
 ) -> dict[Slot, Proven]:
-    """Prove each slot in its part, after the same block; nothing unless the account is spread. Raises the same."""
+    """Prove each of `slots` in its storage partition, after the block of `contract`. Return {} unless the account is
+    spread. Raises as `prove_at`.
+    """
     account, block = contract.proof.account, contract.block
     if account is None or account.spread is not Spread.STORAGE:
         return {}
     roots, found = _roots_if_split(node, block), {}
     parts = by_part(recipient, dict.fromkeys(slots))
     queries = [
-        _AtHomeBeforeSplit(part, tuple(some), block.number, roots=roots)
+        _AtHomeBeforeSplit(part, tuple(partition_slots), block.number, roots=roots)
         if roots
-        else _AtHome(part, tuple(some), block.number)
-        for part, some in parts.items()
+        else _AtHome(part, tuple(partition_slots), block.number)
+        for part, partition_slots in parts.items()
     ]
     for part, proof in zip(parts, await node.request_all(queries), strict=True):
         shard_id = shard_of(home_key(part), block.shard_count)
@@ -144,7 +149,7 @@ async def prove_parts(
 
 
 def _roots_if_split(node: Node, block: RootBlock) -> tuple[Hash32, ...]:
-    """The state roots of all shards after a block, if some shard may be younger than its state."""
+    """Return the state roots of all shards after `block` if a split may have moved its state since, or else ()."""
     head, is_swept = node.head(), not any(summary.sweep for summary in block.summaries)
     if block.number == head.number or (is_swept and block.shard_count == head.shard_count):
         return ()
@@ -152,7 +157,9 @@ def _roots_if_split(node: Node, block: RootBlock) -> tuple[Hash32, ...]:
 
 
 def _shard_of(node: Node, block: RootBlock, recipient: Recipient, proof: Proof) -> ShardId:
-    """The shard that has made a proof: that of the key in the URL or the home, unless it is about a contract."""
+    """Return the shard that has made `proof`: that of the URL's key or the home shard, unless it is about a
+    contract.
+    """
     (_, key), account = split_chain_id(node.chain_id, node.cluster_id), proof.account
     asked = shard_of(home_key(recipient) if key is None else key, block.shard_count)
     if account is None:
@@ -160,7 +167,7 @@ def _shard_of(node: Node, block: RootBlock, recipient: Recipient, proof: Proof) 
     own = shard_of(account.shard_key, block.shard_count)
     # Just after a split, two shards have the same state.
     likely, other = (own, asked) if key is None or account.has_code else (asked, own)
-    return likely if _fits(block, likely, proof) else other
+    return likely if _matches_root(block, likely, proof) else other
 
 
 def _is_away(block: RootBlock, recipient: Recipient, shard_id: ShardId, proof: Proof) -> bool:
@@ -169,7 +176,7 @@ def _is_away(block: RootBlock, recipient: Recipient, shard_id: ShardId, proof: P
     )
 
 
-def _fits(block: RootBlock, shard_id: ShardId, proof: Proof) -> bool:
-    """Whether a proof begins at a shard's state root."""
+def _matches_root(block: RootBlock, shard_id: ShardId, proof: Proof) -> bool:
+    """Return whether `proof` starts at the state root of a shard in `block`."""
     root = keccak(proof.nodes[0]) if proof.nodes else EMPTY_TRIE_ROOT
     return root == block.summaries[shard_id].shard_header().state_root

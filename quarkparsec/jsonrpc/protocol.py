@@ -65,7 +65,7 @@ def parse_body(body: bytes) -> object:
 
 
 def count_values(body: bytes) -> int:
-    """About how many values a body has. Parsing takes time for each, and hardly any for their length."""
+    """Estimate the number of JSON values in `body`. Parsing takes time for each, and hardly any for their length."""
     return len(body.translate(None, _NOT_SEPARATORS))
 
 
@@ -88,7 +88,7 @@ def encode_result(request_id: Id, result: object) -> bytes:
 
 
 def stream_result(request_id: Id, result: Stream) -> Stream:
-    """An answer whose result is streamed."""
+    """Wrap the streamed `result` in an answer."""
     return joined([encode_result(request_id, None).removesuffix(b"null}"), result, b"}"])
 
 
@@ -136,5 +136,5 @@ def encode_timeout(body: bytes | None) -> bytes:
 
 
 def invalid_request(reason: str = "invalid request") -> RpcError:
-    """The error for a message that isn't a valid request."""
+    """Return the error for a message that isn't a valid request."""
     return RpcError(INVALID_REQUEST, reason)

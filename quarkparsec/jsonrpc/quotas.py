@@ -68,7 +68,7 @@ class RateLimiter:
         return self._take(size_bytes * self._per_byte, self._max / 2, now_ms)
 
     def debt_ms(self, now_ms: int) -> float:
-        """How long it takes until the debt is paid."""
+        """Return how long it takes until the debt is paid."""
         if not self._per_second:
             return 0
         return max(0, -self._units(now_ms)) * 1000 / self._per_second
@@ -83,7 +83,7 @@ class RateLimiter:
         return True
 
     def _units(self, now_ms: int) -> float:
-        """What the bucket holds."""
+        """Return the bucket's level, which is negative in debt, after recording any overflow in the ledger."""
         overflow, *spent = self._ledger
         unspent = now_ms * self._per_second / 1000 - sum(spent)
         if unspent > overflow:
@@ -91,18 +91,19 @@ class RateLimiter:
         return self._max - (overflow - unspent)
 
 
-CROWD_BYTES: Final = MEMORY_BUDGET_BYTES // 8
+TRIM_THRESHOLD_BYTES: Final = MEMORY_BUDGET_BYTES // 8
 """When answers of this total size are gone, it is worth returning the freed memory to the system."""
 
 
 class Shares:
-    """Something limited that networks share. Each may hold as much as remains free for others."""
+    """A limited resource, shared fairly among client networks. Each may hold as much as remains free for others."""
 
     def __init__(self, total: int) -> None:
         self._free = total
         self._free_min = total
-        """The minimum since nobody held anything."""
+        """The minimum of `_free` since the last reset by `was_cleared`."""
         self._held: Final[dict[str, int]] = {}
+        """The amount that each network holds. `_free` + sum(`_held`) is the total."""
 
     def take(self, network: str, amount: int) -> bool:
         """Reserve more for a network if its share allows that. Returns whether it did."""
@@ -129,12 +130,14 @@ class MemoryBudget(Shares):
         super().__init__(budget_bytes)
 
     def was_cleared(self) -> bool:
-        """Whether the budget has become empty after holding at least CROWD_BYTES. This is reported only once."""
+        """Return whether the budget has become empty after holding at least TRIM_THRESHOLD_BYTES. This is reported
+        only once.
+        """
         if self._held:
             return False
         gone_bytes = self._free - self._free_min
         self._free_min = self._free
-        return gone_bytes >= CROWD_BYTES
+        return gone_bytes >= TRIM_THRESHOLD_BYTES
 
 
 class ResponseBytes:
@@ -146,7 +149,7 @@ class ResponseBytes:
         self._pay: Final = pay
         self._size_bytes = 0
         self._held_bytes = 0
-        self._is_given_up = False
+        self._has_failed = False
 
     def __enter__(self) -> Self:
         return self
@@ -156,15 +159,17 @@ class ResponseBytes:
             self._budget.give_back(self._network, self._held_bytes)
 
     def add(self, size_bytes: int) -> bool:
-        """Make room for more bytes. Once there is none, the answer is dropped, and this always returns False."""
+        """Reserve and pay for `size_bytes` more. After the first failure, the answer is dropped, and this always
+        returns False.
+        """
         self._size_bytes += size_bytes
-        if self._size_bytes > SMALL_RESPONSE_BYTES_MAX and not self._is_given_up:
+        if self._size_bytes > SMALL_RESPONSE_BYTES_MAX and not self._has_failed:
             missing_bytes = self._size_bytes - self._held_bytes
             if self._pay(missing_bytes) and self._budget.take(self._network, missing_bytes):
                 self._held_bytes = self._size_bytes
             else:
-                self._is_given_up = True
-        return not self._is_given_up
+                self._has_failed = True
+        return not self._has_failed
 
 
 class TraceResults:
@@ -177,7 +182,9 @@ class TraceResults:
         self._size_bytes = 0
 
     def add(self, size_bytes: int, limits: Limits) -> None:
-        """Count more traces of a shard. Raises TooManyResults, or Unavailable if there is no room now."""
+        """Count `size_bytes` of a shard's traces. Raises TooManyResults, or Unavailable if the memory budget is
+        exhausted.
+        """
         self._size_bytes += size_bytes
         if self._size_bytes > limits.all_traces_bytes:
             raise TooManyResults(

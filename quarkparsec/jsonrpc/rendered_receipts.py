@@ -32,14 +32,16 @@ _Rendered = dict[ShardId, list[bytes | Unrendered]]
 
 
 def is_large(block: RootBlock) -> bool:
-    """Whether the shards should render the receipts of a block."""
+    """Return whether `block` is large enough for the shards to render its receipts."""
     return transaction_count(block) >= TRANSACTIONS_MIN and len(block.order.shards) >= SHARDS_MIN
 
 
 async def rendered_receipts(
     node: Node, block: RootBlock, find_reasons: FindReasons
 ) -> list[object]:
-    """All receipts of a block. Raises Unavailable, and InvalidInput if a slave's release renders none."""
+    """Have the shards render all receipts of `block`, and merge them. Raises Unavailable, and InvalidInput if a
+    slave's release can't.
+    """
     by_shard = await _ask_shards(node, block)
     left = [
         (shard_id, found)

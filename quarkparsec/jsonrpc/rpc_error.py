@@ -83,18 +83,18 @@ class RangeTooWide(RpcError):
 
 
 def invalid_params(reason: str) -> RpcError:
-    """The error for wrong arguments."""
+    """Return the error for wrong arguments."""
     return RpcError(INVALID_PARAMS, reason)
 
 
 def method_not_found(name: str) -> RpcError:
-    """The error for an unknown method. ethers recognises it by geth's exact message."""
+    """Return the error for the unknown method `name`. ethers recognises it by geth's exact message."""
     shown = name[:_NAME_SHOWN_MAX]
     return RpcError(METHOD_NOT_FOUND, f"the method {shown} does not exist/is not available")
 
 
 def as_rpc_error(error: QuarkparsecError, first_kept: int = 0) -> RpcError | None:
-    """The error that a client gets for an expected exception; None if it is a bug in the node.
+    """Convert an expected `error` to the one that the client gets. Return None if it is a bug in the node.
 
     `first_kept` is the oldest block of a pruned chain.
     """
@@ -120,29 +120,31 @@ def as_rpc_error(error: QuarkparsecError, first_kept: int = 0) -> RpcError | Non
     return None
 
 
-# The message and the data that a client gets when a contract reverts.
-#
-# `codec.revert_reason` finds the contract's own reason. One reason doesn't exist in geth: the call needs a contract
-# that has another shard key. The caller can't know that, so the message explains it. If there is no return data, the
-# explanation is put there, too.
-
-
 def revert_message(returned: bytes, elsewhere: ContractElsewhere | None = None) -> str:
-    """`execution reverted`, the reason in the data, and the contract that couldn't be reached, if any."""
-    told = [reason_of(returned), None if elsewhere is None else _cannot_see(elsewhere)]
+    """Return `execution reverted`, with the reason in `returned` and the unreachable contract `elsewhere`, if any.
+
+    The latter doesn't exist in geth: the call needs a contract that has another shard key. The caller can't know
+    that, so the message explains it.
+    """
+    told = [reason_of(returned), None if elsewhere is None else _explain_unreachable(elsewhere)]
     reasons = [reason for reason in told if reason is not None]
     return f"execution reverted: {'; '.join(reasons)}" if reasons else "execution reverted"
 
 
 def revert_data(returned: bytes, elsewhere: ContractElsewhere | None = None) -> bytes:
-    """The return data. If it is empty, the contract that couldn't be reached, encoded as `require` would do it.
+    """Return the data of a revert error: `returned`, or if that is empty, the explanation of `elsewhere`, encoded as
+    `require` would.
 
     An answer always has data, even if it is empty. ethers then shows the reason in the data, and drops the message.
     """
-    return returned if returned or elsewhere is None else encode_reason(_cannot_see(elsewhere))
+    return (
+        returned
+        if returned or elsewhere is None
+        else encode_reason(_explain_unreachable(elsewhere))
+    )
 
 
-def _cannot_see(elsewhere: ContractElsewhere) -> str:
+def _explain_unreachable(elsewhere: ContractElsewhere) -> str:
     return (
         f"{data(elsewhere.recipient)} lives under shard key 0x{elsewhere.shard_key:08x}, "
         f"this call runs under 0x{elsewhere.caller_key:08x}; "

@@ -13,9 +13,9 @@ reads only travel together if the whole batch has one method.
 
 The units of all batches of one network take turns, so a single request doesn't wait behind thousands.
 
-The size of each answer is counted as soon as it is made. If the server has no room for it, the whole body gets no
-answer, which leaves the room to requests that are nearly done. A streamed answer is made while it is sent, so a body
-counts once for all its streams.
+The size of each answer is counted as soon as it is made. If it exceeds the memory budget, the whole body gets no
+answer, which leaves the memory to requests that are nearly done. A streamed answer is made while it is sent, so a
+body counts once for all its streams.
 """
 
 from __future__ import annotations
@@ -84,13 +84,13 @@ Together = Callable[[Sequence[Coroutine[Any, Any, Answers]]], Awaitable[Sequence
 ReportFault = Callable[[str, Exception], None]
 """Called for every bug in the node, with the method's name and the exception."""
 
-_SILENCE: Final = b""
+_NO_ANSWER: Final = b""
 """The answer to a notification."""
 
 _method_of: Final = attrgetter("method")
 _arguments_of: Final = attrgetter("arguments")
 
-_NO_ROOM: Final = "too many large answers at once, try again in a moment"
+_OVER_BUDGET: Final = "too many large answers at once, try again in a moment"
 
 _TOO_LARGE: Final = RpcError(RESPONSE_TOO_LARGE, "response too large")
 
@@ -141,7 +141,7 @@ class Service:
         counts: RequestCounts | None = None,
         obstacle: Callable[[str], RpcError | None] = lambda _: None,
     ) -> None:
-        """`obstacle` says why the method of a name can't be used at present."""
+        """`obstacle` returns the error for a method, given its name, if that can't be used at present."""
         self._obstacle = obstacle
         self._counts = counts or RequestCounts()
         self._node = node
@@ -151,7 +151,9 @@ class Service:
         self._report_fault = report_fault
 
     async def handle(self, body: bytes, client: Client) -> Reply:
-        """Answer a body; b"" if it only has notifications. Raises Unavailable if there is no room for the answer."""
+        """Answer `body`; with b"" if it only has notifications. Raises Unavailable if the answer exceeds the memory
+        budget.
+        """
         try:
             if (
                 len(body) > RPC_FREE_VALUES_MAX
@@ -165,12 +167,12 @@ class Service:
             return await self._handle_batch(message, client)
         (request,) = self._prepare_alike([read_request(message)], 0, client)
         if isinstance(request, _Call) and (
-            blocks := self._named(request.method, [request.arguments])
+            blocks := self._blocks_named_by(request.method, [request.arguments])
         ):
-            await until_named(self._node, client, blocks)
+            await until_named_blocks(self._node, client, blocks)
         answer = await self._run_alone(request)
         if not client.add_bytes(len(answer) if isinstance(answer, bytes) else STREAM_BYTES):
-            raise Unavailable(_NO_ROOM)
+            raise Unavailable(_OVER_BUDGET)
         return answer
 
     async def _handle_batch(self, messages: list[object], client: Client) -> Reply:
@@ -181,16 +183,16 @@ class Service:
         prepared = self._prepare(messages, client)
         blocks: list[int | bytes] = []
         for method, calls in groupby(prepared, _method_of):
-            blocks += self._named(method, [*map(_arguments_of, calls)]) if method else ()
+            blocks += self._blocks_named_by(method, [*map(_arguments_of, calls)]) if method else ()
         if blocks:
-            await until_named(self._node, client, blocks)
-        answers, spent_bytes = list[Reply]([_SILENCE] * len(prepared)), 0
+            await until_named_blocks(self._node, client, blocks)
+        answers, spent_bytes = list[Reply]([_NO_ANSWER] * len(prepared)), 0
         waiting = deque(_units(prepared))
         while waiting:
             wave = [waiting.popleft() for _ in range(min(len(waiting), RPC_BATCH_PARALLEL_MAX))]
             if spent_bytes > RPC_BATCH_RESPONSE_BYTES_MAX:
                 wave = [_too_large(call) for unit in wave for call in _requests_of(unit)]
-            results = await self._together([self._in_turn(unit, client) for unit in wave])
+            results = await self._together([self._run_limited(unit, client) for unit in wave])
             check_budget(client)
             postponed: list[_Unit] = []
             for request, answer in zip(
@@ -202,7 +204,7 @@ class Service:
                     answers[request.position] = answer
                     spent_bytes += len(answer) if isinstance(answer, bytes) else 0
             waiting.extendleft(reversed(postponed))
-        return _of_batch([answer for answer in answers if answer], client)
+        return _join_batch([answer for answer in answers if answer], client)
 
     def _prepare(self, messages: list[object], client: Client) -> list[_Call | _Refusal]:
         """Read requests and their arguments, and let the client pay for them."""
@@ -225,22 +227,26 @@ class Service:
         refusal = client.refusal(name) if method is not None and client.refusal else None
         obstacle = None if method is None else refusal or self._obstacle(name)
         if method is not None and obstacle is None:
-            return _calls(method, requests, start, client)
+            return _prepare_calls(method, requests, start, client)
         error = obstacle or method_not_found(name)
         return [
             _Refusal(at, request.id, request.is_notification, error)
             for at, request in enumerate(requests, start)
         ]
 
-    def _named(self, method: Method, requests: Sequence[Sequence[Any]]) -> list[int | bytes]:
-        """The numbers and hashes of the blocks that the arguments of some requests name."""
+    def _blocks_named_by(
+        self, method: Method, requests: Sequence[Sequence[Any]]
+    ) -> list[int | bytes]:
+        """Return the numbers and hashes of the blocks that `requests` for `method` name in their arguments."""
         places = self._places.get(method.name)
         if places is None:
             places = self._places[method.name] = places_of_blocks(method)
         return named_blocks(places, requests) if places else []
 
-    async def _in_turn(self, unit: _Unit, client: Client) -> Answers:
-        """The answers to a unit's requests; none if there is no room for them."""
+    async def _run_limited(self, unit: _Unit, client: Client) -> Answers:
+        """Run `unit` under the client's concurrency limit. Return its answers, or [] if they exceed the memory
+        budget.
+        """
         async with client.batch_limiter:
             answers = await self._run(unit)
             size_bytes = sum([len(answer) for answer in answers if isinstance(answer, bytes)])
@@ -267,10 +273,10 @@ class Service:
             return self._encode(request, error)
 
     def _encode(self, request: _Call | _Refusal, outcome: object) -> Reply:
-        """The answer to a request, from its result or its exception."""
-        error = self._expected(request, outcome) if isinstance(outcome, Exception) else None
+        """Encode the answer to `request` from its `outcome`, a result or an exception."""
+        error = self._client_error(request, outcome) if isinstance(outcome, Exception) else None
         if request.is_notification:
-            return _SILENCE
+            return _NO_ANSWER
         if error is not None:
             return self._encode_error(request.id, error)
         if isinstance(outcome, AsyncGeneratorType):
@@ -279,45 +285,49 @@ class Service:
             return self._encode_error(request.id, _TOO_LARGE)
         return answer
 
-    def _expected(self, request: _Call | _Refusal, error: Exception) -> RpcError:
-        """An exception as the error that the client gets."""
+    def _client_error(self, request: _Call | _Refusal, error: Exception) -> RpcError:
+        """Convert `error` to the one that the client gets. An unexpected one is reported as a bug."""
         if isinstance(request, _Refusal):
             return request.error
-        told = (
+        converted = (
             as_rpc_error(error, self._node.first_kept)
             if isinstance(error, QuarkparsecError)
             else None
         )
-        if told is None:
+        if converted is None:
             self._report_fault(request.method.name, error)
             return RpcError(INTERNAL_ERROR, "internal error")
         _drop_frames(error)
-        return told
+        return converted
 
     def _encode_error(self, request_id: Id, error: RpcError) -> bytes:
         self._counts.errors[error.code] += 1
         return encode_error(request_id, error)
 
 
-def _of_batch(answers: Sequence[Reply], client: Client) -> Reply:
-    """The answers of a batch as one. Raises Unavailable if there is no room for its streams."""
+def _join_batch(answers: Sequence[Reply], client: Client) -> Reply:
+    """Join the `answers` of a batch. Raises Unavailable if its streams exceed the memory budget."""
     whole = [answer for answer in answers if isinstance(answer, bytes)]
     if len(whole) == len(answers):
-        return encode_batch(whole) if whole else _SILENCE
+        return encode_batch(whole) if whole else _NO_ANSWER
     if not client.add_bytes(STREAM_BYTES):
-        raise Unavailable(_NO_ROOM)
+        raise Unavailable(_OVER_BUDGET)
     return stream_batch(answers)
 
 
 def _drop_frames(error: Exception) -> None:
-    """An error that is kept as a value is in a cycle with its frames, which hold the whole request."""
+    """Clear the traceback of `error`. Kept as a value, it would form a cycle with its frames, which hold the whole
+    request.
+    """
     error.__traceback__ = error.__cause__ = error.__context__ = None
 
 
-def _calls(
+def _prepare_calls(
     method: Method, requests: Sequence[Request], start: int, client: Client
 ) -> list[_Call | _Refusal]:
-    """Consecutive requests for one method, the first of which is at position `start`."""
+    """Charge `client` for consecutive `requests` of one `method`, and parse their arguments. The first is at position
+    `start`.
+    """
     # A client that can't pay for all of them pays for as many as it can.
     is_paid = len(requests) > 1 and client.spend(method.cost * len(requests))
     is_long = start + len(requests) > RPC_BATCH_PARALLEL_MAX
@@ -354,9 +364,11 @@ def _units(prepared: list[_Call | _Refusal]) -> list[_Unit]:
 
 
 def check_budget(client: Client) -> None:
-    """Raise Unavailable if there was no room for an answer. Then none of the body's answers are sent."""
+    """Raise Unavailable if an answer of `client` has exceeded the memory budget. Then none of the body's answers are
+    sent.
+    """
     if not client.add_bytes(0):
-        raise Unavailable(_NO_ROOM)
+        raise Unavailable(_OVER_BUDGET)
 
 
 def _requests_of(unit: _Unit) -> Sequence[_Call | _Refusal]:
@@ -365,13 +377,6 @@ def _requests_of(unit: _Unit) -> Sequence[_Call | _Refusal]:
 
 def _too_large(request: _Call | _Refusal) -> _Refusal:
     return _Refusal(request.position, request.id, request.is_notification, _TOO_LARGE)
-
-
-# The blocks that requests name, and that this node may be about to get.
-#
-# Behind a load balancer, a client gets a receipt from one node, and asks the next one for its block. So the requests
-# of a body first wait, once and together, for the blocks just beyond the head. An unknown hash may be one of those.
-# The arguments' parsers tell which of them name blocks, so a new method needs no code for this.
 
 
 def _itself(block: object) -> Sequence[object]:
@@ -396,16 +401,18 @@ Places = Sequence[tuple[int, _Blocks]]
 
 
 def places_of_blocks(method: Method) -> Places:
-    """Where a method's requests name the blocks that they wait for."""
+    """Return which arguments of `method` name blocks to wait for. Their parsers tell, so a new method needs no code
+    for this.
+    """
     return [
         (position, blocks_in)
         for position, argument in enumerate(method.arguments, method.sees_client)
-        if (blocks_in := _finder(argument)) and method.name not in _WITHOUT_WAIT
+        if (blocks_in := _block_finder(argument)) and method.name not in _WITHOUT_WAIT
     ]
 
 
 def named_blocks(places: Places, requests: Sequence[Sequence[Any]]) -> list[int | bytes]:
-    """The numbers and hashes of the blocks in the arguments of some requests for one method."""
+    """Return the block numbers and hashes in the arguments of `requests` at `places`."""
     return [
         block
         for position, blocks_in in places
@@ -415,13 +422,20 @@ def named_blocks(places: Places, requests: Sequence[Sequence[Any]]) -> list[int 
     ]
 
 
-async def until_named(node: Node, client: Client, blocks: Sequence[int | bytes]) -> None:
-    """Wait briefly for those of some blocks that the node may be about to get."""
+async def until_named_blocks(node: Node, client: Client, blocks: Sequence[int | bytes]) -> None:
+    """Wait briefly for those `blocks` that the node may be about to get.
+
+    Behind a load balancer, a client gets a receipt from one node, and asks the next one for its block. So the
+    requests of a body first wait, once and together, for the blocks just beyond the head. An unknown hash may be one
+    of those.
+    """
     try:
         head = node.last_seen_head().number
     except Unavailable:  # the methods will say so
         return
-    near = (block for block in blocks if isinstance(block, int) and block <= head + NEAR_BLOCKS_MAX)
+    near = (
+        block for block in blocks if isinstance(block, int) and block <= head + NEAR_BLOCKS_MAX
+    )
     number = max(near, default=0)
     # Each hash costs a question to the master, and a batch of thousands is about old blocks.
     hashes = list(dict.fromkeys(Hash32(block) for block in blocks if isinstance(block, bytes)))
@@ -429,6 +443,6 @@ async def until_named(node: Node, client: Client, blocks: Sequence[int | bytes])
         await node.until_blocks(number, hashes[:RPC_BATCH_PARALLEL_MAX], client.network_address)
 
 
-def _finder(argument: Argument) -> _Blocks | None:
+def _block_finder(argument: Argument) -> _Blocks | None:
     # A block's hash has the same parser as a transaction's.
     return _itself if argument.name == "block hash" else _BY_PARSER.get(argument.parse)

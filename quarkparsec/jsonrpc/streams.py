@@ -21,12 +21,12 @@ Reply = bytes | Stream
 
 
 def items(values: Sequence[object]) -> bytes:
-    """A piece of `Items`."""
+    """Encode `values` as one piece of `Items`."""
     return b"," + to_json(values)[1:-1] if values else b""
 
 
 async def streamed_list(pieces: Items) -> Stream:
-    """A list."""
+    """Stream a JSON list of the items in `pieces`."""
     yield b"["
     is_first = True
     async for piece in pieces:
@@ -38,7 +38,9 @@ async def streamed_list(pieces: Items) -> Stream:
 async def streamed_object(
     name: str, value: Stream, others: Callable[[], Mapping[str, object]]
 ) -> Stream:
-    """An object with one long field. There must be `others`, which are made after it."""
+    """Stream a JSON object with the long field `name`, followed by the fields of `others()`, which must not be
+    empty.
+    """
     yield b"{%b:" % to_json(name)
     async for piece in value:
         yield piece
@@ -46,7 +48,7 @@ async def streamed_object(
 
 
 async def joined(parts: Sequence[Reply]) -> Stream:
-    """One text after the other."""
+    """Stream `parts` one after the other."""
     for part in parts:
         if isinstance(part, bytes):
             yield part

@@ -55,7 +55,7 @@ class Grant(NamedTuple):
     issued_s: float = 0
 
     def permits(self, method: str) -> bool:
-        """Whether the token has a permission for a method."""
+        """Return whether the token has a permission for `method`."""
         held = self.permissions
         return (
             EVERYTHING in held
@@ -64,8 +64,8 @@ class Grant(NamedTuple):
             or (method in _FOR_FOLLOWERS and held >= {"eth:*", "qp:*"})
         )
 
-    def fault(self, now_s: float, withdrawn: Withdrawals) -> str:
-        """Why the token isn't valid now; "" if it is."""
+    def why_invalid(self, now_s: float, withdrawn: Withdrawals) -> str | None:
+        """Return why the token isn't valid at `now_s`, or None if it is."""
         if now_s >= self.expires_s:
             return "the token has expired"
         if now_s < self.begins_s:
@@ -79,7 +79,7 @@ class Grant(NamedTuple):
         # The cluster dates its own token just after the user's last withdrawal, even if that lies ahead.
         if self.issued_s > max(now_s + ISSUED_AHEAD_S_MAX, (until_s or 0) + 1):
             return "the token's time of issue (iat) is in the future"
-        return ""
+        return None
 
 
 class Withdrawals(NamedTuple):
@@ -91,7 +91,7 @@ class Withdrawals(NamedTuple):
     """For some users, the time until which all tokens that they were issued are withdrawn."""
 
     def bars(self, user: str) -> bool:
-        """Whether all of a user's tokens are refused, whatever their dates."""
+        """Return whether all tokens of `user` are refused, whatever their dates."""
         return self.users.get(user) == BARRED_UNTIL_S
 
 
@@ -115,26 +115,28 @@ class Caller(NamedTuple):
         return self.grant is None and not self.open_methods
 
     def refusal(self, method: str) -> RpcError | None:
-        """Why a method may not be called; None if it may."""
+        """Return the error for a call of `method`, or None if it is allowed."""
         if method in self.open_methods or (self.grant and self.grant.permits(method)):
             return None
         return unauthorized(self.fault or f"the token lacks {permission_for(method)}")
 
 
 def unauthorized(reason: str) -> RpcError:
-    """Besu's error, with the reason as its data."""
+    """Return Besu's "Unauthorized" error, with `reason` as its data."""
     return RpcError(UNAUTHORIZED, "Unauthorized", reason)
 
 
 def is_unauthorized(answer: object) -> bool:
-    """Whether an encoded answer is that error alone. Besu sends it with HTTP status 401, and a batch with 200."""
+    """Return whether the encoded `answer` is a single "Unauthorized" error. Besu sends that with HTTP status 401, and
+    a batch with 200.
+    """
     return (
         isinstance(answer, bytes) and answer[:1] == b"{" and _REFUSED in answer[-_REFUSED_BYTES:]
     )
 
 
 def permission_for(method: str) -> str:
-    """The permission for just one method."""
+    """Return the permission for just `method`."""
     return method.replace("_", ":")
 
 
@@ -145,7 +147,7 @@ def check_permission(permission: str) -> None:
 
 
 def is_user_name(name: object) -> bool:
-    """Whether a value can name a user, also in the list of withdrawals."""
+    """Return whether `name` can name a user, also in the list of withdrawals."""
     return (
         isinstance(name, str)
         and 0 < len(name) <= USER_CHARACTERS_MAX
@@ -163,7 +165,7 @@ def check_user_name(name: str) -> None:
 
 
 def split_path(path: str) -> tuple[str | None, str]:
-    """The token in a URL's path, if it has one, and the path without it."""
+    """Split a URL's `path` into its token, or None, and the rest."""
     if not path.startswith(TOKEN_PATH):
         return None, path
     token, _, rest = path.removeprefix(TOKEN_PATH).partition("/")
@@ -171,18 +173,20 @@ def split_path(path: str) -> tuple[str | None, str]:
 
 
 def bearer_token(authorization: str | None) -> str | None:
-    """The token in an Authorization header (RFC 6750); None for other schemes, such as a proxy's login."""
+    """Return the token in an `authorization` header (RFC 6750), or None for other schemes, such as a proxy's
+    login.
+    """
     scheme, _, token = (authorization or "").partition(" ")
     return token.strip() if scheme.lower() == "bearer" else None
 
 
 def token_withdrawal(token_id: str) -> str:
-    """The line that withdraws one token."""
+    """Return the line of the revocation list that withdraws one token."""
     return f"token {token_id}"
 
 
 def user_withdrawal(user: str, until_s: int) -> str:
-    """The line that withdraws the tokens that a user was issued until a time."""
+    """Return the line of the revocation list that withdraws the tokens issued to `user` until `until_s`."""
     return f"until {until_s} user {user}"
 
 

@@ -21,7 +21,7 @@ class MemoryNetwork:
         """What the master answers, by the kind of query."""
         self._roots = roots
 
-    def meet(self, name):
+    def record_follower(self, name):
         self.met.append(name)
 
     async def hash_of(self, number):

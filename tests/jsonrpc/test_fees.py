@@ -10,7 +10,7 @@ from quarkparsec.jsonrpc.fees import (
     TIP_MAX,
     TIP_MIN,
     fee_history_view,
-    hides_a_crowd,
+    has_hidden_congestion,
     suggested_tip,
 )
 from quarkparsec.types import Demand
@@ -67,9 +67,9 @@ def test_a_crowd_of_long_ago_counts_only_if_it_is_the_latest_block() -> None:
 def test_blocks_that_put_heavy_transactions_off_hide_what_those_pay() -> None:
     empty, full = crowded(GWEI).roots[-2:]
     light = replace(empty, demand=Demand.PUT_OFF)
-    assert hides_a_crowd([empty, light])
-    assert not hides_a_crowd([empty])
-    assert not hides_a_crowd([full, light])
+    assert has_hidden_congestion([empty, light])
+    assert not has_hidden_congestion([empty])
+    assert not has_hidden_congestion([full, light])
 
 
 def test_the_history_shows_the_load_that_the_base_fee_follows() -> None:

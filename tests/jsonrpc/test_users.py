@@ -40,8 +40,8 @@ def test_a_permission_opens_everything_a_namespace_or_a_method(permission, permi
 
 
 def test_a_token_is_valid_from_its_beginning_until_just_before_its_expiry():
-    faults = [GRANT.fault(now_s, Withdrawals()) for now_s in (99.9, 100, 199.9, 200)]
-    assert faults == ["the token isn't valid yet", "", "", "the token has expired"]
+    faults = [GRANT.why_invalid(now_s, Withdrawals()) for now_s in (99.9, 100, 199.9, 200)]
+    assert faults == ["the token isn't valid yet", None, None, "the token has expired"]
 
 
 @pytest.mark.parametrize(
@@ -57,7 +57,9 @@ def test_a_token_is_valid_from_its_beginning_until_just_before_its_expiry():
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
 def test_a_list_withdraws_single_tokens_and_a_users_earlier_ones(lines, is_withdrawn, encoding):
     withdrawn = parse_withdrawals("\r\n".join(["# a note", *lines, "", " "]).encode(encoding))
-    assert GRANT.fault(150, withdrawn) == "the token was withdrawn" * is_withdrawn
+    assert GRANT.why_invalid(150, withdrawn) == (
+        "the token was withdrawn" if is_withdrawn else None
+    )
 
 
 @pytest.mark.parametrize(
@@ -73,8 +75,8 @@ def test_a_list_withdraws_single_tokens_and_a_users_earlier_ones(lines, is_withd
 def test_a_token_from_the_future_is_refused_unless_it_just_follows_a_withdrawal(
     issued_s, users, is_refused
 ):
-    fault = GRANT._replace(issued_s=issued_s).fault(150, Withdrawals(users=users))
-    assert fault == "the token's time of issue (iat) is in the future" * is_refused
+    fault = GRANT._replace(issued_s=issued_s).why_invalid(150, Withdrawals(users=users))
+    assert fault == ("the token's time of issue (iat) is in the future" if is_refused else None)
 
 
 def test_a_wrong_line_is_named_but_not_repeated():

@@ -1,6 +1,8 @@
-"""The faucet of a testnet: pays whoever asks, from a key in the data directory, with a rate limiter.
+"""The faucet of a testnet: a rate-limited payment to whoever asks, from a key in the data directory.
 
-Only the first gateway has it, so that nonces don't collide and the limits are exact. They are kept in memory.
+Only the first gateway has a faucet, so that nonces don't collide and the limits, which are kept in memory, are exact.
+If that gateway has several processes, the others relay requests to the first one's admin port. A relayed request
+names its client, and needs the admin token.
 """
 
 from __future__ import annotations
@@ -36,39 +38,42 @@ from quarkparsec.wire.connection_limiter import network_of
 
 GIFT_WEI: Final = 10**18
 PERIOD_MS: Final = 24 * 3_600_000
-"""The time for which a gift counts."""
+"""The length of the rate limiter's sliding window."""
 
 CLIENT_GIFTS_MAX: Final = 30
-"""Gifts for one client in a period: a class behind one router. An address gets one."""
+"""Payments to one client in a window: enough for a classroom behind one router. Each recipient gets one."""
 
 GIFTS_MAX: Final = 100_000
-"""Gifts for everybody in a period. They take some 20 MB to remember."""
+"""Payments to all clients in a window. Their records take some 20 MB."""
 
 _GAS_LIMIT: Final = 100_000
-"""The gas limit of a gift: enough for a wallet that is a contract."""
+"""The gas limit of a payment: enough for a wallet that is a contract."""
 
 FAUCET_PATH: Final = "/faucet"
 
 
-class GiftLimiter:
-    """A sliding window of the gifts in the last period."""
+class PayoutLimiter:
+    """A sliding-window rate limiter for the faucet's payments, by recipient, by client and in total."""
 
     def __init__(self) -> None:
         self._gifts: Final[deque[tuple[int, Recipient | None, str]]] = deque()
+        """The time, recipient and client of each payment in the window, oldest first. The recipient is None if the
+        payment failed. `_recipients` and `_clients` index these entries.
+        """
         self._recipients: Final[set[Recipient | None]] = set()
         self._clients: Final[Counter[str]] = Counter()
 
     def take(self, at_ms: int, recipient: Recipient, client: str) -> None:
-        """Count a gift. Raises RpcError if it is one too many."""
+        """Count a payment to `recipient` that `client` asks for. Raises RpcError if it would exceed a limit."""
         while self._gifts and self._gifts[0][0] <= at_ms - PERIOD_MS:
             self._forget(*self._gifts.popleft()[1:])
         for is_over, reason in (
-            (recipient in self._recipients, "this address has had its money"),
+            (recipient in self._recipients, "this address has already been funded"),
             (
                 self._clients[client] >= CLIENT_GIFTS_MAX,
                 f"you have asked {CLIENT_GIFTS_MAX} times",
             ),
-            (len(self._gifts) >= GIFTS_MAX, "the faucet has paid too often"),
+            (len(self._gifts) >= GIFTS_MAX, "the faucet has reached its limit of payments"),
         ):
             if is_over:
                 raise RpcError(LIMIT_EXCEEDED, f"{reason} in the last 24 hours; try again later")
@@ -77,11 +82,13 @@ class GiftLimiter:
         self._clients[client] += 1
 
     def undo(self) -> None:
-        """The last gift wasn't made."""
+        """Forget the last payment, because it wasn't sent."""
         self._forget(*self._gifts.pop()[1:])
 
     def refused(self) -> None:
-        """The last gift's recipient hasn't taken it. It still counts for the client, because it has cost gas."""
+        """Let the recipient of the last payment ask again, because it failed. It still counts for the client, because
+        it has cost gas.
+        """
         at_ms, recipient, client = self._gifts.pop()
         self._recipients.discard(recipient)
         self._gifts.append((at_ms, None, client))
@@ -94,8 +101,8 @@ class GiftLimiter:
 
 
 def faucet_method(cluster: Node, key: bytes) -> Method:
-    """The method page_requestFunds. It pays on the whole cluster's network, whatever the URL is."""
-    limiter, lock, payer = GiftLimiter(), asyncio.Lock(), recipient_of(key)
+    """Create page_requestFunds, which pays from `key` under the cluster's chain id, even at a shard key's URL."""
+    limiter, lock, payer = PayoutLimiter(), asyncio.Lock(), recipient_of(key)
 
     async def request_funds(
         _: Node, client: Client, recipient: Recipient
@@ -124,13 +131,10 @@ def faucet_method(cluster: Node, key: bytes) -> Method:
     return Method("page_requestFunds", request_funds, arguments, Cost.TRACE, sees_client=True)
 
 
-# One faucet for a gateway with several processes: the others relay requests to the first one's admin port.
-#
-# So the limits stay exact, and nonces don't collide. A relayed request names its client, and needs the admin token.
-
-
 def for_relays(faucet: Method) -> Method:
-    """The faucet's method as the first process offers it to the others: with the client's address at the end."""
+    """Return the `faucet` method for the first process's admin port. It takes the client's address as a last
+    argument.
+    """
 
     async def request_funds(node: Node, relay: Client, recipient: Recipient, client: str) -> Any:
         return await faucet.run(node, relay._replace(network_address=client), recipient)
@@ -140,7 +144,7 @@ def for_relays(faucet: Method) -> Method:
 
 
 def relayed(faucet: Method, identity: Identity, gateway: GatewayConfig) -> Method:
-    """The faucet's method in the other processes. Raises InvalidInput."""
+    """Return a `faucet` method that relays each request to the first process of `gateway`. Raises InvalidInput."""
     secrets = watch_token_secrets(identity.folder / identity.config.token)
     url = identity.config.url_of(gateway.admin) + FAUCET_PATH
     # the admin port takes few connections, and the faucet pays one at a time
@@ -162,6 +166,7 @@ def relayed(faucet: Method, identity: Identity, gateway: GatewayConfig) -> Metho
 
 
 async def _post(url: str, secret: bytes, call: object) -> Any:
+    """Post the JSON-RPC `call` to the admin port at `url`, with a token signed by `secret`, and return the answer."""
     headers = {"Authorization": f"Bearer {make_token(secret, int(time.time()))}"}
     async with (
         aiohttp.ClientSession(raise_for_status=True) as session,

@@ -16,12 +16,12 @@ FAUCET_FILE: Final = "faucet.key"
 
 
 def faucet_key_beside(genesis: Path) -> Path:
-    """Where `new-genesis` puts the key that belongs to a genesis file."""
+    """Return the path at which `new-genesis` writes the faucet's key for the file `genesis`."""
     return genesis.parent / f"{genesis.stem}.{FAUCET_FILE}"
 
 
 def load_faucet_key(identity: Identity, gateway: GatewayConfig) -> bytes | None:
-    """The key of a gateway's faucet; None if it has none. Raises InvalidInput."""
+    """Read the private key of the faucet, or return None if `gateway` has no faucet. Raises InvalidInput."""
     path = identity.folder / FAUCET_FILE
     if not (gateway.has_page and gateway == identity.config.gateways[0] and path.exists()):
         return None

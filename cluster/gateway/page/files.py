@@ -39,7 +39,7 @@ _POLICY: Final = (
 
 
 class PageFiles:
-    """The page of one gateway; a `FindFile`."""
+    """The live page's static files and settings, held in memory; a `FindFile`."""
 
     def __init__(self, identity: Identity, gateway: GatewayConfig) -> None:
         token = split_token(identity, gateway)
@@ -66,7 +66,7 @@ class PageFiles:
         self._add(Path("settings.json"), orjson.dumps(settings))
 
     def __call__(self, request: web.BaseRequest) -> web.Response | None:
-        """The file that a request asks for, or None."""
+        """Return the response with the file that `request` asks for, or None if there is no such file."""
         found = self._files.get(request.path)
         wants_html = "text/html" in request.headers.get("Accept", "")
         if found is None or (request.path == "/" and not wants_html):

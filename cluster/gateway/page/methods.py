@@ -1,8 +1,8 @@
-"""page_*: what only the page asks for: the recent past, and the sources of contracts.
+"""page_*: the methods that only the live page uses, for recent blocks and for the sources of contracts.
 
-Anybody may add sources, because only those that the code names are accepted
-(quarkparsec/jsonrpc/gateway/solidity_metadata.py). They are no part of the chain: a gateway keeps them in a folder,
-under the hash of their metadata, so they also show for other contracts with the same code.
+Anybody may upload sources, because only those that match the metadata hash in the contract's code are accepted
+(quarkparsec/jsonrpc/gateway/solidity_metadata.py). They are no part of the chain: a gateway stores them in a folder
+under that hash, so they also show for other contracts with the same code.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ import orjson
 
 from cluster.disk import bounded
 from cluster.disk.durable import make_folder, write_file
-from cluster.gateway.port.observation import LiveNode, read_activity
+from cluster.gateway.port.monitors import LiveNode, read_activity
 from cluster.limits import (
     HISTORY_GLANCED_BLOCKS,
     HISTORY_PAUSE_MS,
@@ -41,27 +41,29 @@ SOURCES_FOLDER: Final = "sources"
 """The folder of contracts' sources, in the data directory. The gateways of one host share it."""
 
 
-class SourceShelf:
-    """The sources that one gateway keeps. Any thread may use it."""
+class SourceStore:
+    """Contract sources on disk, one file for each metadata hash. Thread-safe."""
 
     def __init__(self, folder: Path) -> None:
         self._folder: Final = folder
         self._lock: Final = threading.Lock()
 
-    def read(self, named: bytes) -> Any:
-        """The sources for the hash of some metadata. None if they are missing or damaged."""
+    def read(self, digest: bytes) -> Any:
+        """Return the stored sources for the metadata hash `digest`, or None if they are missing or damaged."""
         try:
-            return read_json(bounded.read_file(self._path(named), bounded.JSON_TEXT))
+            return read_json(bounded.read_file(self._path(digest), bounded.JSON_TEXT))
         except (OSError, ValueError):
             return None
 
-    def add(self, named: bytes, texts: list[str]) -> None:
-        """Keep those texts that the hash names. Raises Rejected, Unavailable."""
-        encoded = msgspec.json.encode(find_sources(named, texts))
+    def add(self, digest: bytes, texts: list[str]) -> None:
+        """Store those `texts` that belong to the metadata hash `digest`. Raises Rejected, Unavailable."""
+        encoded = msgspec.json.encode(find_sources(digest, texts))
         try:
             with self._lock:
-                if "metadata" not in (self.read(named) or {}):  # releases before 0.7.0 left it out
-                    self._write(self._path(named), encoded)
+                if "metadata" not in (
+                    self.read(digest) or {}
+                ):  # releases before 0.7.0 left it out
+                    self._write(self._path(digest), encoded)
         except OSError as error:
             raise Unavailable(f"the sources can't be stored: {error.strerror}") from error
 
@@ -74,12 +76,14 @@ class SourceShelf:
             )
         write_file(path, encoded)
 
-    def _path(self, named: bytes) -> Path:
-        return self._folder / f"{named.hex()}.json"
+    def _path(self, digest: bytes) -> Path:
+        return self._folder / f"{digest.hex()}.json"
 
 
 class SharedHistory:
-    """Reads the recent past once for all who wait. It begins after they have asked, so it lacks no block."""
+    """Coalesces and throttles reads of recent blocks. A read starts after its callers have asked, so it lacks no
+    block.
+    """
 
     def __init__(self, read: Callable[[], Awaitable[object]]) -> None:
         self._read: Final = read
@@ -87,10 +91,10 @@ class SharedHistory:
         self._due_ms = 0
 
     async def get(self) -> orjson.Fragment:
-        """The result of the next reading. Raises its errors."""
+        """Wait for the next read, and return its JSON. Raises its errors."""
         if self._next is None:
             self._next = asyncio.create_task(self._read_when_due())
-        return await asyncio.shield(self._next)  # a client that leaves doesn't end it
+        return await asyncio.shield(self._next)  # other clients share the read
 
     async def _read_when_due(self) -> orjson.Fragment:
         await asyncio.sleep((self._due_ms - now_ms()) / 1000)
@@ -98,20 +102,20 @@ class SharedHistory:
         return orjson.Fragment(orjson.dumps(await self._read()))
 
 
-def page_methods(cluster: LiveNode, shelf: SourceShelf) -> dict[str, Method]:
-    """The methods, by name."""
-    lock = asyncio.Lock()  # strangers get one thread, because a master may need the others
+def page_methods(cluster: LiveNode, store: SourceStore) -> dict[str, Method]:
+    """Create the page_* methods, by name."""
+    lock = asyncio.Lock()  # one thread at a time: a master in this process may need the others
     history = SharedHistory(lambda: read_activity(cluster, -1, HISTORY_GLANCED_BLOCKS))
 
     async def get_sources(node: Node, contract: Recipient) -> Any:
-        named = await _named_by(node, contract)
+        digest = await _metadata_hash_of(node, contract)
         async with lock:
-            return await asyncio.to_thread(shelf.read, named)
+            return await asyncio.to_thread(store.read, digest)
 
     async def add_sources(node: Node, contract: Recipient, texts: list[str]) -> None:
-        named = await _named_by(node, contract)
+        digest = await _metadata_hash_of(node, contract)
         async with lock:
-            await asyncio.to_thread(shelf.add, named, texts)
+            await asyncio.to_thread(store.add, digest, texts)
 
     address, texts = Argument("address", parse_recipient), Argument("texts", _parse_texts)
     methods = (
@@ -122,13 +126,14 @@ def page_methods(cluster: LiveNode, shelf: SourceShelf) -> dict[str, Method]:
     return {method.name: method for method in methods}
 
 
-async def _named_by(node: Node, contract: Recipient) -> bytes:
-    named = metadata_hash(await node.request(ReadCode(contract, node.head().number)))
-    if named is None:
+async def _metadata_hash_of(node: Node, contract: Recipient) -> bytes:
+    """Return the metadata hash at the end of the code of `contract`. Raises Rejected if there is none."""
+    digest = metadata_hash(await node.request(ReadCode(contract, node.head().number)))
+    if digest is None:
         raise Rejected(
             "the code doesn't end with a hash of solc's metadata, so it names no sources"
         )
-    return named
+    return digest
 
 
 def _parse_texts(value: object) -> list[str]:

@@ -26,7 +26,7 @@ _GENESIS_BYTES_MAX: Final = 2**20
 
 
 def funded_test_keys(identity: Identity) -> list[bytes]:
-    """The public test keys that a chain has given money."""
+    """Return the well-known test keys whose accounts the genesis file funds."""
     if (identity.folder / identity.config.genesis).stat().st_size > _GENESIS_BYTES_MAX:
         return []
     keys = derive_keys(TEST_MNEMONIC, TEST_ACCOUNTS)
@@ -34,7 +34,7 @@ def funded_test_keys(identity: Identity) -> list[bytes]:
 
 
 def split_token(identity: Identity, gateway: GatewayConfig) -> str | None:
-    """The token with which a gateway's page may split the shards; None if it may not."""
+    """Return the token with which the page of `gateway` may split the shards, or None if it may not."""
     is_for_play = identity.genesis.development or funded_test_keys(identity)
     if not (is_for_play and gateway.has_page and is_loopback(gateway.admin.host)):
         return None
@@ -43,7 +43,7 @@ def split_token(identity: Identity, gateway: GatewayConfig) -> str | None:
 
 
 def page_link(identity: Identity, gateway: GatewayConfig) -> str:
-    """The page's URL for the operator. Browsers send a fragment to no server."""
+    """Return the page's URL for the operator. The split token is in the fragment, which browsers don't send."""
     token = None if identity.genesis.development else split_token(identity, gateway)
     url = identity.config.url_of(gateway)
     url = url.replace("//0.0.0.0:", "//127.0.0.1:")  # browsers refuse the former

@@ -4,10 +4,12 @@ http_server      one port, and the limits that its clients share
 http_connection  one connection, and its plain requests
 shared_port      one port for several processes
 acceptor         which of them takes a connection
-scoreboard       what they know of each other
+scoreboard       the memory that they share
 encryption       TLS for one connection
 admin            the token for the operators' port
 websocket        requests over a WebSocket
 publisher        notifications for subscribers
-outbox           what is on its way to one of them
+outbox           the send buffer of one WebSocket
+monitors         the reports of the "activity" and "supply" subscriptions
+pacing           deadlines and rate limits for streamed answers
 """

@@ -1,8 +1,9 @@
 """Least connections: of the processes that share a listening socket, the one with the fewest accepts the next.
 
-The system would give nearly all of a client's pooled connections to whichever process wakes first. So the others
-wait for the one whose turn it is, but only for ACCEPT_PATIENCE_MS. Then everybody accepts until the queue is empty.
-A process that hasn't even looked in that time has died or hangs, and gets no turn until it looks again.
+The kernel would give nearly all of a client's pooled connections to whichever process wakes first. So the others wait
+for the one whose turn it is, but only for ACCEPT_TURN_TIMEOUT_MS. Then every process accepts until the queue is
+empty. A process that has written no heartbeat in that time has died or hangs, and is skipped until its next
+heartbeat.
 """
 
 from __future__ import annotations
@@ -17,16 +18,18 @@ from typing import Final
 from cluster.gateway.port.shared_port import PortShare
 from cluster.runtime.driver import now_ms
 
-ACCEPT_PATIENCE_MS: Final = 100
-"""Longer than a busy process takes for one iteration of its event loop."""
+ACCEPT_TURN_TIMEOUT_MS: Final = 100
+"""How long a process waits for the one whose turn it is: longer than one iteration of a busy event loop."""
 
 ACCEPTS_AT_ONCE: Final = 16
 """Connections that are accepted before the event loop gets a turn, so that a flood of them doesn't hold up
 requests."""
 
 _POLL_S: Final = 0.001
-_IDLE_LOOK_S: Final = 1.0
-"""A process that was passed over may never see a waiting connection, because the others are quicker."""
+_IDLE_HEARTBEAT_S: Final = 1.0
+"""The heartbeat interval of an idle process. Without it, a skipped process might never be woken, because the others
+accept every connection first.
+"""
 
 
 class Acceptor:
@@ -45,39 +48,41 @@ class Acceptor:
         self._count: Final = count
         self._loop: Final = asyncio.get_running_loop()
         self._opening: Final[set[asyncio.Task[None]]] = set()
-        self._passed_over_ms: Final = [0] * share.scoreboard.processes
-        """The last look of each process when it lost its turn. It is back after another one."""
+        self._skipped_at_ms: Final = [0] * share.scoreboard.processes
+        """By process, its last heartbeat at the time when it was skipped. Process p takes part if heartbeats_ms[p] >
+        _skipped_at_ms[p].
+        """
         self._queue: Final = select.poll()
         self._queue.register(self._listener, select.POLLIN)
         self._listener.setblocking(False)
         self.recount()
-        self._look()
+        self._heartbeat()
         self._task: Final = self._loop.create_task(self._run())
 
     def close(self) -> None:
-        """Leave new connections to the other processes."""
+        """Stop accepting, and leave new connections to the other processes."""
         self._task.cancel()
         self._loop.remove_reader(self._listener)
-        self._board.looks_ms[self._board.column] = 0
+        self._board.heartbeats_ms[self._board.column] = 0
         self._listener.close()
 
     async def wait_closed(self) -> None:
-        """Wait until the connections that it has accepted are open."""
+        """Wait until the connections that were already accepted have their protocols."""
         if self._opening:
             await asyncio.wait(self._opening)
 
     def recount(self) -> None:
-        """Tell the others how many connections this process has."""
+        """Publish this process's number of connections on the scoreboard."""
         self._board.connections[self._board.column] = self._count() + len(self._opening)
 
     async def _run(self) -> None:
         while True:
-            await self._until_somebody_waits()
-            began_ms = self._look()
+            await self._until_connection_pending()
+            began_ms = self._heartbeat()
             while self._queue.poll(0):
-                is_overdue = self._look() - began_ms >= ACCEPT_PATIENCE_MS
+                is_overdue = self._heartbeat() - began_ms >= ACCEPT_TURN_TIMEOUT_MS
                 if is_overdue:
-                    self._pass_over_those_silent_since(began_ms)
+                    self._skip_processes_silent_since(began_ms)
                 accepted = 0
                 while accepted < ACCEPTS_AT_ONCE and (is_overdue or self._has_turn()):
                     if not self._accept():
@@ -85,32 +90,36 @@ class Acceptor:
                     accepted += 1
                 await asyncio.sleep(0 if accepted == ACCEPTS_AT_ONCE else _POLL_S)
 
-    async def _until_somebody_waits(self) -> None:
+    async def _until_connection_pending(self) -> None:
+        """Wait until a connection is pending, but at most until the next heartbeat is due."""
         is_readable = asyncio.Event()
         self._loop.add_reader(self._listener, is_readable.set)
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(_IDLE_LOOK_S):
+            async with asyncio.timeout(_IDLE_HEARTBEAT_S):
                 await is_readable.wait()
         self._loop.remove_reader(self._listener)
 
-    def _look(self) -> int:
-        """Show the others that this process is there. Returns the time."""
-        self._board.looks_ms[self._board.column] = at_ms = now_ms()
+    def _heartbeat(self) -> int:
+        """Publish a heartbeat on the scoreboard, and return its time."""
+        self._board.heartbeats_ms[self._board.column] = at_ms = now_ms()
         return at_ms
 
-    def _pass_over_those_silent_since(self, since_ms: int) -> None:
-        for column, look_ms in enumerate(self._board.looks_ms):
-            if look_ms < since_ms:
-                self._passed_over_ms[column] = look_ms
+    def _skip_processes_silent_since(self, since_ms: int) -> None:
+        for column, heartbeat_ms in enumerate(self._board.heartbeats_ms):
+            if heartbeat_ms < since_ms:
+                self._skipped_at_ms[column] = heartbeat_ms
 
     def _has_turn(self) -> bool:
+        """Return whether no live process has fewer connections than this one."""
         board = self._board
         own = board.connections[board.column]
-        rows = zip(board.connections, board.looks_ms, self._passed_over_ms, strict=True)
-        return not any(count < own and look_ms > passed_ms for count, look_ms, passed_ms in rows)
+        rows = zip(board.connections, board.heartbeats_ms, self._skipped_at_ms, strict=True)
+        return not any(
+            count < own and heartbeat_ms > skipped_ms for count, heartbeat_ms, skipped_ms in rows
+        )
 
     def _accept(self) -> bool:
-        """Take a connection. Returns False if another process was quicker, or no file can be opened."""
+        """Accept one connection. Return False if another process was quicker, or no file descriptor is free."""
         try:
             client, _ = self._listener.accept()
         except OSError:

@@ -31,7 +31,7 @@ _SECRET: Final = re.compile(b"[0-9A-Fa-f]{64}")
 
 
 class TokenGuard:
-    """Accepts requests with a fresh token."""
+    """Checks the Bearer token of each request to the admin port; a `Guard`."""
 
     def __init__(self, path: Path, split_token: str | None = None) -> None:
         self._split_token: Final = split_token
@@ -55,22 +55,24 @@ class TokenGuard:
                 refusals.append(str(error))
             else:
                 return None
-        # The secret that has signed the token finds the real reason.
-        return next((refusal for refusal in refusals if refusal != WRONG_SIGNATURE), WRONG_SIGNATURE)
+        # Only the secret that signed the token gives the real reason, such as its age.
+        return next(
+            (refusal for refusal in refusals if refusal != WRONG_SIGNATURE), WRONG_SIGNATURE
+        )
 
 
 def load_token_secret(path: Path) -> bytes:
-    """The secret that signs tokens. Raises InvalidInput."""
+    """Read the secret that signs tokens, which is the first one in the file. Raises InvalidInput."""
     return load_token_secrets(path)[0]
 
 
 def watch_token_secrets(path: Path) -> Watched[list[bytes]]:
-    """The secrets of a file, also after it has changed. Raises InvalidInput."""
+    """Return the secrets in `path` as a value that is reloaded when the file changes. Raises InvalidInput."""
     return Watched([path], partial(load_token_secrets, path))
 
 
 def load_token_secrets(path: Path) -> list[bytes]:
-    """All secrets whose tokens are accepted. Raises InvalidInput, also if other users can read the file."""
+    """Read all secrets whose tokens are accepted. Raises InvalidInput, also if other users can read the file."""
     try:
         if path.stat().st_mode & 0o077:
             raise InvalidInput(f"{path} is readable by others; run chmod 600 on it")

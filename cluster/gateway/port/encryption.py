@@ -16,7 +16,7 @@ from typing import Any, Final, cast
 from quarkparsec.jsonrpc.plain_http import SPEAKS_TLS
 
 _PIECE_BYTES: Final = 2**16
-"""Encrypted at once. OpenSSL's buffer never shrinks."""
+"""The most bytes that are encrypted at once, because OpenSSL's buffer never shrinks."""
 
 _NOT_TLS: Final = (
     b"HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n"
@@ -25,7 +25,7 @@ _NOT_TLS: Final = (
 
 
 class TlsLayer(asyncio.BufferedProtocol, asyncio.Transport):
-    """The protocol of a socket, and the transport of the protocol that gets the plain bytes."""
+    """TLS between a socket and an inner protocol. It is the socket's protocol, and the inner protocol's transport."""
 
     _socket: asyncio.Transport
 
@@ -38,7 +38,7 @@ class TlsLayer(asyncio.BufferedProtocol, asyncio.Transport):
         self._buffer = memoryview(b"")
         """Where the socket reads into: the inner protocol's own buffer."""
         self._stays_open: bool | None = None
-        """What the inner protocol has answered to the end of the client's bytes."""
+        """The result of the inner protocol's `eof_received`; None until the client has closed its side."""
 
     # --- what asyncio calls
 
@@ -51,13 +51,13 @@ class TlsLayer(asyncio.BufferedProtocol, asyncio.Transport):
         return self._buffer
 
     def buffer_updated(self, nbytes: int) -> None:
-        if self._stays_open is not None:  # nothing may follow TLS's own end
+        if self._stays_open is not None:  # nothing may follow close_notify
             self.abort()
             return
         self._incoming.write(self._buffer[:nbytes])
         try:
             with contextlib.suppress(ssl.SSLWantReadError):
-                self._pass_on()
+                self._decrypt_incoming()
         except ssl.SSLError as error:  # a client's fault, which isn't logged
             self._send(_NOT_TLS if error.reason == "HTTP_REQUEST" else self._outgoing.read())
             self._socket.close()
@@ -65,7 +65,7 @@ class TlsLayer(asyncio.BufferedProtocol, asyncio.Transport):
             self._send(self._outgoing.read())
 
     def eof_received(self) -> bool:
-        """Returns whether the connection stays open."""
+        """Pass the client's EOF on, once. Return whether the connection stays open for writing."""
         if self._stays_open is None:
             self._stays_open = bool(self.get_protocol().eof_received())
         return self._stays_open
@@ -96,7 +96,7 @@ class TlsLayer(asyncio.BufferedProtocol, asyncio.Transport):
 
     def close(self) -> None:
         if not self.is_closing():
-            with contextlib.suppress(ssl.SSLError):  # the client's goodbye isn't awaited
+            with contextlib.suppress(ssl.SSLError):  # the client's close_notify isn't awaited
                 self._tls.unwrap()
             self._send(self._outgoing.read())
         self._socket.close()
@@ -124,10 +124,10 @@ class TlsLayer(asyncio.BufferedProtocol, asyncio.Transport):
             return self._tls.context
         return self._socket.get_extra_info(name, default)
 
-    # --- within
+    # --- internals
 
-    def _pass_on(self) -> None:
-        """Give the inner protocol all that is complete, after the handshake. Raises SSLError."""
+    def _decrypt_incoming(self) -> None:
+        """Decrypt all complete records into the inner protocol, after finishing the handshake. Raises SSLError."""
         inner = self.get_protocol()
         while not self.is_closing():
             buffer = memoryview(inner.get_buffer(-1))

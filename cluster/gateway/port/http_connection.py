@@ -1,7 +1,7 @@
 """One client's connection to an HTTP port.
 
 It serves plain requests itself (quarkparsec.jsonrpc.plain_http), one after the other. At the first request that isn't
-plain, or whose head comes in pieces, aiohttp takes over for good.
+plain, or whose head comes in pieces, aiohttp takes over the connection permanently.
 
 The connection always has a deadline: for the first request, for a body, for the answer, for the client to read a
 piece of it, or for the next request. That changes several times in a request, so its timer is only moved if it would
@@ -9,7 +9,8 @@ be late.
 
 A client may close its side after its last request (a half-close). The connection closes after the answers.
 
-A connection belongs to the user of its latest request. Without one, a trusted proxy's belongs to that one's client.
+A connection belongs to the user of its latest request. Without a user, a trusted proxy's connection belongs to
+the client of its latest request.
 """
 
 from __future__ import annotations
@@ -49,7 +50,7 @@ in its queue. It begins one within three iterations of the event loop."""
 
 
 def http_date() -> bytes:
-    """The value of the Date header."""
+    """Return the current value of the Date header."""
     return _format_date(int(time.time()))
 
 
@@ -63,26 +64,26 @@ class Port(Protocol):
 
     @property
     def read_buffer(self) -> memoryview:
-        """All connections read into it, and copy from it at once."""
+        """The receive buffer that all connections share. Each copies its bytes out at once."""
 
     @property
     def extra_wait_ms(self) -> int:
         """How much longer than usual an answer may take."""
 
-    def welcome(self, connection: HttpConnection) -> None:
-        """A client has connected."""
+    def register(self, connection: HttpConnection) -> None:
+        """Register a new `connection`. If there are too many, close one."""
 
-    def forget(self, connection: HttpConnection) -> None:
-        """A connection is closed."""
+    def unregister(self, connection: HttpConnection) -> None:
+        """Unregister a `connection` that has closed."""
 
     def recognise(self, head: bytes) -> PlainHead | None:
-        """Read the head of a request, if it is plain."""
+        """Parse the `head` of a request. Return None unless the request is plain."""
 
     async def serve(self, connection: HttpConnection, head: PlainHead, body: bytes) -> None:
         """Answer a plain request with `connection.send`. Raises Unavailable."""
 
     def general_protocol(self) -> asyncio.Protocol:
-        """A new protocol that understands all of HTTP."""
+        """Create the aiohttp protocol that takes over a connection with a request that isn't plain."""
 
 
 class HttpConnection(asyncio.BufferedProtocol):
@@ -94,10 +95,10 @@ class HttpConnection(asyncio.BufferedProtocol):
     address: str
     """The address of the client. It differs from `peer` behind a trusted proxy."""
     network: str
-    """For whom limits count the connection: a network of addresses, or a user."""
+    """The key under which limits count this connection: a network of addresses, or a user."""
     token: str | None = None
     caller: Caller | None = None
-    """On a port with users: the token of the latest request, and whose it is."""
+    """On a port with users, the sender of the latest request, as identified by `token`."""
     user: str | None = None
 
     def __init__(self, port: Port) -> None:
@@ -106,10 +107,11 @@ class HttpConnection(asyncio.BufferedProtocol):
         self.is_proxy = False
         """Whether the peer is a trusted proxy."""
         self.on_socket_data: Callable[[int], None] | None = None
-        """Set once this is a WebSocket. It is called with the size of whatever arrives."""
+        """Set once this is a WebSocket. It is called with the size of each chunk that arrives."""
         self._port: Final = port
         self._loop: Final = asyncio.get_running_loop()
         self._general: asyncio.Protocol | None = None
+        """aiohttp's protocol, once it has taken over. It is never reset."""
         self._is_general_busy = False
         self._is_sending = False
         self._received: Final = bytearray()
@@ -118,20 +120,22 @@ class HttpConnection(asyncio.BufferedProtocol):
         self._work: tuple[PlainHead, bytes] | None = None
         """The request that is being answered."""
         self._worker: asyncio.Task[None] | None = None
-        """Answers all plain requests. A task for each would cost more."""
+        """The task that answers all plain requests. A task for each request would cost more."""
         self._has_work: asyncio.Future[None] | None = None
-        """What the worker waits for."""
-        self._has_read: Final = asyncio.Event()
-        """Set while the client has read nearly everything."""
-        self._has_read.set()
+        """The future on which the idle worker waits for the next request."""
+        self._is_drained: Final = asyncio.Event()
+        """Set while the transport's write buffer is below its high-water mark."""
+        self._is_drained.set()
         self._deadline_s = self._timer_s = math.inf
+        """The current deadline, and the time at which `_timer` fires. While a timer is set, _timer_s ≤ _deadline_s.
+        """
         self._timer: asyncio.TimerHandle | None = None
         self._half_closed: asyncio.TimerHandle | None = None
-        """Set once the client has closed its side: ends the work for a client that may have left."""
+        """A timer that starts when the client closes its side. It aborts the work for a client that may have left."""
         self._idle_check: asyncio.Handle | None = None
 
     async def send(self, head: bytes, answer: bytes) -> None:
-        """Send an answer piece by piece, as the client reads it."""
+        """Send `head` and `answer` piece by piece, as fast as the client reads them."""
         self._is_sending = True
         if len(answer) > HTTP_PIECE_BYTES:
             limit_unsent(self.transport)
@@ -162,8 +166,10 @@ class HttpConnection(asyncio.BufferedProtocol):
 
     @contextmanager
     def general_request(self) -> Iterator[None]:
-        """aiohttp has read a head. Its deadlines count now, but it has none for a client that doesn't read."""
-        if self._has_read.is_set():
+        """Suspend this connection's deadline while aiohttp handles a request, because it has deadlines of its own.
+        Only the deadline for a client that doesn't read stays.
+        """
+        if self._is_drained.is_set():
             self._cancel_timer()
         self._is_general_busy = True
         try:
@@ -173,7 +179,7 @@ class HttpConnection(asyncio.BufferedProtocol):
             self._close_if_finished()
 
     def belong_to(self, address: str, user: str | None = None) -> None:
-        """Count what follows for a user, or else for the client at this address."""
+        """Count further requests against the limits of `user`, or else of the client at `address`."""
         if address != self.address or user != self.user:
             self.address, self.user, self.network = address, user, user or network_of(address)
 
@@ -184,8 +190,8 @@ class HttpConnection(asyncio.BufferedProtocol):
         self.peer, *_ = transport.get_extra_info("peername") or ("",)
         self.address = self.peer
         self.network = network_of(self.address)
-        self._allow(HTTP_SILENCE_TIMEOUT_MS)
-        self._port.welcome(self)
+        self._set_deadline(HTTP_SILENCE_TIMEOUT_MS)
+        self._port.register(self)
 
     def get_buffer(self, _sizehint: int, /) -> memoryview:
         buffer = self._port.read_buffer
@@ -205,7 +211,7 @@ class HttpConnection(asyncio.BufferedProtocol):
             self.transport.pause_reading()
 
     def eof_received(self) -> bool:
-        """Returns whether the connection stays open."""
+        """Handle a half-close. Return whether the connection stays open for outstanding answers."""
         if self.on_socket_data is not None or (self._general is None and self._work is None):
             return False
         if self._half_closed is None:
@@ -216,13 +222,13 @@ class HttpConnection(asyncio.BufferedProtocol):
         return True
 
     def pause_writing(self) -> None:
-        self._has_read.clear()
+        self._is_drained.clear()
         if self._general is not None:
-            self._allow(HTTP_KEEPALIVE_MS)
+            self._set_deadline(HTTP_KEEPALIVE_MS)
             self._general.pause_writing()
 
     def resume_writing(self) -> None:
-        self._has_read.set()
+        self._is_drained.set()
         if self._general is not None:
             self._cancel_timer()
             self._general.resume_writing()
@@ -233,7 +239,7 @@ class HttpConnection(asyncio.BufferedProtocol):
         if self._half_closed is not None:
             self._half_closed.cancel()
         self.on_socket_data = None
-        self._port.forget(self)
+        self._port.unregister(self)
         if self._worker is not None:
             self._worker.cancel()
             self._worker = self._work = (
@@ -242,38 +248,40 @@ class HttpConnection(asyncio.BufferedProtocol):
         if self._general is not None:
             self._general.connection_lost(exc)
 
-    # --- within
+    # --- internals
 
     def _read_request(self) -> None:
-        """Begin the work on the next request, if all of it is there."""
+        """Hand the next request to the worker if it is complete, or the connection to aiohttp if it isn't plain."""
         received, head = self._received, self._head
         if head is None:
             end = received.find(END_OF_HEAD, 0, PLAIN_HEAD_BYTES_MAX)
             head = self._head = self._port.recognise(bytes(received[:end])) if end > 0 else None
             if head is None:
-                self._pass_on()
+                self._hand_over_to_aiohttp()
                 return
             del received[: end + len(END_OF_HEAD)]
             if len(received) < head.body_bytes:
-                self._allow(HTTP_BODY_TIMEOUT_MS)
+                self._set_deadline(HTTP_BODY_TIMEOUT_MS)
         if len(received) >= head.body_bytes:
             body = bytes(received[: head.body_bytes])
             del received[: head.body_bytes]
-            self._allow(HTTP_RESPONSE_TIMEOUT_MS + self._port.extra_wait_ms)
+            self._set_deadline(HTTP_RESPONSE_TIMEOUT_MS + self._port.extra_wait_ms)
             self._work = head, body
             if self._worker is None:
-                self._worker = self._loop.create_task(self._keep_working())
+                self._worker = self._loop.create_task(self._serve_requests())
             elif self._has_work is not None and not self._has_work.done():
                 self._has_work.set_result(None)
 
-    def _pass_on(self) -> None:
+    def _hand_over_to_aiohttp(self) -> None:
+        """Let aiohttp take over the connection, with the bytes received so far."""
         self.transport.resume_reading()
         self._general = self._port.general_protocol()
         self._general.connection_made(self.transport)
         self._general.data_received(bytes(self._received))
         self._received.clear()
 
-    async def _keep_working(self) -> None:
+    async def _serve_requests(self) -> None:
+        """Answer plain requests one after the other, until the connection closes."""
         while self._work is not None:
             try:
                 await self._port.serve(self, *self._work)
@@ -288,8 +296,9 @@ class HttpConnection(asyncio.BufferedProtocol):
             await (asyncio.sleep(0) if self._has_work.done() else self._has_work)
 
     def _end_request(self) -> None:
+        """Start the keep-alive deadline, and read a pipelined request if there is one."""
         self._work = None
-        self._allow(HTTP_KEEPALIVE_MS)
+        self._set_deadline(HTTP_KEEPALIVE_MS)
         if self.ending.is_set():
             self.transport.close()
         if self._received and not self.transport.is_closing():
@@ -304,7 +313,7 @@ class HttpConnection(asyncio.BufferedProtocol):
             return
         if self._idle_check is not None:
             self._idle_check.cancel()
-        if self._work is not None or self._is_general_busy or not self._has_read.is_set():
+        if self._work is not None or self._is_general_busy or not self._is_drained.is_set():
             return
         if iterations:
             self._idle_check = self._loop.call_soon(self._close_if_finished, iterations - 1)
@@ -312,7 +321,9 @@ class HttpConnection(asyncio.BufferedProtocol):
             self.transport.close()
 
     def _abort_unless_sending(self) -> None:
-        """An answer that is being sent has deadlines of its own, and fails if the client has left."""
+        """Abort a half-closed connection, unless an answer is being sent. That has deadlines of its own, and fails if
+        the client has left.
+        """
         if not (self._is_sending or self.transport.get_write_buffer_size()):
             self.transport.abort()
 
@@ -320,12 +331,12 @@ class HttpConnection(asyncio.BufferedProtocol):
         self._head = None
         if not self.transport.is_closing():
             self.transport.write(piece)
-        if not self._has_read.is_set():
-            self._allow(HTTP_PIECE_TIMEOUT_MS)
-            await self._has_read.wait()
+        if not self._is_drained.is_set():
+            self._set_deadline(HTTP_PIECE_TIMEOUT_MS)
+            await self._is_drained.wait()
 
-    def _allow(self, time_ms: int) -> None:
-        """Set the deadline."""
+    def _set_deadline(self, time_ms: int) -> None:
+        """Set the deadline to `time_ms` from now. The timer is only moved if it would fire too late."""
         self._deadline_s = self._loop.time() + time_ms / 1000
         if self._deadline_s < self._timer_s:
             self._set_timer()
@@ -341,6 +352,9 @@ class HttpConnection(asyncio.BufferedProtocol):
             self._timer.cancel()
 
     def _check_deadline(self) -> None:
+        """Restart the timer if the deadline has moved. Otherwise close the connection, with a 503 if a request is
+        open.
+        """
         if self._deadline_s > self._timer_s:
             self._set_timer()
         elif self._head is None or self.transport.is_closing():
@@ -350,4 +364,4 @@ class HttpConnection(asyncio.BufferedProtocol):
             self.transport.write(timed_out(self._head, answer, http_date()))
             self.transport.close()
             self._cancel_timer()
-            self._allow(HTTP_PIECE_TIMEOUT_MS)
+            self._set_deadline(HTTP_PIECE_TIMEOUT_MS)

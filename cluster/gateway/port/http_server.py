@@ -6,9 +6,12 @@ plain requests without aiohttp (cluster/gateway/port/http_connection.py), under 
 
 - which requests are accepted (quarkparsec.jsonrpc.policy),
 - who the client is behind a trusted proxy (quarkparsec.jsonrpc.policy),
-- which user has sent a request, and what that may call (cluster.access.users),
+- which user has sent a request, and which methods that user may call (cluster.access.users),
 - which connection is closed when there are too many (quarkparsec.wire.connection_limiter),
 - how much memory answers may take (quarkparsec.jsonrpc.quotas).
+
+On a port with users, `/health` and preflight requests need no token, because balancers and browsers send none.
+Pages need any valid token.
 """
 
 from __future__ import annotations
@@ -36,7 +39,7 @@ from cluster.gateway.port.outbox import Outbox
 from cluster.gateway.port.pacing import paced
 from cluster.gateway.port.publisher import Publisher
 from cluster.gateway.port.shared_port import PortShare
-from cluster.gateway.port.websocket import Conversation, Inbox, new_socket
+from cluster.gateway.port.websocket import Inbox, SocketSession, new_socket
 from cluster.limits import (
     CLIENTS_MAX,
     HTTP_BACKLOG_MAX,
@@ -142,12 +145,15 @@ class HttpServer:
         users: Users | None = None,
         tls: Callable[[], ssl.SSLContext] | None = None,
     ) -> None:
-        """`budget`: what one client may spend each second; 0 is no limit. `at_path` answers at further paths.
+        """Configure the server. `answer` handles requests at `/`, `at_key` at a shard key's URL, and `at_path` at
+        further paths. `of_sockets` replaces the first two for WebSockets.
+
+        `budget` is what one client may spend each second; 0 is no limit. With a `share`, other processes serve the
+        same port, and budgets and `connections_max` count for all together. An answer may take `extra_wait_ms` longer
+        than usual.
 
         Without `show_page`, there are no pages; without `publisher`, no WebSockets; without `scrape`, no `/metrics`.
-        With a `share`, other processes serve the same port: budgets and `connections_max` count for all together.
-        An answer may take `extra_wait_ms` longer than usual. `of_sockets`: the `answer` and `at_key` of WebSockets.
-        With `users`, requests need a token. `tls` returns the settings for a new connection, if the port speaks TLS.
+        With `users`, requests need a token. `tls` returns the context for a new connection, if the port speaks TLS.
         """
         self._users: Final = users
         self._tls: Final = tls
@@ -171,15 +177,15 @@ class HttpServer:
         self._limiter: Final[ConnectionLimiter[HttpConnection]] = ConnectionLimiter(
             connections_max // (share.scoreboard.processes if share else 1)
         )
-        self._somebody_left: Final = asyncio.Event()
-        self._passed_on = 0
-        """Connections that aiohttp has taken over."""
+        self._connection_closed: Final = asyncio.Event()
+        self._aiohttp_connections = 0
+        """The number of connections that aiohttp has taken over, which paces garbage collection."""
         self._listener: asyncio.Server | Acceptor | None = None
         self._general: Final = _general_server(self._handle)
 
     async def start(self, host: str, port: int) -> int:
         """Listen, and return the port. Raises Unavailable if the port isn't available."""
-        log.addFilter(_is_our_fault)
+        log.addFilter(_is_server_error)
         logging.getLogger("aiohttp.websocket").setLevel(logging.ERROR)  # it warns of odd clients
         loop, protocol = asyncio.get_running_loop(), self._new_protocol
         if self._share is not None:
@@ -205,15 +211,15 @@ class HttpServer:
                 for connection in list(self._limiter):
                     connection.end()
                 while self._limiter:
-                    self._somebody_left.clear()
-                    await self._somebody_left.wait()
+                    self._connection_closed.clear()
+                    await self._connection_closed.wait()
         for connection in list(self._limiter):
             connection.transport.abort()
-        await asyncio.sleep(0)  # they hear of it, and end their work
+        await asyncio.sleep(0)  # lets `connection_lost` cancel their work
 
     # --- what connections call
 
-    def welcome(self, connection: HttpConnection) -> None:
+    def register(self, connection: HttpConnection) -> None:
         connection.is_proxy = self._policy.proxies.trusts(connection.peer)
         # Until its first request, a proxy's connection belongs to an unknown client, and not to the proxy.
         network = f"unknown {id(connection)}" if connection.is_proxy else connection.network
@@ -221,9 +227,9 @@ class HttpServer:
         if leaving is not None:
             leaving.transport.abort()
 
-    def forget(self, connection: HttpConnection) -> None:
+    def unregister(self, connection: HttpConnection) -> None:
         self._limiter.leave(connection)
-        self._somebody_left.set()
+        self._connection_closed.set()
         if isinstance(self._listener, Acceptor):
             self._listener.recount()
 
@@ -239,12 +245,12 @@ class HttpServer:
         if connection.is_proxy or self._users:
             await self._attribute(connection, head.forwarded_client, head.token)
         caller = connection.caller
-        with self._holding(connection) as held:
+        with self._reserve_memory(connection) as held:
             held.add(len(body))
             if caller is not None and caller.is_shut_out:
                 answer: Reply = encode_error(None, unauthorized(caller.fault))
             else:
-                answer = await self._work(connection, self._answer, body, held)
+                answer = await self._answer_body(connection, self._answer, body, held)
             date, is_last = http_date(), connection.ending.is_set()
             if head.accepts_gzip and is_long(answer):
                 answer = compressed(answer)
@@ -258,19 +264,20 @@ class HttpServer:
                 await connection.send(LAST_CHUNK, b"")
 
     def general_protocol(self) -> asyncio.Protocol:
-        self._passed_on += 1
-        if self._passed_on % UNCOLLECTED_CONNECTIONS_MAX == 0:
+        self._aiohttp_connections += 1
+        if self._aiohttp_connections % UNCOLLECTED_CONNECTIONS_MAX == 0:
             gc.collect()
         return self._general()
 
     # --- what aiohttp calls
 
     async def _handle(self, request: web.BaseRequest) -> web.StreamResponse:
+        """Handle a request that aiohttp has read: identify its sender, and route it."""
         connection, token, forwarded = _connection_of(request), None, None
         if self._users:
-            if (redirect := with_slash(request)) is not None:
+            if (redirect := _redirect_to_slash(request)) is not None:
                 return redirect
-            token, request = take_token(request)
+            token, request = _take_token(request)
         if connection.is_proxy:
             forwarded_for = ",".join(request.headers.getall("X-Forwarded-For", ()))
             forwarded = self._policy.proxies.client_in(forwarded_for)
@@ -290,11 +297,12 @@ class HttpServer:
     async def _route(
         self, request: web.BaseRequest, connection: HttpConnection
     ) -> web.StreamResponse:
+        """Apply the access policy to `request`, and dispatch it to a WebSocket, the metrics, a page or JSON-RPC."""
         if (
             self._publisher is not None
             and request.headers.get("Upgrade", "").lower() == "websocket"
         ):
-            return await self._converse(request, self._publisher)
+            return await self._serve_websocket(request, self._publisher)
         refusal = refuse(_head(request), self._policy)
         if refusal is not None:
             return web.Response(status=refusal.status, text=refusal.reason)
@@ -304,25 +312,25 @@ class HttpServer:
         if (refused := self._refuse_caller(request, connection)) is not None:
             return refused
         if self._scrape is not None and request.method != "POST" and request.path == "/metrics":
-            with self._holding(connection) as held:
+            with self._reserve_memory(connection) as held:
                 return await self._respond(request, self._scrape, held, _METRICS_TYPE)
         if request.method != "POST":
             file = self._find_file(request)
             return self._page(request) if file is None else file
         try:
-            answer_at = self._find(request.path, self._answer, self._at_key)
+            answer_at = self._handler_for(request.path, self._answer, self._at_key)
         except InvalidInput as error:
             return web.Response(status=404, text=str(error))
-        with self._holding(connection) as held:
+        with self._reserve_memory(connection) as held:
             return await self._respond(request, answer_at, held)
 
     def _refuse_caller(
         self, request: web.BaseRequest, connection: HttpConnection, *, is_socket: bool = False
     ) -> web.Response | None:
-        """The answer to a request that lacks its token: a user's, or the one that the guard asks for."""
+        """Return a 401 response if `request` lacks a user's token or the one that the guard demands, or else None."""
         if connection.caller is not None:
-            error = refusal_of(request, connection.caller, is_socket=is_socket)
-            return None if error is None else refuse_with(error, request, self._policy)
+            error = _authorization_error(request, connection.caller, is_socket=is_socket)
+            return None if error is None else _unauthorized_response(error, request, self._policy)
         if self._guard and request.method == "POST" and (reason := self._guard(request)):
             headers = cors_headers(request.headers.get("Origin"), self._policy)
             return web.Response(status=401, text=reason, headers=headers | CHALLENGE)
@@ -339,8 +347,10 @@ class HttpServer:
         headers, body = cors_headers(request.headers.get("Origin"), self._policy), None
         try:
             await _meet_expectation(request)
-            body = await _read(request, held)
-            answer = await self._work_in_time(_connection_of(request), answer_at, body, held)
+            body = await _read_body(request, held)
+            answer = await self._answer_with_timeout(
+                _connection_of(request), answer_at, body, held
+            )
         except TimeoutError:
             headers["Content-Type"] = "application/json"
             return await _send(
@@ -362,7 +372,7 @@ class HttpServer:
         headers = cors_headers(request.headers.get("Origin"), self._policy)
         return web.Response(status=status, text=text, headers=headers)
 
-    async def _converse(
+    async def _serve_websocket(
         self, request: web.BaseRequest, publisher: Publisher
     ) -> web.StreamResponse:
         """Open a WebSocket, and serve it until the client leaves."""
@@ -374,7 +384,7 @@ class HttpServer:
         if (refused := self._refuse_caller(request, connection, is_socket=True)) is not None:
             return refused
         try:
-            answer_at = self._find(request.path, *self._of_sockets)
+            answer_at = self._handler_for(request.path, *self._of_sockets)
         except InvalidInput as error:
             return web.Response(status=404, text=str(error))
         try:
@@ -382,17 +392,17 @@ class HttpServer:
         except ValueError:  # aiohttp expects ASCII in these headers
             return web.Response(status=400, text="malformed WebSocket handshake")
         outbox = Outbox(connection.transport, self._budget, connection.network)
-        ask = partial(self._work_in_time, connection, answer_at)
-        hold = partial(self._holding, connection)
+        ask = partial(self._answer_with_timeout, connection, answer_at)
+        hold = partial(self._reserve_memory, connection)
         inbox = Inbox(connection.transport, self._budget, connection.network)
         connection.on_socket_data = inbox.add
         users = self._users if connection.user else None
-        await Conversation(inbox, outbox, publisher, ask, hold, connection.ending).hold_with(
+        await SocketSession(inbox, outbox, publisher, ask, hold, connection.ending).serve(
             socket, partial(until_invalid, users, connection) if users else None
         )
         return socket
 
-    # --- within
+    # --- internals
 
     def _new_protocol(self) -> asyncio.BufferedProtocol:
         connection = HttpConnection(self)
@@ -401,7 +411,9 @@ class HttpServer:
     async def _attribute(
         self, connection: HttpConnection, forwarded: str | None, token: str | None
     ) -> None:
-        """Count a connection and its request for their user, else for a trusted proxy's client, else for the peer."""
+        """Charge `connection` to the user of `token`, else to a trusted proxy's `forwarded` client, else to the peer.
+        An invalid token is charged for its verification.
+        """
         caller = self._users.identify(token) if self._users else None
         connection.token, connection.caller = token, caller
         address = forwarded if forwarded and connection.is_proxy else connection.peer
@@ -412,7 +424,7 @@ class HttpServer:
             network.pay(Cost.EXECUTION)
             await asyncio.sleep(network.debt_ms() / 1000)
 
-    async def _work_in_time(
+    async def _answer_with_timeout(
         self,
         connection: HttpConnection,
         answer_at: Handler,
@@ -420,11 +432,13 @@ class HttpServer:
         held: ResponseBytes,
         subscriber: Subscriber | None = None,
     ) -> Reply:
-        """Answer a body for which the connection has no deadline. Raises TimeoutError, Unavailable."""
+        """Run `_answer_body` with a timeout, for a request that has no deadline from its connection. Raises
+        TimeoutError, Unavailable.
+        """
         async with asyncio.timeout((HTTP_RESPONSE_TIMEOUT_MS + self.extra_wait_ms) / 1000):
-            return await self._work(connection, answer_at, body, held, subscriber)
+            return await self._answer_body(connection, answer_at, body, held, subscriber)
 
-    async def _work(
+    async def _answer_body(
         self,
         connection: HttpConnection,
         answer_at: Handler,
@@ -432,7 +446,7 @@ class HttpServer:
         held: ResponseBytes,
         subscriber: Subscriber | None = None,
     ) -> Reply:
-        """Answer a body. Raises Unavailable."""
+        """Wait until the client's rate limit allows it, and answer `body` with `answer_at`. Raises Unavailable."""
         network = self._network(connection.network)
         client = Client(
             connection.user or connection.address,
@@ -452,13 +466,13 @@ class HttpServer:
         finally:
             self._limiter.end_work(connection, now_ms())
 
-    def _holding(self, connection: HttpConnection) -> ResponseBytes:
-        """Counts the bytes of a request and its answer while its context lasts."""
+    def _reserve_memory(self, connection: HttpConnection) -> ResponseBytes:
+        """Return a context that counts a request and its answer against the memory budget."""
         network = self._network(connection.network)
         return _TrimmingBytes(self._budget, network.name, network.pay_bytes)
 
-    def _find(self, path: str, answer: Handler, at_key: AtKey | None) -> Handler:
-        """The `Handler` for a path. Raises InvalidInput if there is none."""
+    def _handler_for(self, path: str, answer: Handler, at_key: AtKey | None) -> Handler:
+        """Return the `Handler` for `path`. Raises InvalidInput if there is none."""
         if path in self._at_path:
             return self._at_path[path]
         key = parse_path(path)
@@ -483,7 +497,7 @@ class HttpServer:
 
 
 class _TrimmingBytes(ResponseBytes):
-    """The last one of a crowd of large answers returns their memory to the system."""
+    """`ResponseBytes` that return freed memory to the system when the last of many large answers is done."""
 
     def __exit__(self, *_: object) -> None:
         super().__exit__()
@@ -504,7 +518,7 @@ class _Network:
         return self._rate_limiter.spend(cost, now_ms())
 
     def debt_ms(self) -> float:
-        """How long the network has to wait, because it has spent more than its budget."""
+        """Return how long the network must wait, because it has spent more than its budget."""
         return self._rate_limiter.debt_ms(now_ms())
 
     def pay_bytes(self, size_bytes: int) -> bool:
@@ -514,7 +528,7 @@ class _Network:
 def _general_server(
     handle: Callable[[web.BaseRequest], Awaitable[web.StreamResponse]],
 ) -> web.Server:
-    """aiohttp's server, for all requests that aren't plain."""
+    """Create aiohttp's server, for all requests that aren't plain."""
     return web.Server(
         handle,
         handler_cancellation=True,
@@ -528,7 +542,7 @@ def _general_server(
 
 
 def _connection_of(request: web.BaseRequest) -> HttpConnection:
-    """The connection on which aiohttp has read a request. Raises ConnectionError if the client has left."""
+    """Return the connection on which aiohttp has read `request`. Raises ConnectionError if the client has left."""
     if request.transport is None or request.transport.is_closing():
         raise ConnectionResetError
     return cast("HttpConnection", request.transport.get_protocol())
@@ -542,7 +556,7 @@ async def _send(
     codings = ",".join(request.headers.getall("Accept-Encoding", ()))
     if is_long(answer) and request.method == "POST" and accepts_gzip(codings):
         answer, response.headers["Content-Encoding"] = compressed(answer), "gzip"
-    # then aiohttp announces them, and writes the last one
+    # With chunks, aiohttp writes the Transfer-Encoding header and the final chunk.
     has_chunks = request.version >= HttpVersion11
     if isinstance(answer, bytes):
         response.content_length = len(answer)
@@ -569,8 +583,10 @@ async def _meet_expectation(request: web.BaseRequest) -> None:
         await _connection_of(request).send(b"HTTP/1.1 100 Continue\r\n\r\n", b"")
 
 
-async def _read(request: web.BaseRequest, held: ResponseBytes) -> bytes:
-    """Read the body up to its size limit. Raises TimeoutError, or Unavailable if there is no room for it."""
+async def _read_body(request: web.BaseRequest, held: ResponseBytes) -> bytes:
+    """Read the body of `request` up to its size limit. Raises TimeoutError, or Unavailable if `held` exceeds the
+    memory budget.
+    """
     body, began_s = bytearray(), asyncio.get_running_loop().time()
     try:
         async with asyncio.timeout(HTTP_BODY_TIMEOUT_MS / 1000) as deadline:
@@ -588,8 +604,8 @@ async def _read(request: web.BaseRequest, held: ResponseBytes) -> bytes:
     return bytes(body)
 
 
-def _is_our_fault(record: logging.LogRecord) -> bool:
-    """Whether to log a message. Errors of clients aren't logged, because they could fill the disk."""
+def _is_server_error(record: logging.LogRecord) -> bool:
+    """Return whether to log `record`. Errors of clients aren't logged, because they could fill the disk."""
     error = record.exc_info[1] if record.exc_info else None
     return not isinstance(error, HttpProcessingError | ConnectionError)
 
@@ -605,21 +621,18 @@ def _head(request: web.BaseRequest) -> RequestHead:
     )
 
 
-# Where a request that aiohttp has read carries a user's token, and what it gets without a valid one.
-#
-# `/health` and preflight requests need no token, because balancers and browsers send none. Pages need any valid one.
-
-
-def take_token(request: web.BaseRequest) -> tuple[str | None, web.BaseRequest]:
-    """A request's token, and the request with the usual path. A token in the path goes before one in a header."""
+def _take_token(request: web.BaseRequest) -> tuple[str | None, web.BaseRequest]:
+    """Return the token of `request`, and the request without a token in its path. The path wins over a header."""
     token, path = split_path(request.rel_url.raw_path)
     if token is None:
         return bearer_token(request.headers.get("Authorization")), request
     return token, request.clone(rel_url=request.rel_url.with_path(path, encoded=True))
 
 
-def refusal_of(request: web.BaseRequest, caller: Caller, *, is_socket: bool) -> RpcError | None:
-    """Why a request is refused before its body is read; None if it isn't."""
+def _authorization_error(
+    request: web.BaseRequest, caller: Caller, *, is_socket: bool
+) -> RpcError | None:
+    """Return the error with which to refuse `caller` before the body of `request` is read, or None."""
     if is_socket or request.method == "POST":
         is_allowed = not caller.is_shut_out
     elif request.path == "/metrics":
@@ -629,8 +642,10 @@ def refusal_of(request: web.BaseRequest, caller: Caller, *, is_socket: bool) -> 
     return None if is_allowed else unauthorized(caller.fault)
 
 
-def refuse_with(error: RpcError, request: web.BaseRequest, policy: AccessPolicy) -> web.Response:
-    """The answer 401: JSON-RPC's error for a POST, and otherwise a text."""
+def _unauthorized_response(
+    error: RpcError, request: web.BaseRequest, policy: AccessPolicy
+) -> web.Response:
+    """Return a 401 response with `error`: as JSON-RPC for a POST, and otherwise as text."""
     headers = cors_headers(request.headers.get("Origin"), policy) | CHALLENGE
     if request.method != "POST":
         return web.Response(
@@ -641,8 +656,10 @@ def refuse_with(error: RpcError, request: web.BaseRequest, policy: AccessPolicy)
     return web.Response(status=HTTPStatus.UNAUTHORIZED, body=body, headers=headers)
 
 
-def with_slash(request: web.BaseRequest) -> web.Response | None:
-    """A redirect if a browser asks for /token/TOKEN. The page's links are relative, and would lose the token."""
+def _redirect_to_slash(request: web.BaseRequest) -> web.Response | None:
+    """Redirect a browser from /token/TOKEN to /token/TOKEN/, or the page's relative links would lose the token.
+    Return None for other requests.
+    """
     token, _ = split_path(request.rel_url.raw_path)
     is_browser = request.method == "GET" and "text/html" in request.headers.get("Accept", "")
     if token and is_browser and request.rel_url.raw_path.count("/") == 2:
@@ -651,26 +668,25 @@ def with_slash(request: web.BaseRequest) -> web.Response | None:
 
 
 async def until_invalid(users: Users, connection: HttpConnection) -> str:
-    """Wait until the token of a WebSocket has expired or is withdrawn, and return which."""
-    while (caller := users.identify(connection.token)).grant is not None:  # noqa: ASYNC110 - files tell nobody
+    """Wait until the token of a WebSocket's `connection` has expired or is withdrawn, and return the reason."""
+    while (caller := users.identify(connection.token)).grant is not None:  # noqa: ASYNC110 - files are polled
         await asyncio.sleep(RECHECK_MS / 1000)
     connection.caller = caller
     return caller.fault
 
 
-# Compresses a long answer with gzip, piece by piece, as its client reads it.
-#
-# ethers copies all that it has received for each further packet, so its time grows with the square of the bytes sent.
-# A compressed piece stands for one uncompressed piece, so a slow reader keeps an answer no longer than without gzip.
-
-
 def is_long(answer: Reply) -> bool:
-    """Whether an answer is worth compressing."""
+    """Return whether `answer` is long enough to compress."""
     return not isinstance(answer, bytes) or len(answer) > HTTP_UNCOMPRESSED_BYTES_MAX
 
 
 async def compressed(answer: Reply) -> Stream:
-    """An answer in gzip. No piece is empty."""
+    """Compress `answer` with gzip, piece by piece, as its client reads it. No piece is empty.
+
+    ethers copies all that it has received for each further packet, so its time grows with the square of the bytes
+    sent. A compressed piece stands for one uncompressed piece, so a slow reader holds an answer no longer than
+    without gzip.
+    """
     deflater = zlib.compressobj(
         zlib.Z_BEST_SPEED, wbits=_GZIP_HEADER + _WINDOW_BITS, memLevel=_MEMORY_LEVEL
     )

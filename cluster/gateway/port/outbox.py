@@ -1,12 +1,12 @@
-"""What is on its way to the client of one WebSocket: answers, and notifications.
+"""The send buffer of one WebSocket, with backpressure for its answers and notifications.
 
 Everything goes to the transport at once, in whole frames. A client that doesn't read fills the transport's buffer,
 and is disconnected
 
 - when an answer isn't read in time, piece by piece, as over HTTP,
-- when too many notifications are waiting for it, or there is no room for them (quarkparsec.jsonrpc.quotas).
+- when too many notifications are waiting for it, or they exceed the memory budget (quarkparsec.jsonrpc.quotas).
 
-A client may only hear of a subscription after it has been told the subscription's id, and a long answer has several
+A client must receive a subscription's id before any of its notifications, and a long answer has several
 frames that must follow each other. Until such an answer is complete, notifications are held back.
 """
 
@@ -45,27 +45,30 @@ class Outbox:
         self._budget: Final = budget
         self.network: Final = network
         self._held_bytes = 0
-        """The memory that unread notifications take."""
-        self._review: asyncio.TimerHandle | None = None
-        """Frees that memory once the client has read them."""
+        """The bytes that are reserved in the memory budget for unread notifications."""
+        self._recheck: asyncio.TimerHandle | None = None
+        """A timer that releases the reservation once the client has read them."""
         self._lock: Final = asyncio.Lock()
         """Held while an answer is sent."""
         self._holds = 0
-        """The number of reasons to hold back notifications."""
-        self._late: list[bytes] = []
+        """The number of open `holding_notifications` contexts. If it is 0, `_held_back` is empty."""
+        self._held_back: list[bytes] = []
         """Notifications that are held back."""
-        self._late_bytes = 0
+        self._held_back_bytes = 0
+        """The total size of `_held_back`."""
 
-    def tell(self, notifications: bytes) -> None:
-        """Send frames with notifications. Disconnects a client that doesn't read them."""
+    def notify(self, notifications: bytes) -> None:
+        """Send the frames `notifications`, or queue them while they are held back. Disconnects a client that doesn't
+        read.
+        """
         if self._transport.is_closing():
             return
         if self._holds:
-            self._late.append(notifications)
-            self._late_bytes += len(notifications)
+            self._held_back.append(notifications)
+            self._held_back_bytes += len(notifications)
         else:
             self._transport.write(notifications)
-        if not self._has_budget():
+        if not self._update_reservation():
             self._transport.abort()
 
     async def respond(self, answer: Reply) -> None:
@@ -99,26 +102,26 @@ class Outbox:
             yield
         finally:
             self._holds -= 1
-            if not self._holds and self._late:
-                late, self._late, self._late_bytes = self._late, [], 0
-                self.tell(b"".join(late))
+            if not self._holds and self._held_back:
+                late, self._held_back, self._held_back_bytes = self._held_back, [], 0
+                self.notify(b"".join(late))
 
     def disconnect(self) -> None:
         """Disconnect the client at once."""
         self._transport.abort()
 
     def close(self) -> None:
-        """The connection is closed."""
-        if self._review is not None:
-            self._review.cancel()
+        """Release the reserved memory, after the connection has closed."""
+        if self._recheck is not None:
+            self._recheck.cancel()
         self._budget.give_back(self.network, self._held_bytes)
         self._held_bytes = 0
 
     async def _send(self, frames: Iterable[bytes]) -> bool:
-        """Returns whether the client reads them in time."""
+        """Write `frames` one at a time. Return whether the client has read them in time."""
         for frame in frames:
             self._transport.write(frame)
-            if not await self._is_read():
+            if not await self._wait_until_read():
                 return False
         return True
 
@@ -134,21 +137,23 @@ class Outbox:
             if await self._send(message(piece, is_first=is_first)):
                 unless_complete.pop_all()
 
-    async def _is_read(self) -> bool:
+    async def _wait_until_read(self) -> bool:
         """Wait until at most one piece is unread. Returns False if that takes too long."""
-        patience_ms = HTTP_PIECE_TIMEOUT_MS
+        left_ms = HTTP_PIECE_TIMEOUT_MS
         while self._transport.get_write_buffer_size() > HTTP_PIECE_BYTES:
-            if patience_ms <= 0:
+            if left_ms <= 0:
                 return False
-            patience_ms -= UNREAD_POLL_MS
+            left_ms -= UNREAD_POLL_MS
             await asyncio.sleep(UNREAD_POLL_MS / 1000)
         return True
 
     def _unread_bytes(self) -> int:
-        return self._late_bytes + self._transport.get_write_buffer_size()
+        return self._held_back_bytes + self._transport.get_write_buffer_size()
 
-    def _has_budget(self) -> bool:
-        """Take as much memory as the unread notifications need. Returns False if there isn't enough."""
+    def _update_reservation(self) -> bool:
+        """Adjust the reservation to the size of the unread notifications. Return False if a limit doesn't allow
+        that.
+        """
         unread_bytes = self._unread_bytes()
         needed_bytes = unread_bytes if unread_bytes > SMALL_RESPONSE_BYTES_MAX else 0
         if needed_bytes <= self._held_bytes:
@@ -158,30 +163,34 @@ class Outbox:
         ):
             return False
         self._held_bytes = needed_bytes
-        if needed_bytes and self._review is None:
+        if needed_bytes and self._recheck is None:
             loop = asyncio.get_running_loop()
-            self._review = loop.call_later(UNREAD_REVIEW_MS / 1000, self._review_budget)
+            self._recheck = loop.call_later(UNREAD_REVIEW_MS / 1000, self._recheck_reservation)
         return True
 
-    def _review_budget(self) -> None:
-        self._review = None
-        self._has_budget()
+    def _recheck_reservation(self) -> None:
+        self._recheck = None
+        self._update_reservation()
 
 
-class NotificationPace:
-    """Writes notifications, and rests for as long as that has taken: this process may be the master, too."""
+class NotificationThrottle:
+    """Limits the writing of notifications by pausing in proportion to its time: this process may be the master,
+    too.
+    """
 
     def __init__(self) -> None:
         self._written_bytes = 0
         self._worked_s = 0.0
 
-    async def tell(
+    async def notify(
         self, namespace: Namespace, subscription: Subscription[Outbox], reports: Iterable[bytes]
     ) -> None:
-        """Tell one subscriber. If the reports are made on demand, that counts as work."""
+        """Send `reports` to one `subscription`, and pause if much has been written. Encoding lazy reports counts as
+        work.
+        """
         began_s = time.monotonic()
         frames = notifications(namespace, subscription.id, reports)
-        subscription.listener.tell(frames)
+        subscription.listener.notify(frames)
         self._written_bytes += len(frames)
         self._worked_s += time.monotonic() - began_s
         if self._written_bytes > NOTIFICATION_BYTES_AT_ONCE:

@@ -1,4 +1,4 @@
-"""Lets a streamed answer (quarkparsec.jsonrpc.streams) keep the limits of a whole one, piece by piece."""
+"""Deadlines and rate limits for each piece of a streamed answer (quarkparsec.jsonrpc.streams)."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from quarkparsec.jsonrpc.streams import Stream
 log = logging.getLogger("http")
 
 PAYMENT_POLL_MS: Final = 20
-"""How often a stream looks whether its client's budget has refilled."""
+"""How often a stream checks whether its client's budget has refilled."""
 
 
 class BrokenStream(Exception):
@@ -37,13 +37,15 @@ def limit_unsent(transport: asyncio.BaseTransport) -> None:
 
 
 async def paced(stream: Stream, pay_bytes: Callable[[int], bool]) -> Stream:
-    """The pieces that aren't empty, each in time and paid for. Other clients go first. Raises BrokenStream."""
+    """Yield the non-empty pieces of `stream`, each within the response timeout and after `pay_bytes` has accepted it.
+    Other tasks run before each piece. Raises BrokenStream.
+    """
     while True:
         try:
             async with asyncio.timeout(HTTP_RESPONSE_TIMEOUT_MS / 1000):
                 await asyncio.sleep(0)
                 piece = await anext(stream, None)
-                while piece and not pay_bytes(len(piece)):  # noqa: ASYNC110 - a budget tells nobody
+                while piece and not pay_bytes(len(piece)):  # noqa: ASYNC110 - a budget is polled
                     await asyncio.sleep(PAYMENT_POLL_MS / 1000)
         except (QuarkparsecError, TimeoutError) as error:
             log.info("a long answer was cut off: %s", str(error) or "it took too long")

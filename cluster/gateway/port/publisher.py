@@ -2,7 +2,7 @@
 
 Each subscription, or class of subscriptions, has a *reporter*: a task that runs while anybody has subscribed. It
 encodes each report once for all of them. Reports of blocks and logs follow the chain without gaps: if a shard is
-away, its logs come later. Subscriptions are independent of the gateway's connections, so they outlive splits,
+unreachable, its logs come later. Subscriptions are independent of the gateway's connections, so they outlive splits,
 restarted slaves and masters.
 """
 
@@ -16,8 +16,8 @@ from functools import partial
 from typing import Final, NamedTuple, TypeVar
 from weakref import WeakValueDictionary
 
-from cluster.gateway.port.observation import ActivityWatch, LiveNode, SupplyWatch
-from cluster.gateway.port.outbox import NotificationPace, Outbox
+from cluster.gateway.port.monitors import ActivityMonitor, LiveNode, SupplyMonitor
+from cluster.gateway.port.outbox import NotificationThrottle, Outbox
 from cluster.limits import (
     ARRIVALS_POLL_MS,
     LOG_BACKLOG_BYTES_MAX,
@@ -48,10 +48,10 @@ from quarkparsec.jsonrpc.pubsub.log_pages import MatchingPages, find_pages, remo
 from quarkparsec.jsonrpc.pubsub.reports import (
     Report,
     cluster_report,
-    course_report,
     head_report,
     incoming_views,
     notifications,
+    progress_report,
     syncing_report,
 )
 from quarkparsec.jsonrpc.pubsub.subscriptions import Subscription, Subscriptions
@@ -63,12 +63,12 @@ log = logging.getLogger("pubsub")
 
 Result = TypeVar("Result")
 
-_Tell = Callable[[RootBlock, FilterPosition], Awaitable[bool]]
-"""Tells about the block at a filter position. Returns False if it hasn't, because the block is gone."""
+_Publish = Callable[[RootBlock, FilterPosition], Awaitable[bool]]
+"""Notifies subscribers of the block at a filter position. Returns False if the block was reverted meanwhile."""
 
 
 _OWED_BYTES: Final = 200
-"""What an entry in a queue takes."""
+"""The memory that one entry in a feed's queue takes."""
 
 
 class Publisher:
@@ -91,36 +91,40 @@ class Publisher:
     async def subscribe(
         self, outbox: Outbox, subscription_id: str, kind: SubscriptionKind
     ) -> None:
-        """Begin a subscription. From then on, nothing is missed. Raises Unavailable if there are too many."""
-        place: Mapping[str, int] = {}
+        """Start a subscription, which misses nothing from now on. Raises Unavailable if there are too many."""
+        cursor: Mapping[str, int] = {}
         if isinstance(kind, Incoming) and Incoming not in self._reporters:
-            place = (await self._node.arrivals(place)).place
+            cursor = (await self._node.arrivals(cursor)).place
         since = self._node.filter_positions.at(self._node.last_seen_head().number)
         self._subscriptions.add(Subscription(subscription_id, outbox, since), kind, outbox.network)
         if isinstance(kind, Syncing):
-            self._start(kind, lambda: self._watch(kind, partial(syncing_report, self._node)))
+            self._start(
+                kind, lambda: self._publish_changes(kind, partial(syncing_report, self._node))
+            )
         elif isinstance(kind, Heads):
-            self._start(Heads, lambda: self._follow(Heads, since, self._tell_head))
+            self._start(Heads, lambda: self._follow(Heads, since, self._publish_head))
         elif isinstance(kind, Logs):
-            self._start(Logs, lambda: self._follow(Logs, since, self._tell_logs))
+            self._start(Logs, lambda: self._follow(Logs, since, self._publish_logs))
         elif isinstance(kind, Incoming):
-            self._start(Incoming, lambda: self._tell_incoming(place))
+            self._start(Incoming, lambda: self._publish_incoming(cursor))
         elif isinstance(kind, Course):
-            look = partial(course_report, self._node, kind.transaction_hash)
-            self._start(kind, lambda: self._watch(kind, look))
+            poll = partial(progress_report, self._node, kind.transaction_hash)
+            self._start(kind, lambda: self._publish_changes(kind, poll))
         elif isinstance(kind, Cluster):
-            self._start(kind, lambda: self._watch(kind, partial(cluster_report, self._node)))
+            self._start(
+                kind, lambda: self._publish_changes(kind, partial(cluster_report, self._node))
+            )
         elif isinstance(kind, Activity):
-            self._start(kind, lambda: self._tell_activity(ActivityWatch(self._node, since)))
+            self._start(kind, lambda: self._publish_activity(ActivityMonitor(self._node, since)))
         elif isinstance(kind, Supply):
-            self._start(kind, lambda: self._watch(kind, SupplyWatch(self._node).look))
+            self._start(kind, lambda: self._publish_changes(kind, SupplyMonitor(self._node).poll))
 
     def unsubscribe(self, outbox: Outbox, subscription_id: str) -> bool:
         """End a subscription. Returns False if this client has none with this id."""
         return self._subscriptions.end(outbox, subscription_id, outbox.network)
 
     def leave(self, outbox: Outbox) -> None:
-        """A client has left."""
+        """End all subscriptions of the client with this `outbox`."""
         self._subscriptions.leave(outbox, outbox.network)
 
     # --- reporters
@@ -130,29 +134,33 @@ class Publisher:
         key: SubscriptionKind | type[SubscriptionKind],
         reporter: Callable[[], Awaitable[None]],
     ) -> None:
-        """Start the reporter for a kind, or for all of a kind, unless it is running."""
+        """Start `reporter` for `key`, a kind or a class of kinds, unless one is running."""
         if key not in self._reporters:
             task = self._reporters[key] = asyncio.create_task(self._report(key, reporter))
-            task.add_done_callback(partial(self._ended, key))
+            task.add_done_callback(partial(self._on_done, key))
 
     async def _report(
         self,
         key: SubscriptionKind | type[SubscriptionKind],
         reporter: Callable[[], Awaitable[None]],
     ) -> None:
-        """Run a reporter. Once it has seen that nobody listens, the next subscription starts another one."""
+        """Run `reporter`, which returns once it has no subscribers. The next subscription then starts a new one."""
         try:
             await reporter()
         finally:
             del self._reporters[key]
 
-    def _ended(
+    def _on_done(
         self, key: SubscriptionKind | type[SubscriptionKind], task: asyncio.Task[None]
     ) -> None:
-        """After a bug, disconnect those that would miss something."""
-        if task.cancelled() or (fault := task.exception()) is None:
+        """If a reporter has crashed, log that and disconnect its subscribers, who would miss notifications."""
+        if task.cancelled() or (error := task.exception()) is None:
             return
-        log.error("a reporter has failed; %s", REPORT_BUG, exc_info=fault)
+        log.error(
+            "sending notifications failed, disconnecting their subscribers; %s",
+            REPORT_BUG,
+            exc_info=error,
+        )
         kinds = [key] if isinstance(key, SubscriptionKind) else self._subscriptions.kinds(key)
         for kind in kinds:
             self._disconnect(kind)
@@ -165,53 +173,55 @@ class Publisher:
     async def _follow(
         self,
         kind: type[SubscriptionKind],
-        told: FilterPosition,
-        tell: _Tell,
+        reported: FilterPosition,
+        publish: _Publish,
     ) -> None:
-        """Tell about every block after a filter position."""
+        """Call `publish` for every block after the position `reported`, as long as `kind` has subscribers."""
         while self._subscriptions.kinds(kind):
-            told = await _patiently(partial(self._tell_next, kind, told, tell))
+            reported = await _with_retries(partial(self._publish_next, kind, reported, publish))
 
-    async def _tell_next(
+    async def _publish_next(
         self,
         kind: type[SubscriptionKind],
-        told: FilterPosition,
-        tell: _Tell,
+        reported: FilterPosition,
+        publish: _Publish,
     ) -> FilterPosition:
-        """Wait for the block after a filter position, and tell about it. Returns its own filter position.
+        """Wait for the block after the position `reported`, `publish` it, and return the new position.
 
-        If the chain goes back before the filter position, it returns the last block that is left.
+        If the chain was rewound to before `reported`, return the position of the last remaining block instead.
         """
         filter_positions = self._node.filter_positions
-        while filter_positions.find(told) == told.epoch >= self._node.last_seen_head().number:
+        while (
+            filter_positions.find(reported) == reported.epoch >= self._node.last_seen_head().number
+        ):
             await self._node.until_head_changed()
-        if (kept := filter_positions.find(told)) < told.epoch:
+        if (kept := filter_positions.find(reported)) < reported.epoch:
             if kind is Logs:
-                self._tell_removed(told)
+                self._publish_removed(reported)
             return filter_positions.at(kept)
         following = filter_positions.at(Epoch(kept + 1))
         try:
             (block,) = await self._node.root_blocks([following.epoch])
             if (last := end_of_gap(block.header)) is not None:
                 return following._replace(epoch=last)
-            if not await tell(block, following):
-                return told
+            if not await publish(block, following):
+                return reported
         except PrunedHistory:
-            return self._give_up(kind, Epoch(max(following.epoch, self._node.first_kept - 1)))
+            return self._skip_pruned(kind, Epoch(max(following.epoch, self._node.first_kept - 1)))
         return following
 
-    def _give_up(self, kind: type[SubscriptionKind], last: Epoch) -> FilterPosition:
-        """Go on after pruned blocks. Those who would miss one are disconnected, so that they know."""
+    def _skip_pruned(self, kind: type[SubscriptionKind], last: Epoch) -> FilterPosition:
+        """Skip the pruned blocks up to `last`. Subscribers that miss one are disconnected, so that they notice."""
         for subscribed in self._subscriptions.kinds(kind):
             for subscription in self._audience(subscribed, last):
                 subscription.listener.disconnect()
         return self._node.filter_positions.at(last)
 
-    async def _tell_head(self, block: RootBlock, _: FilterPosition) -> bool:
-        await self._tell(Heads(), [head_report(block)], block.number)
+    async def _publish_head(self, block: RootBlock, _: FilterPosition) -> bool:
+        await self._publish(Heads(), [head_report(block)], block.number)
         return True
 
-    async def _tell_logs(self, block: RootBlock, position: FilterPosition) -> bool:
+    async def _publish_logs(self, block: RootBlock, position: FilterPosition) -> bool:
         kinds = [kind for kind in self._subscriptions.kinds(Logs) if kind.covers(block.number)]
         found = await find_pages(self._node, block, {kind.wanted for kind in kinds})
         if self._node.filter_positions.find(position) < block.number:
@@ -225,11 +235,11 @@ class Publisher:
         self._feeds.add(owed, log_count(block))
         return True
 
-    def _tell_removed(self, told: FilterPosition) -> None:
-        """Take back the logs of the dropped blocks up to a filter position."""
+    def _publish_removed(self, reported: FilterPosition) -> None:
+        """Send the logs of the dropped blocks up to the position `reported` again, marked as removed."""
         kinds = self._subscriptions.kinds(Logs)
         try:
-            dropped = self._node.filter_positions.dropped(told)
+            dropped = self._node.filter_positions.dropped(reported)
         except PrunedHistory:
             for kind in kinds:
                 self._disconnect(kind)
@@ -245,18 +255,18 @@ class Publisher:
             ]
             self._feeds.add(owed, len(block.removed.logs))
 
-    async def _tell_activity(self, watch: ActivityWatch) -> None:
+    async def _publish_activity(self, watch: ActivityMonitor) -> None:
         while self._subscriptions.of(Activity()):
-            await self._tell(Activity(), [await _patiently(watch.next_report)])
+            await self._publish(Activity(), [await _with_retries(watch.next_report)])
 
-    async def _tell_incoming(self, place: Mapping[str, int]) -> None:
-        """Tell about every transaction that the pools accept after this place."""
+    async def _publish_incoming(self, cursor: Mapping[str, int]) -> None:
+        """Publish every transaction that the txpools accept after `cursor`."""
         while self._subscriptions.kinds(Incoming):
             await asyncio.sleep(ARRIVALS_POLL_MS / 1000)
-            new = await _patiently(partial(self._node.arrivals, place))
-            place = new.place
+            new = await _with_retries(partial(self._node.arrivals, cursor))
+            cursor = new.place
             for kind in self._subscriptions.kinds(Incoming):
-                await self._tell(kind, await self._incoming_reports(new, full=kind.full))
+                await self._publish(kind, await self._incoming_reports(new, full=kind.full))
 
     async def _incoming_reports(self, new: NewArrivals, *, full: bool) -> list[bytes]:
         def reports() -> list[bytes]:
@@ -264,34 +274,44 @@ class Publisher:
 
         return await self._node.render_view(len(new.entries), reports)
 
-    async def _watch(self, kind: SubscriptionKind, look: Callable[[], Awaitable[Report]]) -> None:
-        """Tell how something is, and tell again after every change."""
-        told: dict[str, bytes] = {}
-        pause = self._node.until_upheaval if isinstance(kind, Cluster) else asyncio.sleep
+    async def _publish_changes(
+        self, kind: SubscriptionKind, poll: Callable[[], Awaitable[Report]]
+    ) -> None:
+        """Call `poll` at growing intervals, and send each subscriber of `kind` the first report and every changed
+        one.
+        """
+        last_sent: dict[str, bytes] = {}
+        pause = self._node.until_cluster_changed if isinstance(kind, Cluster) else asyncio.sleep
         pause_ms: float = WATCH_MS_MIN
         while self._subscriptions.of(kind):
-            report = await _patiently(look)
+            report = await _with_retries(poll)
             listening = self._subscriptions.of(kind)
             for subscription in listening:
-                if told.get(subscription.id) != report.encoded:
-                    subscription.listener.tell(notifications(kind.namespace, subscription.id, [report.encoded]))
+                if last_sent.get(subscription.id) != report.encoded:
+                    subscription.listener.notify(
+                        notifications(kind.namespace, subscription.id, [report.encoded])
+                    )
                     pause_ms = WATCH_MS_MIN
                 if report.is_final:
                     self.unsubscribe(subscription.listener, subscription.id)
-            told = dict.fromkeys((subscription.id for subscription in listening), report.encoded)
+            last_sent = dict.fromkeys(
+                (subscription.id for subscription in listening), report.encoded
+            )
             await pause(pause_ms / 1000)
             pause_ms = min(pause_ms * 1.5, WATCH_MS_MAX)
 
-    async def _tell(
+    async def _publish(
         self, kind: SubscriptionKind, reports: Sequence[bytes], epoch: Epoch | None = None
     ) -> None:
-        """Tell all subscribers. Hundreds of them may want to hear of thousands of transactions a second."""
-        pace = NotificationPace()
+        """Send `reports` to the subscribers of `kind`, with pauses: hundreds may want thousands of transactions a
+        second.
+        """
+        pace = NotificationThrottle()
         for subscription in self._audience(kind, epoch) if reports else ():
-            await pace.tell(kind.namespace, subscription, reports)
+            await pace.notify(kind.namespace, subscription, reports)
 
     def _audience(self, kind: SubscriptionKind, epoch: Epoch | None) -> list[Subscription[Outbox]]:
-        """The subscriptions to a kind, except those that began after this block."""
+        """Return the subscriptions to `kind`. With an `epoch`, return only those that began before that block."""
         return [
             subscription
             for subscription in self._subscriptions.of(kind)
@@ -299,21 +319,13 @@ class Publisher:
         ]
 
 
-async def _patiently(attempt: Callable[[], Awaitable[Result]]) -> Result:
-    """Repeat an attempt until the shards that it needs are available."""
+async def _with_retries(attempt: Callable[[], Awaitable[Result]]) -> Result:
+    """Retry `attempt` until the shards that it needs are available, and return its result."""
     while True:
         try:
             return await attempt()
         except QuarkparsecError:
             await asyncio.sleep(NOTIFICATION_RETRY_MS / 1000)
-
-
-# Sends logs to their subscribers, to each as fast as it reads.
-#
-# A block may have more logs than fit in an outbox, and one client may want them a thousand times. So each WebSocket
-# has a *feed*: a queue of the pages that it is still owed, and a task that sends the next one when the last has been
-# read. Networks take turns page by page, and so do the feeds of a network. Nobody waits until another has all its
-# logs.
 
 
 class OwedLogs(NamedTuple):
@@ -325,25 +337,35 @@ class OwedLogs(NamedTuple):
 
 
 class _Feed(NamedTuple):
+    """The logs that one WebSocket still has to get, and the task that sends them."""
+
     queue: deque[tuple[int, OwedLogs]]
-    """Each entry has the size of all blocks up to its own."""
+    """Each entry comes with the value of `LogFeeds._added_bytes` just after its block was added."""
     task: asyncio.Task[None]
 
 
 class LogFeeds:
-    """The feeds of one gateway. A feed exists while its queue isn't empty."""
+    """Fair queuing of logs: sends them to each subscriber as fast as it reads.
+
+    A block may have more logs than fit in an outbox, and one client may want them a thousand times. So each WebSocket
+    has a *feed*: a queue of the pages that it is still owed, and a task that sends the next one when the last has
+    been read. Networks take turns page by page, and so do the feeds of a network, so nobody waits until another has
+    all its logs. A feed exists while its queue isn't empty.
+    """
 
     def __init__(self, subscriptions: Subscriptions[Outbox]) -> None:
         self._subscriptions: Final = subscriptions
         self._feeds: Final[dict[Outbox, _Feed]] = {}
         self._added_bytes = 0
-        """The size of all blocks until now."""
-        self._pace: Final = NotificationPace()
+        """The total size of all blocks ever added. A feed's backlog is this minus the value in its first entry."""
+        self._pace: Final = NotificationThrottle()
         self._lock: Final = asyncio.Lock()
         self._locks_of_networks: Final = WeakValueDictionary[str, asyncio.Lock]()
 
     def add(self, block: Sequence[OwedLogs], log_count: int) -> None:
-        """Queue a block with so many logs. Disconnects those that are far behind, or want them too often."""
+        """Queue the logs of one `block`, which has `log_count` in all. Disconnects clients that are far behind, or
+        that want too many copies of them.
+        """
         for outbox, feed in list(self._feeds.items()):
             if self._added_bytes - feed.queue[0][0] > LOG_BACKLOG_BYTES_MAX:
                 self._drop(outbox)
@@ -352,11 +374,11 @@ class LogFeeds:
         by_outbox = defaultdict[Outbox, list[OwedLogs]](list)
         for owed in block:
             by_outbox[owed.subscription.listener].append(owed)
-        for outbox, some in by_outbox.items():
-            if sum(owed.found.log_count for owed in some) > log_count + REPEATED_LOGS_MAX:
+        for outbox, entries in by_outbox.items():
+            if sum(owed.found.log_count for owed in entries) > log_count + REPEATED_LOGS_MAX:
                 self._drop(outbox)
             else:
-                self._feed(outbox).queue.extend((self._added_bytes, owed) for owed in some)
+                self._feed(outbox).queue.extend((self._added_bytes, owed) for owed in entries)
 
     def close(self) -> None:
         """Stop all feeds."""
@@ -366,7 +388,7 @@ class LogFeeds:
     def _feed(self, outbox: Outbox) -> _Feed:
         if outbox not in self._feeds:
             task = asyncio.create_task(self._send(outbox))
-            task.add_done_callback(partial(self._ended, outbox))
+            task.add_done_callback(partial(self._on_done, outbox))
             self._feeds[outbox] = _Feed(deque(), task)
         return self._feeds[outbox]
 
@@ -381,14 +403,18 @@ class LogFeeds:
                     return
                 async with network_lock, self._lock:
                     if self._subscriptions.has(subscription):
-                        await self._pace.tell(Logs.namespace, subscription, page.reports(wanted))
+                        await self._pace.notify(Logs.namespace, subscription, page.reports(wanted))
             queue.popleft()
         del self._feeds[outbox]
 
-    def _ended(self, outbox: Outbox, task: asyncio.Task[None]) -> None:
-        """After a bug, disconnect the client, because it would miss something."""
-        if not task.cancelled() and (fault := task.exception()) is not None:
-            log.error("a feed has failed; %s", REPORT_BUG, exc_info=fault)
+    def _on_done(self, outbox: Outbox, task: asyncio.Task[None]) -> None:
+        """If a feed has crashed, log that and disconnect its client, who would miss logs."""
+        if not task.cancelled() and (error := task.exception()) is not None:
+            log.error(
+                "sending logs failed, disconnecting their subscriber; %s",
+                REPORT_BUG,
+                exc_info=error,
+            )
             self._drop(outbox)
 
     def _drop(self, outbox: Outbox) -> None:

@@ -21,11 +21,11 @@ from cluster.limits import HTTP_BACKLOG_MAX
 from quarkparsec.errors import InvalidInput, Unavailable
 
 _VARIABLE: Final = "QUARKPARSEC_SHARED_PORT"
-"""Has the file descriptors of the socket and of the memory."""
+"""The environment variable with the file descriptors of the socket and of the shared memory."""
 
 
 class SharedPort:
-    """The launcher's side."""
+    """The listening socket and the scoreboard's memory, as the launcher owns them."""
 
     def __init__(self, gateway: GatewayConfig) -> None:
         """Listen at the gateway's address. Raises Unavailable if that isn't available, or OSError."""
@@ -41,33 +41,35 @@ class SharedPort:
         """The environment that names those descriptors to a gateway process."""
 
     def close(self) -> None:
-        """The port closes once no gateway process has it either."""
+        """Close the launcher's descriptors. The port stays open while a gateway process has its own."""
         self._opened.close()
 
 
 class PortShare(NamedTuple):
-    """A gateway process's side."""
+    """The listening socket and the scoreboard, as one gateway process has inherited them."""
 
     listener: socket.socket
     scoreboard: Scoreboard
 
 
 def inherited_share(gateway: GatewayConfig, name: str, secret: bytes) -> PortShare:
-    """What the launcher has given the process of this name. Raises InvalidInput if no launcher has started it."""
+    """Open the socket and the scoreboard that the process `name` has inherited. Raises InvalidInput if no launcher
+    has started it.
+    """
     names, inherited = gateway.process_names, os.environ.pop(_VARIABLE, None)
     if inherited is None:
         raise InvalidInput(
             f"{gateway.name} has {len(names)} processes, which get their port from quarkparsec run or "
             f'quarkparsec run-host; use one of those, or remove its "processes" from the configuration'
         )
-    of_listener, of_memory = map(int, inherited.split(","))
-    memory = mmap.mmap(of_memory, 0)
+    listener_fd, memory_fd = map(int, inherited.split(","))
+    memory = mmap.mmap(memory_fd, 0)
     if len(memory) != scoreboard_bytes(len(names)):
         raise InvalidInput(
             f'the "processes" of {gateway.name} have changed since the launcher was started; restart it'
         )
     scoreboard = Scoreboard(memory, len(names), names.index(name), secret)
-    return PortShare(socket.socket(fileno=of_listener), scoreboard)
+    return PortShare(socket.socket(fileno=listener_fd), scoreboard)
 
 
 def _listen(host: str, port: int) -> socket.socket:
@@ -79,7 +81,7 @@ def _listen(host: str, port: int) -> socket.socket:
 
 
 def _new_memory() -> int:
-    """The descriptor of a file without a name. Some builds of Python can't make one that is only in memory."""
+    """Create an anonymous file, and return its descriptor. Some builds of Python lack `memfd_create`."""
     if hasattr(os, "memfd_create"):
         return os.memfd_create("scoreboard")
     with tempfile.TemporaryFile() as file:

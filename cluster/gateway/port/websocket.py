@@ -38,7 +38,7 @@ Hold = Callable[[], AbstractContextManager[ResponseBytes]]
 
 
 def new_socket() -> web.WebSocketResponse[bool]:
-    """A WebSocket that isn't open yet. Nothing is compressed, because that takes more time than it saves here."""
+    """Create a WebSocket that isn't open yet. Compression is off, because it takes more time than it saves here."""
     return web.WebSocketResponse(
         compress=False,
         heartbeat=SOCKET_PING_MS / 1000,
@@ -62,7 +62,7 @@ class Inbox:
         self._is_closed = False
 
     def add(self, size_bytes: int) -> None:
-        """More bytes have come. Disconnect the client if there is no room for them."""
+        """Count `size_bytes` of received data. Disconnects the client if they exceed the memory budget."""
         self._size_bytes += size_bytes
         missing_bytes = self._size_bytes - SOCKET_FREE_BYTES - self._held_bytes
         if missing_bytes > 0:
@@ -72,7 +72,7 @@ class Inbox:
                 self._transport.abort()
 
     def remove(self, size_bytes: int) -> None:
-        """A message of this size has left."""
+        """Release the bytes of a message of `size_bytes`, which is now being answered."""
         self._size_bytes -= size_bytes
         if self._size_bytes <= SMALL_RESPONSE_BYTES_MAX:
             # else pings and frame headers would add up
@@ -83,12 +83,12 @@ class Inbox:
             self._held_bytes -= freed_bytes
 
     def close(self) -> None:
-        """Free the room."""
+        """Release all reserved memory, and reserve no more."""
         self._is_closed = True
         self.remove(self._size_bytes)
 
 
-class Conversation:
+class SocketSession:
     """The requests and subscriptions of one client."""
 
     def __init__(
@@ -110,7 +110,7 @@ class Conversation:
         self._limiter: Final = asyncio.Semaphore(SOCKET_PARALLEL_MAX)
         self._requests: Final[set[asyncio.Task[None]]] = set()
 
-    async def hold_with(
+    async def serve(
         self,
         socket: web.WebSocketResponse[bool],
         until_invalid: Callable[[], Awaitable[str]] | None = None,
@@ -119,9 +119,11 @@ class Conversation:
 
         `until_invalid` waits until the client's token is no longer valid, and returns why.
         """
-        goodbyes = [asyncio.create_task(self._go_away(socket))]
+        closers = [asyncio.create_task(self._close_on_shutdown(socket))]
         if until_invalid is not None:
-            goodbyes.append(asyncio.create_task(self._dismiss(socket, until_invalid)))
+            closers.append(
+                asyncio.create_task(self._close_on_invalid_token(socket, until_invalid))
+            )
         try:
             async for message in socket:
                 if message.type not in (WSMsgType.TEXT, WSMsgType.BINARY):
@@ -132,27 +134,30 @@ class Conversation:
                 self._requests.add(request)
                 request.add_done_callback(self._answered)
         finally:
-            for goodbye in goodbyes:
-                goodbye.cancel()
-            self._fall_silent()
+            for closer in closers:
+                closer.cancel()
+            self._cancel_work()
             self._inbox.close()
             self._outbox.close()
 
-    async def _go_away(self, socket: web.WebSocketResponse[bool]) -> None:
+    async def _close_on_shutdown(self, socket: web.WebSocketResponse[bool]) -> None:
+        """Wait until the gateway stops, let running requests finish for a while, and close `socket` with 1001."""
         await self._ending.wait()
         if self._requests:
             await asyncio.wait(self._requests, timeout=SOCKET_DRAIN_MS / 1000)
-        self._fall_silent()
+        self._cancel_work()
         await socket.close(code=WSCloseCode.GOING_AWAY, message=STOPPING.encode(), drain=False)
 
-    async def _dismiss(
+    async def _close_on_invalid_token(
         self, socket: web.WebSocketResponse[bool], until_invalid: Callable[[], Awaitable[str]]
     ) -> None:
+        """Wait until the client's token is invalid, and close `socket` with 1008."""
         reason = await until_invalid()
-        self._fall_silent()
+        self._cancel_work()
         await socket.close(code=WSCloseCode.POLICY_VIOLATION, message=reason.encode(), drain=False)
 
-    def _fall_silent(self) -> None:
+    def _cancel_work(self) -> None:
+        """Cancel the client's requests, and end its subscriptions."""
         for request in self._requests:
             request.cancel()
         self._publisher.leave(self._outbox)
@@ -179,7 +184,7 @@ class Conversation:
 
 
 class _Subscriber:
-    """The client of one request; a `Subscriber`. It hears no notifications before it has the answer."""
+    """The `Subscriber` for one request. After a `subscribe`, notifications are held back until the answer is sent."""
 
     def __init__(self, outbox: Outbox, publisher: Publisher, until_answered: ExitStack) -> None:
         self._outbox: Final = outbox

@@ -1,1 +1,1 @@
-"""What a gateway finds by letting shards run their blocks again: traces, storage, and revert data."""
+"""Replays of committed blocks on the shards, for traces, storage ranges and revert data."""

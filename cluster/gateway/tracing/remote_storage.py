@@ -1,6 +1,7 @@
-"""A page of a contract's storage before a transaction, put together from the shards (`shard.calls.storage_range`).
+"""debug_storageRangeAt: a page of a contract's storage before a transaction (`shard.calls.storage_range`).
 
-The shards of the block's time say what it has changed. The present ones have the words from before it.
+The current shards list the storage as it was before the block. The shards that executed the block replay it up to the
+transaction, and their changes are applied on top.
 """
 
 from __future__ import annotations
@@ -30,7 +31,9 @@ class RemoteStorage:
     async def words(
         self, parent: RootBlock, block: RootBlock, page: StoragePage
     ) -> Sequence[tuple[Slot, bytes]]:
-        """The slots and words of a page. Raises Rejected, Unavailable, PrunedHistory."""
+        """Return the slots and words of `page`, within `block`, the child of `parent`. Raises Rejected, Unavailable,
+        PrunedHistory.
+        """
         place = block.order.place(page.transaction_index)
         # A contract that this block spreads had its own storage until the block's end.
         account = await self._account(page, parent)
@@ -39,11 +42,11 @@ class RemoteStorage:
             account = await self._account(page, block)
         key = home_key(page.recipient) if account is None else account.shard_key
         is_spread = account is not None and account.spread is Spread.STORAGE
-        asking = _Asking(self._router, parent, page, None if is_spread else key)
-        changed = {} if place is None else await asking.changed(block, *place)
+        reader = _PageReader(self._router, parent, page, None if is_spread else key)
+        changed = {} if place is None else await reader.changed(block, *place)
         # Each deleted word may be one of those that the shards list.
         count = page.size + sum(not word for word in changed.values())
-        words = await self._router.settled(lambda: asking.listed(count)) | changed
+        words = await self._router.settled(lambda: reader.listed(count)) | changed
         present = ((slot, word) for slot, word in words.items() if word)
         return [(Slot(slot), word) for slot, word in first_words(present, page.start, page.size)]
 
@@ -52,7 +55,7 @@ class RemoteStorage:
         return read_response(query, await self._router.request(query))
 
 
-class _Asking:
+class _PageReader:
     """The queries for one page."""
 
     def __init__(
@@ -63,7 +66,9 @@ class _Asking:
         self._holders: Final = prefix_of(page.recipient) if key is None else page.recipient
 
     async def changed(self, block: RootBlock, own: ShardId, position: int) -> dict[bytes, bytes]:
-        """The words that a block has changed before the transaction at a position of one shard's part."""
+        """Return the words that `block` has changed before the transaction at `position` in the block of shard
+        `own`.
+        """
         first, shards = await self._replay(block, own, position), self._shards(self._parent)
         cut = first.cut
         others = [
@@ -77,10 +82,14 @@ class _Asking:
         return dict([*(word for answer in answers for word in answer.words), *first.borrowed])
 
     async def listed(self, count: int) -> dict[bytes, bytes]:
-        """At least the first words of the page before the block. Raises Elsewhere if shards are split meanwhile."""
+        """Return at least the page's first `count` words, as they were before the block. Raises Elsewhere if shards
+        are split meanwhile.
+        """
         head, page = self._router.root.head(), self._page
         asked = self._environment(self._parent), self._holders, page.start, count, page.client
-        queries = [ListStorage(shard_id, head.shard_count, *asked) for shard_id in self._shards(head)]
+        queries = [
+            ListStorage(shard_id, head.shard_count, *asked) for shard_id in self._shards(head)
+        ]
         answers = await asyncio.gather(*map(self._ask, queries))
         return dict(word for answer in answers for word in answer.words)
 
@@ -100,7 +109,7 @@ class _Asking:
         return PastBlock(block.number, block.hash, self._parent.shard_count, 0)
 
     def _shards(self, block: RootBlock) -> list[ShardId]:
-        """The shards that have some of the storage after a block."""
+        """Return the shards that hold some of the contract's storage after `block`."""
         if self._key is None:
             return list(map(ShardId, range(block.shard_count)))
         return [shard_of(self._key, block.shard_count)]

@@ -52,12 +52,13 @@ class RemoteTraces:
         options: TraceOptions,
         results: TraceResults,
     ) -> Sequence[Trace]:
-        """The trace of a transaction in a block, or of all. Raises Rejected, Unavailable."""
+        """Trace the `wanted` transaction of `block`, or all if that is None. Raises Rejected, Unavailable."""
         if wanted is not None:
             chosen: Chosen = {wanted.block.shard_id: [wanted.transaction_index]}
         else:
             counts = (
-                (shard_id, block.summaries[shard_id].transaction_count) for shard_id in block.participants
+                (shard_id, block.summaries[shard_id].transaction_count)
+                for shard_id in block.participants
             )
             chosen = {shard_id: range(count) for shard_id, count in counts if count}
         return await self.of_chosen(block, chosen, options, results)
@@ -65,7 +66,9 @@ class RemoteTraces:
     async def of_chosen(
         self, block: RootBlock, chosen: Chosen, options: TraceOptions, results: TraceResults
     ) -> Sequence[Trace]:
-        """The traces of some transactions, in the order of their block. Raises Rejected, Unavailable."""
+        """Trace the `chosen` transactions of `block`, and return the traces in block order. Raises Rejected,
+        Unavailable.
+        """
         if not chosen:
             return []
         parent = await self._parent(block)
@@ -77,8 +80,8 @@ class RemoteTraces:
             if own := tips.get(shard_id):
                 own = own if position is None else own[position : position + 1]
                 environment = replace(environment, unpaid_tips=tuple(map(to_amount, own)))
-            is_some = 1 < len(positions) < block.summaries[shard_id].transaction_count
-            only = frozenset(positions if is_some else ())
+            is_subset = 1 < len(positions) < block.summaries[shard_id].transaction_count
+            only = frozenset(positions if is_subset else ())
             traces = await self._ask(shard_id, environment, position, options, results, only)
             indexes = (index_of(block, shard_id, at) for at in positions)
             return list(zip(indexes, traces, strict=True))
@@ -95,13 +98,15 @@ class RemoteTraces:
     async def of_call(
         self, request: CallMessage, epoch: Epoch, options: TraceOptions, *, is_next: bool = False
     ) -> Trace:
-        """The trace of a call. Raises Rejected, Unavailable."""
+        """Trace the call `request` on the state after `epoch`. Raises Rejected, Unavailable."""
         return await self._calls.trace(request, epoch, options, is_next=is_next)
 
     async def revert_data(
         self, block: RootBlock, shard_id: ShardId, client: str
     ) -> dict[Hash32, bytes]:
-        """What the failed transactions of a shard's block have reverted with. Raises Rejected, Unavailable."""
+        """Replay one shard's part of `block`, and return the revert data of its failed transactions by hash. Raises
+        Rejected, Unavailable.
+        """
         environment = _past_block(block, (await self._parent(block)).shard_count, shard_id, None)
         options = TraceOptions("otsRevertData", only_failed=True)
         traces = await self._ask(
@@ -119,11 +124,18 @@ class RemoteTraces:
         return parent
 
     async def _unpaid_tips(self, parent: RootBlock, block: RootBlock) -> dict[ShardId, list[int]]:
-        """For each transaction of each shard, the tips before it that the coinbase hasn't got yet."""
+        """Return, by shard and transaction, the earlier tips that haven't been credited to the coinbase at that
+        point.
+        """
         shards = block.order.shards
-        answers = await self._read_receipts([ReadReceipts(shard_id, block.number) for shard_id in shards])
+        answers = await self._read_receipts(
+            [ReadReceipts(shard_id, block.number) for shard_id in shards]
+        )
         receipts = dict(zip(shards, answers, strict=True))
-        if any(len(receipts[shard_id]) != block.summaries[shard_id].transaction_count for shard_id in shards):
+        if any(
+            len(receipts[shard_id]) != block.summaries[shard_id].transaction_count
+            for shard_id in shards
+        ):
             raise Unavailable(f"block {block.number} was replaced meanwhile")
         return unpaid_tips(block.order, receipts, block.header.base_fee, parent.fees_pending)
 
@@ -136,7 +148,9 @@ class RemoteTraces:
         results: TraceResults,
         only: frozenset[int] = frozenset(),
     ) -> Sequence[Trace]:
-        """Ask one shard. If shards are split or moved meanwhile, ask again."""
+        """Request traces from one shard, and count their size in `results`. Retries if shards are split or moved
+        meanwhile.
+        """
 
         async def attempt() -> Sequence[Trace]:
             shard_count = self._router.root.head().shard_count
@@ -153,7 +167,9 @@ class RemoteTraces:
 def _past_block(
     block: RootBlock, shard_count: int, shard_id: ShardId, position: int | None
 ) -> PastBlock:
-    """What a shard must know to trace the transaction at a position, or all of its own."""
+    """Return what a shard must know of `block` to trace the transaction at `position`, or all of its own if that is
+    None.
+    """
     runs = block.order.runs_of(shard_id)
     indexes = []
     if position is None and len(runs) > 1:

@@ -16,7 +16,7 @@ class Replica(Answer):
     name: str
     connected: bool
     state: str | None
-    """None until the leading master has heard of it."""
+    """None until the replica has reported to the leading master."""
     lag: int
     since: int | None
     reason: str | None
@@ -79,11 +79,11 @@ class Process(Answer):
     lossy: list[str]
     """The processes on whose links it loses packets."""
     low_disk_bytes: int | None
-    """The room on its disk, if that is low."""
+    """The free space on its disk, if that is low."""
     certificate_expires: int | None
     lacks_producer_key: bool
     host_answers: bool = False
-    """Whether any process on its host is heard."""
+    """Whether any process on its host is connected."""
     expiring_issuer: Issuer | None = None
     fault: str | None = None
     """Why it makes no progress."""
@@ -142,7 +142,7 @@ class Spreadings(Answer):
 
 
 class Backup(Answer):
-    """The continuous backup. It has no timeline and no block until its place has been reached."""
+    """The continuous backup. It has no timeline and no block until its repository has been reached."""
 
     timeline: int | None
     block: int | None

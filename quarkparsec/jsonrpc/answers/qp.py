@@ -1,4 +1,4 @@
-"""The answers about the load, the index, shard keys, and the course of a transaction."""
+"""The answers about the load, the index, shard keys, and the progress of a transaction."""
 
 from __future__ import annotations
 

@@ -14,7 +14,7 @@ from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.rpc_error import invalid_params
 
 REQUIRED: Final = object()
-"""Stands for the default of an argument that has none."""
+"""The sentinel in `Argument.default` of an argument that has no default."""
 
 T = TypeVar("T")
 
@@ -51,11 +51,6 @@ def read_arguments(arguments: Sequence[Argument], params: object) -> list[Any]:
     return values
 
 
-# Objects with named fields. Null counts as missing, and an error names the field.
-#
-# geth reads names in any case, and programs in Go rely on that: they send `Tracer`, after the field of geth's struct.
-
-
 def as_object(value: object) -> dict[str, Any]:
     """Read an object."""
     if type(value) is not dict:
@@ -64,10 +59,14 @@ def as_object(value: object) -> dict[str, Any]:
 
 
 class FieldNames:
-    """The names that an object may have."""
+    """The known fields of a JSON object, matched without regard to case.
+
+    geth reads names in any case, and programs in Go rely on that: they send `Tracer`, after the field of geth's
+    struct.
+    """
 
     def __init__(self, names: str, **other_names: str) -> None:
-        """`names` has spaces between them. Each of `other_names` stands for one of them."""
+        """`names` is separated by spaces. `other_names` maps aliases to these names."""
         self._names: Final = frozenset(names.split())
         usual = {name: name for name in self._names} | other_names
         self._usual: Final = {given.lower(): name for given, name in usual.items()}
@@ -98,7 +97,7 @@ def as_list(value: object) -> list[object]:
 def parse_fields(
     fields: dict[str, Any], parsers: Mapping[str, Callable[[object], Any]]
 ) -> dict[str, Any]:
-    """Read those fields that are there and have a parser."""
+    """Parse each of `fields` that isn't null and has an entry in `parsers`. An error names the field."""
     parsed = {}
     for name, value in fields.items():
         if value is not None and name in parsers:
@@ -109,13 +108,13 @@ def parse_fields(
 def optional(
     fields: dict[str, Any], name: str, parse: Callable[[object], T], default: Any = None
 ) -> Any:
-    """Read a field, or return the default if it is missing."""
+    """Parse the field `name`, or return `default` if it is missing or null. An error names the field."""
     value = fields.get(name)
     return default if value is None else _named(name, parse, value)
 
 
 def required(fields: dict[str, Any], name: str, parse: Callable[[object], T]) -> T:
-    """Read a field that must be there."""
+    """Parse the field `name`. Raises InvalidInput if it is missing or null."""
     value = fields.get(name)
     if value is None:
         raise InvalidInput(f"missing required field '{name}'")

@@ -79,7 +79,7 @@ BLOCK: Final = Argument("block", parse_block, Tag.LATEST)
 
 
 def number_at(node: Node, height: Height) -> int:
-    """The number of a block. `pending` counts as the latest one."""
+    """Return the block number that `height` stands for. `pending` counts as the latest block."""
     if not isinstance(height, Tag):
         return height
     head = node.head().number
@@ -88,7 +88,7 @@ def number_at(node: Node, height: Height) -> int:
 
 
 def certified_block(node: Node) -> int | None:
-    """The last block that the members have certified; None if the chain has no members."""
+    """Return the number of the last block that the members have certified, or None if the chain has no members."""
     head, certification = node.last_seen_head(), node.network.status.certification
     if not rules_in_force(head.rules, node.first_rules).members:
         return None
@@ -96,7 +96,9 @@ def certified_block(node: Node) -> int | None:
 
 
 async def resolve_epoch(node: Node, block: BlockReference) -> Epoch:
-    """The committed epoch with a block's state. Raises RpcError with geth's message if there is no such block."""
+    """Return the number of the committed `block`. Raises RpcError with geth's message if there is none, or
+    PrunedHistory.
+    """
     if type(block) is int:
         if not is_committed(node, block):
             raise RpcError(SERVER_ERROR, "header not found")
@@ -111,7 +113,9 @@ async def resolve_epoch(node: Node, block: BlockReference) -> Epoch:
 
 
 async def resolve_state(node: Node, block: BlockReference) -> Epoch:
-    """The epoch whose state a block argument names. For `pending`, that may be the one after the next block."""
+    """Return the epoch whose state `block` names. For `pending` on a development chain, that may be the uncommitted
+    next one.
+    """
     if block is Tag.LATEST:
         return node.head().number
     pending = await node.pending_block() if block is Tag.PENDING else None
@@ -123,9 +127,11 @@ async def read_together(
     requests: Sequence[tuple[Wanted, BlockReference | None]],
     read: Callable[[Sequence[Wanted], Epoch], Awaitable[Sequence[Found | None]]],
 ) -> Sequence[Found | None]:
-    """Read at once what is wanted of one committed block: the latest, or else the first request's.
+    """Answer in one `read` all `requests` for the same block: the latest if any names it, or else the first
+    request's.
 
-    The other requests are postponed, and get None. So do all if that fails: then each gets an error of its own.
+    The other requests are postponed, and get None. If the read fails, all get None, so that each runs alone and gets
+    an error of its own.
     """
     blocks = [block for _, block in requests]
     chosen = Tag.LATEST if Tag.LATEST in blocks else blocks[0]
@@ -141,7 +147,9 @@ async def read_together(
 
 
 async def find_block(node: Node, block: BlockReference) -> RootBlock | None:
-    """The block, or None if it doesn't exist."""
+    """Return the root block that `block` names, or None if it doesn't exist. Raises PrunedHistory for a pruned
+    number.
+    """
     if block is Tag.PENDING:
         return await node.pending_block() or empty_block(node.head(), await node.next_plan())
     if isinstance(block, Tag):
@@ -167,7 +175,7 @@ def check_kept(node: Node, number: int) -> None:
 
 
 def is_committed(node: Node, number: int) -> bool:
-    """Whether there is a block with this number. Old ones can be read even if nobody is sure which is the latest."""
+    """Return whether block `number` exists. For a block that the node has, this works even while no master leads."""
     return number <= node.last_seen_head().number or number <= node.head().number
 
 
@@ -186,11 +194,11 @@ def _parse_object(value: dict[str, object]) -> BlockReference:
     raise InvalidInput("expected blockHash or blockNumber")
 
 
-# A fingerprint, the position of a transaction in the serial order: {"epoch": …, "lane": …, "n": …}.
-
-
 def parse_fingerprint(value: object) -> Fingerprint:
-    """Read a fingerprint. It has exactly these three fields, which may also be JSON numbers. Raises InvalidInput."""
+    """Read a transaction's position in the serial order: {"epoch": …, "lane": …, "n": …}. Raises InvalidInput.
+
+    It has exactly these three fields, which may also be JSON numbers.
+    """
     if type(value) is not dict:
         raise InvalidInput("expected an object with epoch, lane and n")
     unknown = sorted(value.keys() - set(Fingerprint._fields))

@@ -62,20 +62,20 @@ _TYPE: Final = FieldNames("type")
 
 
 class CallObject(NamedTuple):
-    """A call, and what only some methods use of it."""
+    """A parsed transaction object: the call, and the fields that only some methods use."""
 
     request: CallMessage
     """The call, without the operator's cap on its gas."""
     chain_id: int | None
-    """The one that the client expects, if any."""
+    """The chain id that the client expects, if any."""
     nonce: int | None
-    """As in geth, a single call runs with its sender's own nonce, whatever this one is."""
+    """The nonce that the client has sent. As in geth, a single call ignores it, and runs with its sender's own."""
     gas_limit: int | None
-    """As the client has sent it."""
+    """The gas limit that the client has sent, if any."""
     max_fee_per_blob_gas: int | None = None
 
     def capped(self, gas_cap: int) -> CallMessage:
-        """The call with at most so much gas."""
+        """Return the call with its gas limit lowered to at most `gas_cap`."""
         request = self.request
         return (
             request if request.gas_limit <= gas_cap else request._replace(gas_limit=Gas(gas_cap))
@@ -113,7 +113,9 @@ def parse_call(value: object) -> CallObject:
 
 
 def _fees(given: dict[str, Any]) -> tuple[Wei, Wei]:
-    """The fee cap and the tip."""
+    """Return the fee cap and the tip that the `given` fields imply. Raises InvalidInput if they contradict each
+    other.
+    """
     price = given.get("gasPrice")
     cap, tip = given.get("maxFeePerGas"), given.get("maxPriorityFeePerGas")
     if price is not None:
@@ -167,21 +169,22 @@ _PARSERS: Final[dict[str, Callable[[object], Any]]] = {
 }
 
 
-# The transaction object of eth_fillTransaction and eth_sendTransaction: a call with a type.
-
-
 class Sending(NamedTuple):
-    """A transaction that is still to be completed. What is None is chosen here."""
+    """The transaction object of eth_fillTransaction and eth_sendTransaction. The node fills in the fields that are
+    None.
+    """
 
     call: CallObject
     type: int
     has_sender: bool
     tip: int | None
     fee_cap: int | None
-    """A gas price is both this and the tip."""
+    """The maximum fee per gas. A `gasPrice` sets both this and `tip`."""
 
     def fees(self, base_fee: int, usual_tip: int) -> tuple[int, int]:
-        """The priority fee and the fee cap. As in geth, a missing cap outlasts a doubling of the base fee."""
+        """Return the tip and the fee cap, with `usual_tip` as the default. As in geth, a default cap outlasts a
+        doubling of `base_fee`.
+        """
         tip, fee_cap = self.tip, self.fee_cap
         if tip is None:
             tip = usual_tip if fee_cap is None else min(usual_tip, fee_cap)
@@ -191,7 +194,7 @@ class Sending(NamedTuple):
 
 
 def parse_sending(value: object) -> Sending:
-    """Read the transaction object. Raises InvalidInput."""
+    """Read a transaction object, and infer its type if it has none. Raises InvalidInput."""
     call, fields = parse_call(value), CALL_FIELDS.of(value)
     price = optional(fields, "gasPrice", parse_uint256)
     tip = optional(fields, "maxPriorityFeePerGas", parse_uint256, price)
@@ -226,5 +229,5 @@ def parse_loose_count(value: object) -> int:
 
 
 def unpadded(value: object) -> object:
-    """A quantity without leading zeros. ethers writes numbers as whole bytes."""
+    """Strip the leading zeros from a hex quantity, because ethers writes numbers as whole bytes."""
     return _PADDING.sub("0x", value) if type(value) is str else value

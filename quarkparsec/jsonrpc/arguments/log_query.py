@@ -37,10 +37,10 @@ class LogQuery(NamedTuple):
     wanted: LogFilter
 
     def followed(self, finalized: int | None) -> FollowedQuery:
-        """The query of a filter or a subscription. Raises RpcError if no log can ever match.
+        """Convert this query for a filter or a subscription. Raises RpcError if no log can ever match.
 
-        `finalized`: the last certified block, on a chain with members. Logs are reported when their block is
-        committed, so there, as in geth, it can't be the last one.
+        `finalized` is the last certified block, on a chain with members. There, as in geth, the range can't end at
+        "finalized", because logs are reported as soon as their block is committed.
         """
         if finalized is not None and self.last is Tag.FINALIZED:
             raise invalid_params(
@@ -55,7 +55,9 @@ class LogQuery(NamedTuple):
 
 
 class FollowedQuery(NamedTuple):
-    """A query that is applied to new blocks. Gateways of all releases store it."""
+    """A log query that is applied to new blocks. Its encoding is stored, and shared with gateways of other
+    releases.
+    """
 
     block_hash: Hash32 | None
     first: _Bound
@@ -63,14 +65,15 @@ class FollowedQuery(NamedTuple):
     wanted: LogFilter
 
     def within(self, first: int, last: int) -> range:
-        """The blocks among first … last that a filter follows. A tag sets it no limit."""
+        """Return the blocks among `first` … `last` that this query covers. A tag is no bound."""
         begin = max(first, self.first) if isinstance(self.first, int) else first
         return range(begin, 1 + (min(last, self.last) if isinstance(self.last, int) else last))
 
     def for_search(self) -> LogQuery:
-        """The query as eth_getLogs takes it."""
+        """Convert this query back for eth_getLogs."""
         first, last = (
-            bound if isinstance(bound, int) else Tag(bound.value) for bound in (self.first, self.last)
+            bound if isinstance(bound, int) else Tag(bound.value)
+            for bound in (self.first, self.last)
         )
         return LogQuery(self.block_hash, first, last, self.wanted)
 

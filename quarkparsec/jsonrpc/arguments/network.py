@@ -1,5 +1,7 @@
-"""The arguments of the methods for other clusters. They are passed on to the master and the slaves, so all but
-a signed block are short."""
+"""The arguments of the methods for other clusters.
+
+They are passed on to the master and the slaves, so their sizes are limited, except for a signed block.
+"""
 
 from __future__ import annotations
 
@@ -13,11 +15,11 @@ from quarkparsec.limits import SHARDS_MAX
 from quarkparsec.network.attestation_exchange import SHOWN_MAX
 
 SHORT_BYTES_MAX: Final = 128
-"""A signature, a follower's name, or a key of a database."""
+"""The size limit of a signature, a follower's name, or a key of a database."""
 
 
 def parse_number(value: object) -> int:
-    """A number that leaves room for adding to it."""
+    """Read a number below 2^62, so that adding to it can't overflow 64 bits."""
     number = parse_count(value)
     if number >> 62:
         raise InvalidInput("expected a number below 2^62")
@@ -25,7 +27,7 @@ def parse_number(value: object) -> int:
 
 
 def parse_short_bytes(value: object) -> bytes:
-    """Read bytes in hexadecimal."""
+    """Read at most SHORT_BYTES_MAX bytes in hexadecimal."""
     found = parse_bytes(value)
     if len(found) > SHORT_BYTES_MAX:
         raise InvalidInput(f"expected at most {SHORT_BYTES_MAX} bytes")
@@ -41,7 +43,7 @@ def parse_base64(value: object) -> bytes:
 
 
 def parse_place(value: object) -> dict[str, int]:
-    """A number for each slave and a few more, as `qp_getArrivals` has returned it."""
+    """Read a cursor that `qp_getArrivals` has returned: a number for each slave, and a few more."""
     fields = as_object(value)
     if len(fields) > 2 * SHARDS_MAX:
         raise InvalidInput(f"expected at most {2 * SHARDS_MAX} fields")

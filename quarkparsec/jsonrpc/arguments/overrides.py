@@ -26,7 +26,7 @@ from quarkparsec.wire.amounts import Amount, to_amount
 from quarkparsec.wire.overrides import AccountOverride, BlockOverrides
 
 _ACCOUNT_BYTES: Final = 128
-"""What an account counts without code and storage."""
+"""The size that an account without code and storage counts towards OVERRIDE_BYTES_MAX."""
 
 _BLOCK_HASHES_MAX: Final = 256
 """BLOCKHASH reaches no further back."""
@@ -112,7 +112,10 @@ def _parse_block_hashes(value: object) -> tuple[tuple[int, Hash32], ...]:
     if len(hashes) > _BLOCK_HASHES_MAX:
         raise InvalidInput(f"expected at most {_BLOCK_HASHES_MAX} blocks")
     return tuple(
-        (int(number) if _DECIMAL.fullmatch(number) else parse_uint64(number), parse_hash(block_hash))
+        (
+            int(number) if _DECIMAL.fullmatch(number) else parse_uint64(number),
+            parse_hash(block_hash),
+        )
         for number, block_hash in hashes.items()
     )
 

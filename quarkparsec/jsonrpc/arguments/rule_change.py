@@ -51,7 +51,7 @@ _FIELDS: Final = (*_VALUES, "atBlock", "dryRun", "expires", "signatures")
 
 
 class WantedChange(NamedTuple):
-    """A change of rules. Block 0 stands for the earliest one that is possible."""
+    """A requested change of rules. Block 0 stands for the earliest possible block."""
 
     change: RuleChange
     is_dry_run: bool
@@ -126,7 +126,7 @@ def parse_members(value: object) -> Members:
 
 
 def parse_signatures(value: object) -> bytes:
-    """Read a signature as wallets give it, or a list of them. Returns them in a row."""
+    """Read a signature as wallets give it, or a list of them. Return them concatenated."""
     if not isinstance(value, list):
         return with_usual_parity(parse_short_bytes(value))
     found = [with_usual_parity(parse_short_bytes(text)) for text in value[: MEMBERS_MAX + 1]]
@@ -151,7 +151,7 @@ def _parse_block(value: object) -> int:
 
 
 def parse_expiry(value: object) -> int:
-    """When a proposal expires, in seconds since 1970."""
+    """Read the time at which a proposal expires, in seconds since 1970."""
     if (time_s := _parse_positive(value)) > TIME_MAX_S:
         raise InvalidInput("expected seconds since 1970, up to the year 9999")
     return time_s

@@ -37,7 +37,7 @@ def parse_bool(value: object) -> bool:
 
 
 def parse_json(value: object) -> object:
-    """Leave a value to the method, which reads it by the other arguments."""
+    """Return `value` unparsed, for a method that interprets it according to its other arguments."""
     return value
 
 
@@ -167,7 +167,7 @@ def _parse_fixed(value: object, size: int) -> bytes:
 
 
 def _digits(value: object) -> str:
-    """The digits of a refused value, after its prefix."""
+    """Return the digits of `value` after its 0x prefix. Raises InvalidInput if it has no such prefix."""
     if type(value) is not str:
         raise InvalidInput("expected a hex string")
     if not value:

@@ -46,7 +46,7 @@ _STEP_SWITCHES: Final = {
 """The options of the struct logger, and their names here."""
 
 _OPPOSITES: Final = {"disableMemory": "enable_memory", "disableReturnData": "enable_return_data"}
-"""Options of anvil, which only count without those of geth."""
+"""anvil's negated options. geth's options override them."""
 
 _TRACER_SWITCHES: Final = {
     "onlyTopCall": "only_top_call",
@@ -104,7 +104,7 @@ class CallTraceOptions(NamedTuple):
 
 
 def parse_call_trace_options(value: object) -> CallTraceOptions:
-    """Read the options for a call. Raises the same errors."""
+    """Read the options of debug_traceCall. Raises InvalidInput, and RpcError for an unknown tracer."""
     fields = _CALL_FIELDS.of(value)
     if fields.get("txIndex") is not None:
         raise InvalidInput("txIndex is not supported: a call runs after a block, not within it")
@@ -156,11 +156,8 @@ def parse_replay_parts(value: object) -> TraceOptions:
     return TraceOptions(tracer="parityReplay", parts=frozenset(value))
 
 
-# The filter object of trace_filter: a range of blocks, and the accounts that call or are called.
-
-
 class TraceFilter(NamedTuple):
-    """A search for calls."""
+    """The filter object of trace_filter: a range of blocks, and the accounts that call or are called."""
 
     first: Height
     last: Height
@@ -168,10 +165,10 @@ class TraceFilter(NamedTuple):
     after: int
     """How many matching calls are left out."""
     count_max: int | None
-    """How many are wanted."""
+    """The most calls to return; None for all."""
 
     async def range(self, node: Node) -> tuple[Epoch, Epoch]:
-        """The first and the last block."""
+        """Resolve the numbers of the first and the last block."""
         return await resolve_epoch(node, self.first), await resolve_epoch(node, self.last)
 
 

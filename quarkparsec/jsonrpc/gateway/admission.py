@@ -1,8 +1,8 @@
-"""Backpressure: how long a gateway lets batches of transactions in while it waits for a block.
+"""Admission control at a gateway: backpressure on batches of transactions, and the cap on fees.
 
 A gateway can admit calls of contracts faster than the shards execute them. Then each block would be larger than the
 last, and a wallet's transaction would wait for two very long ones. So when the next block is late, batches wait for
-it at the gateway, where transactions that come alone pass them. The shards lose nothing: their pools already have
+it at the gateway, where single transactions pass them. The shards lose nothing: their pools already have
 enough for the block after that.
 
 There is at most one pause for each block. So a chain that makes no blocks still fills its pools. Refused transactions
@@ -28,7 +28,9 @@ _WEI_PER_ETHER: Final = 10**18
 
 
 class Backpressure:
-    """The batches that one gateway has let in since the last block."""
+    """Counts the batched transactions that one gateway has admitted since the last block, and pauses further
+    batches.
+    """
 
     def __init__(self) -> None:
         self._head: Epoch | None = None
@@ -36,7 +38,9 @@ class Backpressure:
         self._count = 0
 
     def pause_ms(self, now_ms: int, head: Epoch, backlog_ms: int = 0) -> int:
-        """How long a batch has to wait, unless a block comes sooner. The master plans that `backlog_ms` later."""
+        """Return how long a batch must wait, unless the child of `head` comes sooner. The master plans that block
+        `backlog_ms` later than usual.
+        """
         if head != self._head:
             self._head, self._since_ms, self._count = head, now_ms, 0
         paused_ms = now_ms - self._since_ms - BACKPRESSURE_INTAKE_MS - backlog_ms
@@ -48,15 +52,14 @@ class Backpressure:
         return 0
 
     def accepted(self, count: int) -> None:
-        """Pools have accepted so many transactions of a batch."""
+        """Record that the txpools have accepted `count` transactions of a batch."""
         self._count += count
 
 
-# The operator's cap on what a transaction may offer in fees. It protects senders from their own mistakes.
-
-
 def check_fee(transaction: Transaction, limits: Limits) -> None:
-    """Raise Rejected, in geth's words, if the transaction could pay more than the cap."""
+    """Raise Rejected, in geth's words, if `transaction` could pay more in fees than the operator's cap. This protects
+    senders from their own mistakes.
+    """
     if not limits.fee_ether:
         return
     fee = transaction.gas_limit * transaction.max_fee_per_gas

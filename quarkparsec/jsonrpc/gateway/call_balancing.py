@@ -18,7 +18,7 @@ from quarkparsec.types import ShardId
 
 
 class CallBalancer:
-    """The calls that one gateway has on their way."""
+    """Chooses slaves by the number of calls that one gateway has in flight."""
 
     def __init__(self) -> None:
         self.open: Final[Counter[str]] = Counter()
@@ -32,16 +32,18 @@ class CallBalancer:
         *,
         needs_shard: bool,
     ) -> tuple[str, ShardId] | None:
-        """A slave, and its shard in which a call should run. None if the call goes to its own shard's leader."""
+        """Return another slave and its shard for a call of `shard_id`, or None to use that shard's leader. With
+        `needs_shard`, only its replicas qualify.
+        """
         if self.open[topology.holder(shard_id)] < OPEN_CALLS_MAX:
             return None
-        for slave, other in _places(topology, shard_id, needs_shard=needs_shard):
+        for slave, other in _candidates(topology, shard_id, needs_shard=needs_shard):
             if self.open[slave] < OPEN_CALLS_MAX and is_connected(slave):
                 return slave, other
         return None
 
 
-def _places(
+def _candidates(
     topology: Topology, shard_id: ShardId, *, needs_shard: bool
 ) -> Iterator[tuple[str, ShardId]]:
     for replica in topology.groups[shard_id].replicas:

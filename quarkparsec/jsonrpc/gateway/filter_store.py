@@ -16,10 +16,10 @@ from quarkparsec.limits import FILTER_IDLE_MS, FILTER_STORE_BYTES_MAX
 from quarkparsec.wire.queries import StoredFilter, WriteFilter
 
 _OVERHEAD_BYTES: Final = 500
-"""What a filter takes besides its value."""
+"""The memory that a filter takes besides its value."""
 
 
-class _Kept(NamedTuple):
+class _Entry(NamedTuple):
     stored: StoredFilter
     network: str
     used_ms: int
@@ -33,46 +33,46 @@ class FilterStore:
     """The filters that one slave keeps, the least recently used first."""
 
     def __init__(self) -> None:
-        self._kept: Final[OrderedDict[bytes, _Kept]] = OrderedDict()
+        self._entries: Final[OrderedDict[bytes, _Entry]] = OrderedDict()
         self._bytes_of: Final[dict[str, int]] = {}
         """The size of each network's filters."""
 
     def read(self, now_ms: int, name: bytes) -> StoredFilter | None:
-        """A filter, or None."""
+        """Return the filter `name` and mark it as used, or return None."""
         self._expire(now_ms)
-        kept = self._kept.get(name)
+        kept = self._entries.get(name)
         if kept is None:
             return None
-        self._kept[name] = kept._replace(used_ms=now_ms)
-        self._kept.move_to_end(name)
+        self._entries[name] = kept._replace(used_ms=now_ms)
+        self._entries.move_to_end(name)
         return kept.stored
 
     def write(self, now_ms: int, order: WriteFilter) -> bool:
         """Write a filter. Returns False if there is a newer one."""
         self._expire(now_ms)
-        kept = self._kept.get(order.name)
+        kept = self._entries.get(order.name)
         if kept is not None:
             if kept.stored.version >= order.stored.version:
                 return False
             self._forget(order.name)
-        new = self._kept[order.name] = _Kept(order.stored, order.network, now_ms)
+        new = self._entries[order.name] = _Entry(order.stored, order.network, now_ms)
         self._bytes_of[new.network] = self._bytes_of.get(new.network, 0) + new.size_bytes
         while sum(self._bytes_of.values()) > FILTER_STORE_BYTES_MAX:
             largest = max(self._bytes_of, key=self._bytes_of.__getitem__)
             self._forget(
-                next(name for name, entry in self._kept.items() if entry.network == largest)
+                next(name for name, entry in self._entries.items() if entry.network == largest)
             )
         return True
 
     def _expire(self, now_ms: int) -> None:
-        while self._kept:
-            name, oldest = next(iter(self._kept.items()))
+        while self._entries:
+            name, oldest = next(iter(self._entries.items()))
             if now_ms - oldest.used_ms <= FILTER_IDLE_MS:
                 break
             self._forget(name)
 
     def _forget(self, name: bytes) -> None:
-        kept = self._kept.pop(name)
+        kept = self._entries.pop(name)
         left_bytes = self._bytes_of.pop(kept.network) - kept.size_bytes
         if left_bytes:
             self._bytes_of[kept.network] = left_bytes

@@ -36,17 +36,21 @@ async def with_history(
     next_rules: ChainRules | None,
     read_hash: ReadHash,
 ) -> Result:
-    """The result of a query, given the shard's. Raises Unavailable."""
+    """Return the result of `query`: the shard's answer `stored`, overlaid with the history contract if the query is
+    about that. Raises Unavailable.
+    """
     if not isinstance(query, KeyQuery) or query.recipient != HISTORY_ADDRESS:
         return stored
     since = 0 if next_rules is None else next_rules.history_since
     epoch = head.number if query.as_of is None else query.as_of
     if not 0 < since <= epoch + 1:
         return stored
-    return cast("Result", await _shown(query, stored, since, read_hash))
+    return cast("Result", await _synthesize(query, stored, since, read_hash))
 
 
-async def _shown(query: KeyQuery[Any, Any], stored: Any, since: int, read_hash: ReadHash) -> Any:
+async def _synthesize(
+    query: KeyQuery[Any, Any], stored: Any, since: int, read_hash: ReadHash
+) -> Any:
     match query:
         case ReadAccount():
             balance, key = Wei(stored.balance if stored else 0), home_key(HISTORY_ADDRESS)

@@ -21,10 +21,10 @@ POINTERS_MAX: Final = 400_000
 """Pointers that a slave keeps: 50 MB, and at least a minute of its share of a full load."""
 
 POINTERS_MS: Final = 120_000
-"""A pointer goes after one or two such periods in which nobody has asked for it, so a light load keeps few."""
+"""A pointer expires after one or two such periods without a lookup, so a light load keeps few."""
 
 FEW_SLAVES: Final = 4
-"""Asking so many slaves at once costs little more than following a pointer, and takes less time."""
+"""Up to this many slaves, asking all costs little more than following a pointer, and takes less time."""
 
 _NAME_BYTES: Final = 8
 """The beginning of a hash that names a pointer."""
@@ -35,18 +35,18 @@ _KEYS: Final = 2**32
 
 
 def has_pointers(topology: Topology) -> bool:
-    """Whether a cluster is large enough for pointers."""
+    """Return whether a cluster with `topology` is large enough to use pointers."""
     return min(len(topology.slaves), topology.shard_count) > FEW_SLAVES
 
 
-def keeper_of(transaction_hash: Hash32, topology: Topology) -> str:
-    """The slave that keeps the pointer to a transaction."""
+def pointer_slave_of(transaction_hash: Hash32, topology: Topology) -> str:
+    """Return the slave that stores the pointer to a transaction."""
     key = ShardKey(int.from_bytes(transaction_hash[-4:]))
     return topology.holder(shard_of(key, topology.shard_count))
 
 
 def encode_pointer(transaction_hash: Hash32, sender_key: ShardKey, frame_key: ShardKey) -> bytes:
-    """A pointer. Several are sent one after the other."""
+    """Encode a pointer. It has a fixed size, so several can be concatenated."""
     return _POINTER.pack(transaction_hash, sender_key, frame_key)
 
 
@@ -64,6 +64,6 @@ class PointerStore:
         self._keys.put_all(dict(_STORED.iter_unpack(pointers)))
 
     def keys_of(self, transaction_hash: bytes) -> tuple[ShardKey, ...]:
-        """The keys of the sender and of the frames; none without a pointer."""
+        """Return the shard keys of a transaction's sender and frames, or () if there is no pointer."""
         both = self._keys.get(transaction_hash[:_NAME_BYTES])
         return () if both is None else tuple(map(ShardKey, divmod(both, _KEYS)))

@@ -20,7 +20,7 @@ from quarkparsec.wire.operations import PoolsCleared
 from quarkparsec.wire.queries import Submission
 
 CLEARINGS_MAX: Final = 1_024
-"""Clearings of the pools that a master remembers for gateways that were away."""
+"""The most clearings of the txpools that a master remembers for gateways that were disconnected."""
 
 
 class _Local(Struct, frozen=True, gc=False):
@@ -28,12 +28,13 @@ class _Local(Struct, frozen=True, gc=False):
     sender: Recipient
     shard_id: ShardId
     shard_count: int
-    """The number of shards at that time."""
+    """The number of shards when it was accepted."""
     since_ms: int
+    """When it was last accepted."""
     first_ms: int
-    """Earlier than that if it has been offered again."""
+    """When it was first accepted: first_ms ≤ since_ms."""
     offered_ms: int | None
-    """When it was first offered again."""
+    """When it was first resubmitted; None if it never was."""
 
 
 class LocalTransactions:
@@ -43,14 +44,22 @@ class LocalTransactions:
         self._local: Final[OrderedDict[Hash32, _Local]] = OrderedDict()
 
     def note(self, now_ms: int, accepted: Mapping[Hash32, Submission], shard_count: int) -> None:
-        """Shards have accepted transactions."""
+        """Record the transactions that shards have `accepted`, and evict the oldest beyond the limits on number and
+        age.
+        """
         local = self._local
         for transaction_hash, submission in accepted.items():
             earlier = local.pop(transaction_hash, None)
             first_ms = now_ms if earlier is None else earlier.first_ms
             offered_ms = None if earlier is None else earlier.offered_ms
             local[transaction_hash] = _Local(
-                submission.raw, submission.sender, submission.shard_id, shard_count, now_ms, first_ms, offered_ms
+                submission.raw,
+                submission.sender,
+                submission.shard_id,
+                shard_count,
+                now_ms,
+                first_ms,
+                offered_ms,
             )
         for _ in range(len(local) - RESUBMISSIONS_MAX):
             local.popitem(last=False)
@@ -58,7 +67,7 @@ class LocalTransactions:
             local.popitem(last=False)
 
     def admitted_ms(self, transaction_hash: Hash32) -> int | None:
-        """When a shard first accepted a transaction; None if it isn't among these."""
+        """Return when a shard first accepted a transaction, or None if it isn't recorded."""
         local = self._local.get(transaction_hash)
         return None if local is None else local.first_ms
 
@@ -67,11 +76,11 @@ class LocalTransactions:
         self._local.pop(transaction_hash, None)
 
     def clear(self) -> None:
-        """Forget them all."""
+        """Forget all transactions."""
         self._local.clear()
 
     def forget_cleared(self, now_ms: int, cleared: PoolsCleared) -> None:
-        """Forget what was accepted before an operator cleared it."""
+        """Forget the transactions that an operator has `cleared` from the txpools."""
         for transaction_hash, local in list(self._local.items()):
             if (
                 cleared.sender in (None, local.sender)
@@ -80,7 +89,9 @@ class LocalTransactions:
                 del self._local[transaction_hash]
 
     def forget_expired(self, now_ms: int, lifetime_ms: int) -> None:
-        """Forget what the pools have dropped by now. Offered again, it would get a second lifetime."""
+        """Forget the transactions that the txpools have expired by now. Resubmitting them would give them a second
+        lifetime.
+        """
         for transaction_hash, local in list(self._local.items()):
             if now_ms - local.first_ms >= lifetime_ms:
                 del self._local[transaction_hash]
@@ -104,28 +115,30 @@ class LocalTransactions:
 
 
 class Clearings:
-    """When an operator has lately cleared the pools."""
+    """A master's record of the recent clearings of the txpools."""
 
     def __init__(self) -> None:
         self._done: Final = deque[tuple[Recipient | None, int]](maxlen=CLEARINGS_MAX)
 
     def note(self, now_ms: int, sender: Recipient | None) -> PoolsCleared:
-        """Remember one. Returns the notice for the gateways that are connected."""
+        """Record a clearing of the transactions of `sender`, or of all. Return the notice for the connected
+        gateways.
+        """
         self._done.append((sender, now_ms))
         return PoolsCleared(sender)
 
     def missed(self, now_ms: int) -> list[PoolsCleared]:
-        """The notices for a gateway that connects."""
+        """Return notices of the recent clearings, for a gateway that has just connected."""
         notices = (PoolsCleared(sender, now_ms - then_ms) for sender, then_ms in self._done)
         return [notice for notice in notices if notice.age_ms <= RESUBMISSION_MS]
 
 
-def that_returned(
+def recovered_shards(
     before: Collection[ShardId] | None, now: Collection[ShardId], shard_count: int
 ) -> list[ShardId]:
-    """The shards that take part in the epochs again. `before` and `now`: those that are away.
+    """Return the shards that have recovered: those that were unavailable `before`, and aren't `now`.
 
-    `before` is None if the gateway hasn't heard from the master for a while. Then any shard may have been away.
+    `before` is None if the gateway has just connected to the master. Then any shard may have been unavailable.
     """
     suspects = map(ShardId, range(shard_count)) if before is None else before
     return [shard_id for shard_id in suspects if shard_id not in now]

@@ -55,13 +55,14 @@ then asks more slaves. Otherwise, a gateway with little load would grow for hour
 
 
 class Placement:
-    """The keys of contracts that one gateway knows, and its decisions about transactions."""
+    """One gateway's cache of contract locations, and the routing decisions that it makes from them."""
 
     def __init__(self, genesis: Genesis) -> None:
         self._any_key: Final = genesis.contract_calls == "any_key"
         self._contract_keys: Final = ContractKeys.of(genesis)
         self._genesis: Final = genesis
         self._everywhere = genesis.everywhere | PRECOMPILES[genesis.fork]
+        """The contracts that can run in every shard, such as precompiles."""
         self._head = Epoch(0)
         """The number of the last root block that arrived."""
         self._locations: Cache[Recipient, Location] = Cache(LOCATION_CACHE_MAX)
@@ -77,13 +78,13 @@ class Placement:
     # --- decisions
 
     def recipients_of(self, sent: Iterable[Transaction | CallMessage]) -> list[Recipient]:
-        """The recipients whose locations decide the keys of the frames of transactions or calls."""
+        """Return the recipients whose locations are needed to route the transactions or calls in `sent`."""
         recipients: list[Recipient] = []
         for message in sent:
             if message.to is not None and message.to not in self._everywhere:
                 recipients.append(message.to)
             else:
-                recipients += self._followed(message)
+                recipients += self._key_candidates(message)
         return list(dict.fromkeys(recipients))
 
     def submissions(
@@ -92,8 +93,10 @@ class Placement:
         locations: Mapping[Recipient, Location],
         shard_count: int,
     ) -> list[Submission]:
-        """Where each transaction goes. Later ones may call contracts that earlier ones create."""
-        known = self._or_expected(locations)
+        """Choose the shard and the frame key of each of `transactions`. Later ones may call contracts that earlier
+        ones create.
+        """
+        known = self._with_expected(locations)
         created: dict[Recipient, bool] = {}
         submissions = []
         for transaction in transactions:
@@ -101,7 +104,9 @@ class Placement:
             if to == sender and key is not None:
                 frame_key, runs_code = key, False  # even if its account at home delegates to code
             elif to is not None and to not in self._everywhere:
-                frame_key, runs_code = known[to] if key is None else self._called(known[to], key)
+                frame_key, runs_code = (
+                    known[to] if key is None else self._call_location(known[to], key)
+                )
             elif key is not None or (
                 self._any_key and (key := requested_key(transaction)) is not None
             ):
@@ -122,11 +127,19 @@ class Placement:
         return submissions
 
     def mentions_of(self, sent: Iterable[Transaction | CallMessage]) -> list[Sequence[Recipient]]:
-        """For each creation that has any, the recipients that it follows if they are anchors, best first."""
+        """Return, for each creation in `sent` that mentions addresses, those addresses, best first. A creation takes
+        the key of an *anchor* among them: a contract whose code isn't portable.
+        """
         creations = [
-            message for message in sent if message.to is None or message.to in self._contract_keys.deployers
+            message
+            for message in sent
+            if message.to is None or message.to in self._contract_keys.deployers
         ]
-        return [some for creation in creations if (some := self._mentioned(creation.to, creation.data))]
+        return [
+            mentioned
+            for creation in creations
+            if (mentioned := self._mentioned(creation.to, creation.data))
+        ]
 
     def key_of_call(
         self,
@@ -137,22 +150,24 @@ class Placement:
         locations: Mapping[Recipient, Location],
         data: bytes = b"",
     ) -> ShardKey:
-        """The key of the frames of an unsigned call.
+        """Return the shard key under which an unsigned call runs. `key` is the one that the call names, if any.
 
         The call runs on committed state. So it uses a contract's present location, not the one that an admitted
         creation will give it.
         """
         if to is not None and to not in self._everywhere:
-            return self._called(locations[to], key).shard_key
+            return self._call_location(locations[to], key).shard_key
         if key is not None:
             return key
-        known = locations if to in locations else self._or_expected(locations)
+        known = locations if to in locations else self._with_expected(locations)
         return self._chosen_key(sender, access_list, self._anchors(to, data, {}), known)
 
     # --- what the gateway knows
 
     def known(self, recipients: Iterable[Recipient]) -> dict[Recipient, Location]:
-        """The locations that the filter or the cache tells. The directory has to be asked for the others."""
+        """Return the locations of those `recipients` that the Bloom filter or the cache can answer. The others need
+        the directory.
+        """
         if self._filter is None:
             return self._locations.get_all(recipients)
         may_have, allocated = self._filter.may_have, self._genesis.key_of_contract
@@ -170,7 +185,7 @@ class Placement:
         return not self._genesis.development and (self._filter is None or self._filter.is_outgrown)
 
     def learn_filter(self, contracts: ContractFilter) -> None:
-        """Use the master's filter, unless a later block has overtaken it."""
+        """Adopt the master's Bloom filter of `contracts`, unless it is older than the head."""
         if contracts.epoch >= self._head:
             self._filter = contracts
 
@@ -180,16 +195,20 @@ class Placement:
             self._locations.put_all(locations)
 
     def is_anchor(self, contract: Recipient) -> bool | None:
-        """Whether creations follow a contract that they mention. None if its code has to be read first."""
+        """Return whether creations that mention `contract` take its key, or None if its code must be read first."""
         return self._is_anchor.get(contract)
 
     def learn_code(self, contract: Recipient, code: bytes) -> None:
-        """Note whether a contract is an anchor. No code says nothing: the creation may be in a later block."""
+        """Record from its `code` whether `contract` is an anchor. Empty code is ignored: the creation may be in a
+        later block.
+        """
         if code:
             self._is_anchor.put(contract, not is_portable(code) and delegate_of(code) is None)
 
     def take(self, block: RootBlock) -> None:
-        """Follow the root chain by one block."""
+        """Apply a new root `block`: invalidate the locations of the contracts that it creates, and update the Bloom
+        filter.
+        """
         if block.number != self._head + 1:
             self._locations = Cache(LOCATION_CACHE_MAX)
         if self._filter is not None and block.number == self._filter.epoch + 1:
@@ -208,7 +227,7 @@ class Placement:
                 self._expected.pop(address.recipient)
 
     def go_back(self, block: RootBlock) -> None:
-        """Follow a development chain back to an earlier block. What was expected may never happen now."""
+        """Rewind a development chain to `block`, and forget the expected creations, which may never happen now."""
         self._expected = Cache(SUBMITTED_CACHE_MAX)
         self._is_anchor = Cache(LOCATION_CACHE_MAX)
         self.take(block)
@@ -225,24 +244,32 @@ class Placement:
         self._admitted.put_all(keys)
 
     def keys_of(self, transaction_hash: Hash32) -> Sequence[ShardKey]:
-        """The keys of the sender and of the frames, if this gateway has admitted the transaction."""
+        """Return the shard keys of a transaction's sender and frames, or () unless this gateway has recently admitted
+        it.
+        """
         admitted = self._admitted.get(transaction_hash)
         if admitted is None:
             return ()
         sender, from_key, frame_key = admitted
         return home_key(sender) if from_key is None else from_key, frame_key
 
-    # --- within
+    # --- internals
 
-    def _called(self, location: Location, key: ShardKey | None) -> Location:
-        """The key of a call's frames, and whether a contract is known there. `key` is the named one, if any."""
+    def _call_location(self, location: Location, key: ShardKey | None) -> Location:
+        """Return where a call to a recipient at `location` runs. `key` is the one that the call names, if any."""
         if key is None or (location.is_contract and self._any_key):
             return location
         return Location(key, location.is_contract)
 
-    def _followed(self, sent: Transaction | CallMessage) -> list[Recipient]:
-        """The recipients that decide about a creation, or a call of a contract that runs in every shard."""
-        named = [recipient for recipient in listed(sent.access_list) if recipient not in self._everywhere]
+    def _key_candidates(self, sent: Transaction | CallMessage) -> list[Recipient]:
+        """Return the recipients whose key `sent` may take, if it is a creation or calls a contract that runs in every
+        shard.
+        """
+        named = [
+            recipient
+            for recipient in listed(sent.access_list)
+            if recipient not in self._everywhere
+        ]
         return [*named, *self._mentioned(sent.to, sent.data)]
 
     def _mentioned(self, to: Recipient | None, data: bytes) -> Sequence[Recipient]:
@@ -252,7 +279,9 @@ class Placement:
     def _anchors(
         self, to: Recipient | None, data: bytes, created: Mapping[Recipient, bool]
     ) -> Iterator[Recipient]:
-        """The anchors that a creation mentions. `created` says which contracts of the same batch are anchors."""
+        """Yield the anchors that a creation mentions. `created` says which contracts of the same batch are
+        anchors.
+        """
         for recipient in self._mentioned(to, data):
             if created.get(recipient) or self.is_anchor(recipient):
                 yield recipient
@@ -270,8 +299,8 @@ class Placement:
 
         return self._contract_keys.choose(sender, access_list, anchors, key_of_contract)
 
-    def _or_expected(self, locations: Mapping[Recipient, Location]) -> dict[Recipient, Location]:
-        """The locations of recipients, including contracts that admitted transactions will create."""
+    def _with_expected(self, locations: Mapping[Recipient, Location]) -> dict[Recipient, Location]:
+        """Return `locations`, completed with the contracts that admitted transactions will create."""
         others = [recipient for recipient, found in locations.items() if not found.is_contract]
         return {**locations, **self._expected.get_all(others)}
 

@@ -90,7 +90,7 @@ _MOVING: Final = "shards are being moved, try again in a moment"
 
 
 class Begin(NamedTuple):
-    """Begin the search with this topology, the latest that the gateway knows."""
+    """Start or restart the search with this topology, the latest that the gateway knows."""
 
     topology: Topology
 
@@ -158,11 +158,12 @@ class Search(Generic[Sought]):
         self._likely: list[str] = []
         """Slaves to ask next, one at a time."""
         self._best: Sought | None = None
-        """The best answer of the likely slaves."""
+        """The best answer of the likely slaves so far."""
         self._round = _Round.LIKELY
         self._asked: tuple[str, ...] = ()
-        self._patience_ms = CATCH_UP_TIMEOUT_MS
-        """How long all further pauses may take."""
+        """The slaves of the last `AskSlaves`, in the order in which their outcomes arrive."""
+        self._pause_budget_ms = CATCH_UP_TIMEOUT_MS
+        """The time that is left for pauses before the search fails."""
 
     @property
     def likely_shards(self) -> tuple[ShardId, ...]:
@@ -170,7 +171,7 @@ class Search(Generic[Sought]):
         return self._shards if self._round is _Round.LIKELY else ()
 
     def step(self, event: Begin | Answered[Sought]) -> Effect[Sought]:
-        """Continue the search."""
+        """Handle `event`, and return the next effect."""
         if isinstance(event, Begin):
             self._topology = event.topology
             self._likely = likely_slaves(self._keys, event.topology)
@@ -178,10 +179,11 @@ class Search(Generic[Sought]):
             self._keys = ()  # likely slaves are asked only once
             return self._ask_next()
         if self._round is _Round.LIKELY:
-            return self._hear_likely(event.outcomes[0])
-        return self._hear(event.outcomes)
+            return self._on_likely_outcome(event.outcomes[0])
+        return self._on_outcomes(event.outcomes)
 
     def _ask_next(self) -> Effect[Sought]:
+        """Ask the next likely slave. When none is left, return their best answer, or else ask all leading slaves."""
         if self._likely:
             return self._ask(_Round.LIKELY, (self._likely.pop(0),), self._epoch)
         if self._best is not None:
@@ -193,8 +195,10 @@ class Search(Generic[Sought]):
         self._round, self._asked = round_, slaves
         return AskSlaves(slaves, epoch)
 
-    def _hear_likely(self, outcome: SlaveResponse[Sought] | QuarkparsecError) -> Effect[Sought]:
-        """Process the answer of a likely slave. If it is away, the next one may have the transaction."""
+    def _on_likely_outcome(
+        self, outcome: SlaveResponse[Sought] | QuarkparsecError
+    ) -> Effect[Sought]:
+        """Handle the `outcome` of a likely slave. If it is unreachable, the next one may have the transaction."""
         if not isinstance(outcome, QuarkparsecError):
             self._best = self._query.best((self._best, outcome.found))
             if isinstance(outcome, TransactionResponse) and outcome.routed_to is not None:
@@ -210,57 +214,64 @@ class Search(Generic[Sought]):
             self._shards = shard_id, *self._shards
             self._likely.insert(0, self._topology.holder(shard_id))
 
-    def _hear(
+    def _on_outcomes(
         self, outcomes: Sequence[SlaveResponse[Sought] | QuarkparsecError]
     ) -> Effect[Sought]:
+        """Handle the `outcomes` of all slaves, or of the lagging ones, by the three rules in the module's
+        docstring.
+        """
         answers = [outcome for outcome in outcomes if not isinstance(outcome, QuarkparsecError)]
         found = self._query.best(answer.found for answer in answers)
         if found is not None:
             return Found(found)
-        error = next((outcome for outcome in outcomes if isinstance(outcome, QuarkparsecError)), None)
-        if isinstance(error, Elsewhere) or (error is None and not self._counts(answers)):
+        error = next(
+            (outcome for outcome in outcomes if isinstance(outcome, QuarkparsecError)), None
+        )
+        if isinstance(error, Elsewhere) or (error is None and not self._share_topology(answers)):
             return self._pause(REARRANGED_POLL_MS, Unavailable(_MOVING))
-        if isinstance(error, Unavailable) and self._will_have_successors(outcomes):
+        if isinstance(error, Unavailable) and self._can_fail_over(outcomes):
             return self._pause(SUCCESSOR_POLL_MS, error)
         if error is not None:
             return SearchFailed(error)
-        behind, furthest_epoch = self._behind(answers)
+        behind, furthest_epoch = self._lagging_slaves(answers)
         if behind and self._round is _Round.ALL:
             return self._ask(_Round.BEHIND, behind, furthest_epoch)
         return Nowhere()
 
-    def _counts(self, answers: Sequence[SlaveResponse[Sought]]) -> bool:
-        """Whether all slaves used the topology by which they were chosen."""
+    def _share_topology(self, answers: Sequence[SlaveResponse[Sought]]) -> bool:
+        """Return whether all `answers` are based on the topology by which the slaves were chosen."""
         return all(answer.topology == self._topology.version for answer in answers)
 
-    def _behind(self, answers: Sequence[SlaveResponse[Sought]]) -> tuple[tuple[str, ...], int]:
-        """The slaves with a shard that lagged behind, and the last root block that any shard had applied."""
+    def _lagging_slaves(
+        self, answers: Sequence[SlaveResponse[Sought]]
+    ) -> tuple[tuple[str, ...], int]:
+        """Return the slaves with a lagging shard, and the last root block that any shard had applied."""
         furthest_epoch = max(answer.highest for answer in answers)
         asked = zip(self._asked, answers, strict=True)
         return tuple(name for name, answer in asked if answer.lowest < furthest_epoch), (
             furthest_epoch
         )
 
-    def _will_have_successors(
-        self, outcomes: Sequence[SlaveResponse[Sought] | QuarkparsecError]
-    ) -> bool:
-        """Whether other slaves can lead all shards of those that can't be reached."""
+    def _can_fail_over(self, outcomes: Sequence[SlaveResponse[Sought] | QuarkparsecError]) -> bool:
+        """Return whether every shard of the unreachable slaves has another replica that can take over."""
         asked = zip(self._asked, outcomes, strict=True)
-        away = {name for name, outcome in asked if isinstance(outcome, Unavailable)}
+        unreachable = {name for name, outcome in asked if isinstance(outcome, Unavailable)}
         return all(
-            len(group.replicas) > 1 for group in self._topology.groups if group.leader in away
+            len(group.replicas) > 1
+            for group in self._topology.groups
+            if group.leader in unreachable
         )
 
     def _pause(self, duration_ms: int, error: Unavailable) -> Pause | SearchFailed:
         """Wait, or fail with `error` if that has taken too long."""
-        if self._patience_ms < duration_ms:
+        if self._pause_budget_ms < duration_ms:
             return SearchFailed(error)
-        self._patience_ms -= duration_ms
+        self._pause_budget_ms -= duration_ms
         return Pause(duration_ms)
 
 
 def likely_slaves(keys: Sequence[ShardKey], topology: Topology) -> list[str]:
-    """The slaves that probably have a transaction with these keys, the most probable first.
+    """Return the slaves that probably have a transaction with these `keys`, the most probable first.
 
     The transaction waits in its sender's shard. The receipt of a transfer is there, too; that of a call is in the
     shard that executed it.

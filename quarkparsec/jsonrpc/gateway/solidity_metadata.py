@@ -52,13 +52,15 @@ class NamedSources(msgspec.Struct, frozen=True):
 
 
 def metadata_hash(code: bytes) -> bytes | None:
-    """The hash at the end of some code, if it has one. The last two bytes are the length of that part."""
+    """Return the IPFS hash of the metadata at the end of `code`, or None. The last two bytes are the length of that
+    trailer.
+    """
     found = _IPFS_ENTRY.match(code[-2 - int.from_bytes(code[-2:]) : -2])
     return found[1] if found else None
 
 
 def find_sources(wanted: bytes, texts: Sequence[str]) -> NamedSources:
-    """Pick the metadata with this hash from some texts, and all its sources. Raises Rejected."""
+    """Pick from `texts` the metadata with the hash `wanted`, and all its sources. Raises Rejected."""
     text, metadata = _find_metadata(wanted, texts)
     offered = [*texts, *(entry.content for entry in metadata.sources.values())]
     # as forge compiles them
@@ -76,7 +78,7 @@ def find_sources(wanted: bytes, texts: Sequence[str]) -> NamedSources:
 
 
 def ipfs_hash(file: bytes) -> bytes:
-    """The hash of a file of one chunk: a UnixFS record in a DAG node, both in protobuf."""
+    """Return the IPFS hash of a `file` of one chunk: a UnixFS record in a DAG node, both in protobuf."""
     size = _varint(len(file))
     record = b"\x08\x02\x12" + size + file + b"\x18" + size
     return sha256(b"\x0a" + _varint(len(record)) + record).digest()

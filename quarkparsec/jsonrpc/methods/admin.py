@@ -165,12 +165,14 @@ async def get_clock(operator: Operator) -> dict[str, Any]:
 
 
 async def confirm_clock(operator: Operator, seen_s: int) -> dict[str, Any]:
-    """Believe the master's clock. With a time, that is refused unless the clock shows about that time."""
+    """Trust the master's clock. With a time, that is refused unless the clock shows about that time."""
     return _clock_view(await operator.ask_clock(ConfirmClock(1_000 * seen_s or None)))
 
 
 def _changed_view(done: RulesChanged) -> dict[str, Any]:
-    before, after = (ChainRules.from_item(rlp.decode(encoded)) for encoded in (done.before, done.after))
+    before, after = (
+        ChainRules.from_item(rlp.decode(encoded)) for encoded in (done.before, done.after)
+    )
     return ChangedRules(
         done.block, values_view(before), values_view(after), done.proposal or UNSET
     ).view()

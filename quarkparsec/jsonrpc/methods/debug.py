@@ -1,6 +1,6 @@
 """debug_*: how committed transactions and calls are executed, as geth's tracers show it, and on which storage.
 
-Others than geth's debug methods, these can't harm the node, so they are on the public port. A trace costs no more
+Unlike geth's debug methods, these can't harm the node, so they are on the public port. A trace costs no more
 than a long eth_call.
 """
 
@@ -92,7 +92,7 @@ async def trace_block(
 async def traces_of_block(
     node: Node, client: Client, block: RootBlock, options: TraceOptions
 ) -> Sequence[Trace]:
-    """The traces of all transactions in a block, in order."""
+    """Trace all transactions of `block`, in order."""
     return await node.traces(
         block, None, options, TraceResults(client.network_address, client.add_bytes)
     )
@@ -101,7 +101,7 @@ async def traces_of_block(
 async def find_trace(
     node: Node, client: Client, wanted: Hash32, options: TraceOptions
 ) -> Trace | None:
-    """The trace of a committed transaction, or None."""
+    """Trace the transaction with the hash `wanted`. Return None unless it is committed."""
     found = await node.find_transaction(wanted)
     if found is None or isinstance(found, BodyEntry):
         return None
@@ -156,7 +156,9 @@ async def _require_block(node: Node, which: BlockReference) -> RootBlock:
 
 
 async def _index_in(node: Node, block: RootBlock, transaction: int | Hash32) -> int:
-    """The index of a transaction in a block. As in geth, an empty block has the index 0."""
+    """Return the index in `block` of `transaction`, an index or a hash. As in geth, index 0 is valid in an empty
+    block.
+    """
     if isinstance(transaction, int):
         if transaction >= max(1, transaction_count(block)):
             reason = f"transaction index {transaction} out of range for block {data(block.hash)}"
@@ -171,7 +173,7 @@ async def _index_in(node: Node, block: RootBlock, transaction: int | Hash32) -> 
 async def _history_words(
     node: Node, number: Epoch, since: int, page: StoragePage
 ) -> Sequence[tuple[Slot, bytes]]:
-    """A page of the history contract (EIP-2935) in a block. No shard stores its words."""
+    """Return a `page` of the history contract (EIP-2935) in block `number`. No shard stores its words."""
     numbers = range(oldest_in_history(since, number), number)
     slots = sorted(
         (Slot((earlier % HISTORY_WINDOW).to_bytes(32, "big")) for earlier in numbers), key=keccak

@@ -85,7 +85,9 @@ async def exchange_attestations(
         signed = await node.render_view(
             len(shown), lambda: with_signers(network.genesis.hash, shown)
         )
-        query = ShareAttestations(after, [(attestation.encode(), signer) for attestation, signer in signed])
+        query = ShareAttestations(
+            after, [(attestation.encode(), signer) for attestation, signer in signed]
+        )
         answer = answer_of("the master", await network.ask_master(query), Attestations)
     return LaterAttestations(answer.after, list(map(data, answer.attestations))).view()
 
@@ -100,7 +102,9 @@ async def exchange_landmark_signatures(
         signed = await node.render_view(
             len(shown), lambda: landmark_signers(network.genesis.hash, shown)
         )
-        query = ShareLandmarkSignatures([(signature.encode(), signer) for signature, signer in signed])
+        query = ShareLandmarkSignatures(
+            [(signature.encode(), signer) for signature, signer in signed]
+        )
         answer = answer_of("the master", await network.ask_master(query), Attestations)
     return LandmarkSignatures(answer.after, list(map(data, answer.attestations))).view()
 
@@ -123,7 +127,9 @@ def _certificate(genesis_hash: Hash32, encoded: bytes) -> BlockCertificate:
         hash=data(block_hash),
         members_since=since,
         message=certificate.statement.text(genesis_hash),
-        signers=[data(attestation.signer(genesis_hash)) for attestation in certificate.attestations],
+        signers=[
+            data(attestation.signer(genesis_hash)) for attestation in certificate.attestations
+        ],
         signatures=list(map(data, certificate.signatures)),
     )
 

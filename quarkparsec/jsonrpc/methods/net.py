@@ -22,7 +22,9 @@ async def listening(_node: Node) -> bool:
 async def peer_count(node: Node) -> str:
     """The number of other clusters: the sources that answer, and the followers of this gateway."""
     view = node.cluster_view()
-    return quantity(view.follower_count + sum(not source.trouble for source in view.network.sources))
+    return quantity(
+        view.follower_count + sum(not source.trouble for source in view.network.sources)
+    )
 
 
 METHODS: Final = (

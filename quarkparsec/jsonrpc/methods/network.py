@@ -54,7 +54,7 @@ _WITHOUT_BLOCKS: Final = (
         "qp_showSuccession",
     ),
 )
-"""How the names of the methods begin that a cluster with lost blocks still answers."""
+"""The prefixes of the methods that a cluster with orphaned blocks still answers."""
 
 
 async def get_signed_blocks(
@@ -70,14 +70,14 @@ async def get_signed_blocks(
     """Signed blocks with their bodies, from a number on, for a follower. If there is none yet, the answer waits."""
     name, revision = read_introduction(follower)
     if name:
-        node.network.meet(name)
+        node.network.record_follower(name)
     head, count = int(node.last_seen_head().number), min(count, RANGE_BLOCKS_MAX)
     status = node.network.status
     if status.hides_blocks:
         head, count, known, revision = 0, 0, b"", None
     if count and head - first > Cost.BLOCK:
         client.pay(Cost.TRACE)
-    packed = await _other_block(node, client, BlockSignature.decode(known)) if known else b""
+    packed = await _conflicting_block(node, client, BlockSignature.decode(known)) if known else b""
     is_other = bool(packed)
     if count and not is_other:
         wait_ms = min(wait_ms, SYNC_WAIT_MS_MAX) if client.may_wait else 0
@@ -86,7 +86,7 @@ async def get_signed_blocks(
         )
         head = node.last_seen_head().number if packed else min(head, first - 1)
     if revision is not None and not is_other:
-        await _check_knows(node, Epoch(first), revision)
+        await _check_revision(node, Epoch(first), revision)
     hops, tenure = _hops(node), node.network.status.tenure
     return SignedBlocks(
         genesis_hash=data(node.network.genesis.hash),
@@ -95,7 +95,7 @@ async def get_signed_blocks(
         is_other=is_other,
         size=len(packed),
         syncing=node.network.status.is_syncing,
-        batch=_text(packed[offset : offset + BATCH_PART_BYTES]),
+        batch=_base64(packed[offset : offset + BATCH_PART_BYTES]),
         tenure=data(tenure.last_hash) if tenure else None,
     ).view()
 
@@ -103,7 +103,7 @@ async def get_signed_blocks(
 async def get_tenure(node: Node, known: bytes) -> list[str]:
     """Some of the signed root blocks that prove the highest tenure, after the one with a hash or from the first."""
     found = answer_of("the master", await node.network.ask_master(ReadTenure(known)), TenureProof)
-    return list(map(_text, found.successions))
+    return list(map(_base64, found.successions))
 
 
 async def show_succession(node: Node, packed: bytes) -> bool:
@@ -113,8 +113,8 @@ async def show_succession(node: Node, packed: bytes) -> bool:
 
 
 async def get_signed_root(node: Node, number: int) -> str | None:
-    """A root block with those after it up to a signature, for a light client; null if none vouches for it yet."""
-    return _text(without_bodies(await read_roots(node.network, max(1, number), 1))) or None
+    """A root block with those after it up to a signature, for a light client; null if no signature covers it yet."""
+    return _base64(without_bodies(await read_roots(node.network, max(1, number), 1))) or None
 
 
 async def get_producers(node: Node, after: int) -> list[str]:
@@ -122,7 +122,7 @@ async def get_producers(node: Node, after: int) -> list[str]:
     found = answer_of(
         "the master", await node.network.ask_master(ReadSuccessions(after)), Successions
     )
-    return [_text(without_bodies(block)) for block in found.blocks]
+    return [_base64(without_bodies(block)) for block in found.blocks]
 
 
 async def get_landmarks(node: Node, pivot: int, first: int) -> Any:
@@ -132,7 +132,7 @@ async def get_landmarks(node: Node, pivot: int, first: int) -> Any:
     found = answer_of(
         "the master", await node.network.ask_master(ReadLandmarks(pivot, first)), Encoded
     )
-    return _text(found.value)
+    return _base64(found.value)
 
 
 async def get_state(node: Node, number: int, shard_id: int, start: bytes) -> dict[str, str]:
@@ -143,18 +143,20 @@ async def get_state(node: Node, number: int, shard_id: int, start: bytes) -> dic
     if shard_id >= block.shard_count:
         raise invalid_params(f"no such shard: there are {block.shard_count}")
     rows, rest = await _state_page(node, block, ShardId(shard_id), start)
-    packed = await node.render_view(len(rows), lambda: _text(pack_rows(rows)))
+    packed = await node.render_view(len(rows), lambda: _base64(pack_rows(rows)))
     return StateRows(packed, data(rest)).view()
 
 
 async def get_arrivals(node: Node, after: Mapping[str, int]) -> dict[str, Any]:
     """The transactions that the pools have accepted since the place in the last answer, for a follower's clients."""
     found = await node.arrivals(after)
-    return {"transactions": [_text(raw) for raw, _ in found.entries], "place": dict(found.place)}
+    return {"transactions": [_base64(raw) for raw, _ in found.entries], "place": dict(found.place)}
 
 
 def lost_blocks_error(node: Node, method: str) -> RpcError | None:
-    """The refusal of a method that could show a lost block or its state, if this cluster may have such blocks."""
+    """Return the error for `method` if it could expose an orphaned block of this cluster or its state, or else
+    None.
+    """
     status = node.network.status
     if not status.hides_blocks or method.startswith(_WITHOUT_BLOCKS):
         return None
@@ -162,7 +164,11 @@ def lost_blocks_error(node: Node, method: str) -> RpcError | None:
 
 
 async def _state_page(node: Node, block: RootBlock, shard_id: ShardId, start: bytes) -> StatePage:
-    """After a split, a shard still has its former accounts and codes, but each part has only its own storage."""
+    """Read a page of a shard's state after `block`, from the key `start` on.
+
+    After a split, a shard still has its former accounts and codes, but the storage is merged from all its
+    descendants.
+    """
     then, now = block.shard_count, node.last_seen_head().shard_count
     pages = [await node.request(ReadStatePage(shard_id, block.number, then, start))]
     if now != then and not b"" < pages[0][1] <= STORAGE:
@@ -175,8 +181,11 @@ async def _state_page(node: Node, block: RootBlock, shard_id: ShardId, start: by
     return merged_page(pages)
 
 
-async def _other_block(node: Node, client: Client, known: BlockSignature) -> bytes:
-    """This node's own signed block, if the follower has another one of that number. The master is told of that."""
+async def _conflicting_block(node: Node, client: Client, known: BlockSignature) -> bytes:
+    """Return this node's signed block if it conflicts with the follower's `known` signature, or else b"".
+
+    A signature that conflicts, or is ahead of the head, is shown to the master as possible evidence.
+    """
     head = node.last_seen_head().number
     is_kept = max(1, node.first_kept) <= known.number <= head
     if is_kept and await node.network.hash_of(known.number) == known.block_hash:
@@ -188,8 +197,10 @@ async def _other_block(node: Node, client: Client, known: BlockSignature) -> byt
     return without_bodies(await read_roots(node.network, known.number, 1)) if is_kept else b""
 
 
-async def _check_knows(node: Node, number: Epoch, known: int) -> None:
-    """Raise Rejected if a follower's next block is too new for it. Even an old follower shows these words."""
+async def _check_revision(node: Node, number: Epoch, known: int) -> None:
+    """Raise Rejected if block `number` needs a later revision than the follower's, `known`. Even an old follower
+    shows the message.
+    """
     head = node.last_seen_head()
     if head.revision > known and node.first_kept <= number <= head.number:
         (block,) = await node.root_blocks([number])
@@ -198,15 +209,18 @@ async def _check_knows(node: Node, number: Epoch, known: int) -> None:
 
 
 def _hops(node: Node) -> int | None:
+    """Return this cluster's distance from the producer, or None if that is unknown."""
     status = node.network.status
     if not status.follows:
         return 0
     if status.hides_blocks:
         return None
-    return next((source.hops + 1 for source in nearest(status.sources) if source.hops is not None), None)
+    return next(
+        (source.hops + 1 for source in nearest(status.sources) if source.hops is not None), None
+    )
 
 
-def _text(value: bytes) -> str:
+def _base64(value: bytes) -> str:
     return b64encode(value).decode()
 
 

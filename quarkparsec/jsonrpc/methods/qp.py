@@ -54,7 +54,10 @@ async def get_index_status(node: Node) -> dict[str, Any]:
     """How far the index of logs and accounts is in the slowest shard, and how many old blocks it has yet to trace."""
     shards = map(ShardId, range(node.head().shard_count))
     found = await node.request_all([ReadIndexProgress(shard_id) for shard_id in shards])
-    percent, untraced = min(progress.percent for progress in found), sum(progress.untraced for progress in found)
+    percent, untraced = (
+        min(progress.percent for progress in found),
+        sum(progress.untraced for progress in found),
+    )
     is_enabled = not node.limits.is_index_disabled
     return IndexStatus(
         enabled=is_enabled,
@@ -154,7 +157,9 @@ async def get_ticket(node: Node, transaction_hash: Hash32) -> dict[str, Any] | N
     blocks = dict(
         zip(
             shard_ids,
-            await node.request_all([ReadBlock(shard_id, found.block.epoch) for shard_id in shard_ids]),
+            await node.request_all(
+                [ReadBlock(shard_id, found.block.epoch) for shard_id in shard_ids]
+            ),
             strict=True,
         )
     )

@@ -25,7 +25,7 @@ _MODULE_VERSION: Final = "1.0"
 
 
 def with_description(methods: Mapping[str, Method]) -> Mapping[str, Method]:
-    """A table of methods with two more, which describe all of them."""
+    """Return `methods` together with rpc_modules and rpc.discover, which describe them."""
 
     async def modules(_node: Node) -> dict[str, str]:
         """The namespaces of the methods, each with its version."""
@@ -50,7 +50,7 @@ def with_description(methods: Mapping[str, Method]) -> Mapping[str, Method]:
 
 
 def namespace_of(name: str) -> str:
-    """The first word of a method's name."""
+    """Return the namespace of the method `name`, such as "eth"."""
     return name.replace(".", "_").split("_", 1)[0]
 
 

@@ -68,19 +68,19 @@ _NAMESPACES: Final = (
 _ALL: Final = {method.name: method for namespace in _NAMESPACES for method in namespace.METHODS}
 
 METHODS: Final[Mapping[str, Method]] = with_description(_ALL)
-"""The JSON-RPC methods, in one file per subject."""
+"""All methods of the public port, by name."""
 
 
 def methods_of(apis: Collection[str]) -> Mapping[str, Method]:
-    """The methods of some namespaces, such as "eth", and their description. Unknown ones have none."""
+    """Return the methods of the namespaces `apis`, and the two that describe them. Unknown namespaces are ignored."""
     return with_description(
         {name: method for name, method in _ALL.items() if namespace_of(name) in apis}
     )
 
 
-def lacking_namespaces(apis: Collection[str]) -> str:
-    """A warning that names those of some namespaces that the public port lacks; "" if it has them all."""
+def lacking_namespaces(apis: Collection[str]) -> str | None:
+    """Return a warning that names the unknown namespaces among `apis`, or None if all exist."""
     known = {namespace_of(name) for name in METHODS}
     if missing := ", ".join(sorted(set(apis) - known)):
         return f"there is no namespace {missing}; there are {', '.join(sorted(known))}"
-    return ""
+    return None

@@ -76,7 +76,7 @@ async def trace_call(
 
 
 def _with_hash(trace: Trace) -> bytes:
-    """A trace that is an object, with one more field."""
+    """Return the JSON object of `trace` with a `transactionHash` field added."""
     return b'{"transactionHash":"0x%b",%b' % (
         trace.transaction_hash.hex().encode(),
         trace.json[1:],

@@ -67,15 +67,17 @@ async def _by_sender(node: Node, view: Callable[[Transaction], Any]) -> dict[str
 
 
 async def read_waiting(node: Node, sender: Recipient | None) -> Sequence[WaitingTransaction]:
-    """The waiting transactions of all shards. They are asked in turn, because the limit is for all together."""
+    """Read the txpools of all shards, or only the transactions of `sender`. Shards are asked in turn, because the
+    size limit is for all together.
+    """
 
     async def read(shards: Sequence[ShardId]) -> list[WaitingTransaction]:
         waiting: list[WaitingTransaction] = []
         left_bytes = TXPOOL_BYTES_MAX
         for shard in shards:
-            some = await node.request(ReadWaiting(shard, sender, left_bytes))
-            left_bytes -= sum(len(pooled.transaction.raw) for pooled in some)
-            waiting += some
+            pooled_here = await node.request(ReadWaiting(shard, sender, left_bytes))
+            left_bytes -= sum(len(pooled.transaction.raw) for pooled in pooled_here)
+            waiting += pooled_here
         return waiting
 
     return await _of_all_shards(node, read)
@@ -102,7 +104,7 @@ _PARTS: Final = (("pending", False), ("queued", True))
 
 
 def _method(name: str, run: Run, arguments: tuple[Argument, ...], cost: Cost) -> Method:
-    """A follower asks its source."""
+    """Create a txpool method, which a follower relays to its source."""
 
     @wraps(run)
     async def here_or_upstream(node: Node, *senders: Recipient) -> Any:

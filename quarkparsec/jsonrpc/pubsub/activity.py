@@ -1,4 +1,4 @@
-"""The chain at work, in a few hundred bytes for each block: what the live page draws.
+"""The "activity" subscription: a summary of each block in a few hundred bytes, which the live page draws.
 
 The transactions of each shard are counted in the root block, so those numbers are exact and cost nothing. Only the
 shards know what has crossed between them, and which transactions they had. They are asked about the latest blocks,
@@ -32,66 +32,72 @@ FLOWS_MAX: Final = 32
 """The largest flows of a block. Nobody can tell more arcs apart."""
 
 
-class Timekeeper(Protocol):
-    """What a gateway has seen on its own clock. None means that it wasn't there, or has forgotten."""
+class BlockTimings(Protocol):
+    """Times that a gateway has measured on its own clock. None means that it has no record."""
 
     def age_ms(self, epoch: Epoch) -> int | None:
-        """How long ago it heard of a block."""
+        """Return how long ago the gateway received block `epoch`."""
 
     def receipt_ms(self, transaction_hash: Hash32, epoch: Epoch) -> int | None:
-        """The time from admitting a transaction to hearing of its block."""
+        """Return the time from admitting a transaction to receiving its block, `epoch`."""
 
 
 def reported_epochs(after: int, head: RootBlock) -> list[Epoch]:
-    """The blocks of the next report. If there are too many, the earlier ones are left out."""
+    """Return the numbers of the blocks after `after` to report. If there are too many, the earlier ones are left
+    out.
+    """
     count = min(BLOCKS_MAX, SUMMARIES_MAX // head.shard_count, head.number - after)
     return [Epoch(number) for number in range(head.number - count + 1, head.number + 1)]
 
 
 def glances_at(blocks: Sequence[RootBlock], count: int) -> list[ReadGlances]:
-    """The queries about the last `count` blocks with transactions. Their hashes choose the sample."""
+    """Return the queries that sample the last `count` non-empty `blocks`. The blocks' hashes choose the sample."""
     places: dict[ShardId, list[TransactionPlace]] = {}
-    lot = 0
+    seed = 0
     for block in [candidate for candidate in blocks if transaction_count(candidate)][-count:]:
-        lot = int.from_bytes(block.hash)
+        seed = int.from_bytes(block.hash)
         for shard_id in block.participants:
-            position = lot % max(1, block.summaries[shard_id].transaction_count)
+            position = seed % max(1, block.summaries[shard_id].transaction_count)
             places.setdefault(shard_id, []).append(TransactionPlace(block.number, position))
-    chosen = sorted(places, key=lambda shard_id: lot % (2**16 + shard_id))[:SHARDS_ASKED_MAX]
+    chosen = sorted(places, key=lambda shard_id: seed % (2**16 + shard_id))[:SHARDS_ASKED_MAX]
     return [ReadGlances(shard_id, tuple(places[shard_id])) for shard_id in sorted(chosen)]
 
 
 def activity_views(
-    blocks: Sequence[RootBlock], answers: Mapping[ShardId, Sequence[Glance]], clock: Timekeeper
+    blocks: Sequence[RootBlock], answers: Mapping[ShardId, Sequence[Glance]], clock: BlockTimings
 ) -> list[dict[str, Any]]:
-    """The blocks, with what the shards have said about them."""
+    """Describe `blocks` in JSON, with the samples in the shards' `answers`."""
     glances: dict[Epoch, dict[ShardId, Glance]] = {}
-    for shard_id, some in answers.items():
-        for glance in some:
+    for shard_id, samples in answers.items():
+        for glance in samples:
             glances.setdefault(glance.epoch, {})[shard_id] = glance
     return [_block_view(block, glances.get(block.number, {}), clock) for block in blocks]
 
 
 def _block_view(
-    block: RootBlock, glances: Mapping[ShardId, Glance], clock: Timekeeper
+    block: RootBlock, glances: Mapping[ShardId, Glance], clock: BlockTimings
 ) -> dict[str, Any]:
     working = block.participants if transaction_count(block) else ()  # else it is a heartbeat
     return {
         "number": block.number,
         "ageMs": clock.age_ms(block.number),
         "shardCount": block.shard_count,
-        "shards": [[shard_id, block.summaries[shard_id].transaction_count] for shard_id in working],
+        "shards": [
+            [shard_id, block.summaries[shard_id].transaction_count] for shard_id in working
+        ],
         "flows": [[*ends, count] for ends, count in _flows(glances).most_common(FLOWS_MAX)],
         "samples": [
-            _specimen_view(shard_id, one, clock.receipt_ms(one.hash, block.number))
+            _specimen_view(shard_id, specimen, clock.receipt_ms(specimen.hash, block.number))
             for shard_id, glance in glances.items()
-            if (one := glance.specimen)
+            if (specimen := glance.specimen)
         ],
     }
 
 
 def _flows(glances: Mapping[ShardId, Glance]) -> Counter[tuple[ShardId, ShardId]]:
-    """A credit flows to the shard that gets it, and a ticket to the one that executes it."""
+    """Count the traffic by source and target shard. A credit flows to the shard that gets it, and a ticket to the one
+    that executes it.
+    """
     executors = {
         ticket: shard_id
         for shard_id, glance in glances.items()
@@ -107,13 +113,15 @@ def _flows(glances: Mapping[ShardId, Glance]) -> Counter[tuple[ShardId, ShardId]
     return +flows
 
 
-def _specimen_view(shard_id: ShardId, one: Specimen, receipt_ms: int | None) -> dict[str, Any]:
+def _specimen_view(
+    shard_id: ShardId, specimen: Specimen, receipt_ms: int | None
+) -> dict[str, Any]:
     return {
         "shardId": shard_id,
-        "hash": data(one.hash),
-        "from": data(one.sender),
-        "to": optional_recipient(one.to),
-        "value": quantity(int.from_bytes(one.value)),
-        "hasData": one.has_data,
+        "hash": data(specimen.hash),
+        "from": data(specimen.sender),
+        "to": optional_recipient(specimen.to),
+        "value": quantity(int.from_bytes(specimen.value)),
+        "hasData": specimen.has_data,
         "receiptMs": receipt_ms,
     }

@@ -1,8 +1,8 @@
-"""Filter positions: how far a client has followed the chain, even if that has gone back since.
+"""Filter positions: cursors of clients in the chain that survive rewinds.
 
-After `evm_revert`, a development chain makes other blocks with the same numbers, and clients want to hear of those,
-too. So a *filter position* has a block number, and says how often the chain had gone back by then. Its client goes on
-from the earliest block to which the chain has gone back since.
+After `evm_revert`, a development chain makes other blocks with the same numbers, and clients want to be notified of
+those, too. So a *filter position* has a block number, and the number of rewinds until then. Its client continues
+from the earliest block to which the chain has been rewound since.
 
 After a rollback or a reorg, a client first gets the logs of the dropped blocks up to its position again, as
 *removed*. They are in no database any more, so the latest ones are kept here.
@@ -26,7 +26,7 @@ class FilterPosition(NamedTuple):
 
     epoch: Epoch
     ways_back: int = 0
-    """How often the chain had gone back."""
+    """How often the chain had been rewound by then."""
 
 
 class DroppedBlock(NamedTuple):
@@ -34,7 +34,7 @@ class DroppedBlock(NamedTuple):
 
     removed: RemovedLogs
     ways_back: range
-    """The `ways_back` of the filter positions at whose time it was, or could still become, a block of the chain."""
+    """The rewind counts during which this block was on the chain, or was yet to be made."""
     size_bytes: int
 
     @property
@@ -43,40 +43,46 @@ class DroppedBlock(NamedTuple):
 
 
 class FilterPositions:
-    """The ways back that one gateway has seen."""
+    """The rewinds that one gateway has seen, and the logs that they have removed."""
 
     def __init__(self) -> None:
         self.ways_back = 0
-        """How often the chain has gone back."""
+        """How often the chain has been rewound."""
         self._ends: Final[deque[FilterPosition]] = deque(maxlen=SNAPSHOTS_MAX)
-        """Where they ended, unless a later one went at least as far. So both fields rise."""
+        """The target of each rewind, unless a later one went at least as far. Both fields rise strictly from left to
+        right.
+        """
         self._dropped: Final = deque[DroppedBlock]()
         self._dropped_bytes = 0
         self._complete_since = 0
-        """No filter position with at least so many ways back is owed a log that was forgotten."""
+        """For a position with at least this many rewinds, `_dropped` has all removed logs."""
 
     def at(self, epoch: Epoch) -> FilterPosition:
-        """A filter position in the chain as it is now."""
+        """Return the position of block `epoch` in the chain as it is now."""
         return FilterPosition(epoch, self.ways_back)
 
     def find(self, filter_position: FilterPosition) -> Epoch:
-        """The last block up to the filter position that is still on the chain."""
+        """Return the last block up to `filter_position` that is still on the chain."""
         ends = (end.epoch for end in self._ends if end.ways_back > filter_position.ways_back)
         return min(filter_position.epoch, next(ends, filter_position.epoch))
 
     def dropped(self, filter_position: FilterPosition) -> list[DroppedBlock]:
-        """The blocks up to a filter position whose logs were removed since, in geth's order. Raises PrunedHistory."""
+        """Return the blocks up to `filter_position` whose logs were removed since, in geth's order. Raises
+        PrunedHistory.
+        """
         epoch, ways_back = filter_position
         if self.find(filter_position) == epoch:
             return []
         if ways_back < self._complete_since:
             raise PrunedHistory("the removed logs are no longer kept")
         return [
-            block for block in self._dropped if ways_back in block.ways_back and block.number <= epoch
+            block
+            for block in self._dropped
+            if ways_back in block.ways_back and block.number <= epoch
         ]
 
     def go_back(self, epoch: Epoch, removed: Sequence[RemovedLogs] = ()) -> None:
-        """The chain has lost all blocks after this one."""
+        """Record a rewind to block `epoch`, which has `removed` these logs."""
         self.ways_back += 1
         for block in removed:
             self._keep(block)
@@ -85,7 +91,9 @@ class FilterPositions:
         self._ends.append(self.at(epoch))
 
     def _keep(self, block: RemovedLogs) -> None:
-        """A block was made after the last way back that ended before it."""
+        """Store the logs of a dropped `block`, and evict the oldest. The block was made after the last rewind to an
+        earlier block.
+        """
         earlier = (
             end.ways_back for end in reversed(self._ends) if end.epoch < block.logs[0].epoch
         )

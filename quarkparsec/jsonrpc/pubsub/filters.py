@@ -36,7 +36,7 @@ class IncomingFilter(msgspec.Struct, frozen=True, tag=True, array_like=True):
     """A filter for the transactions that the pools have accepted."""
 
     place: dict[str, int]
-    """How far the arrivals at each slave have been returned."""
+    """The cursor in each slave's arrivals up to which they have been returned."""
     full: bool
     """Whether it returns whole transactions, and not only hashes."""
 
@@ -53,6 +53,6 @@ def encode_filter(state: Filter) -> bytes:
 
 
 def decode_filter(encoded: bytes) -> Filter:
-    """The inverse of `encode_filter`."""
+    """Decode a stored filter. Raises Corrupt."""
     with malformed_as(Corrupt, "a slave has a malformed filter"):
         return _decoder.decode(encoded)

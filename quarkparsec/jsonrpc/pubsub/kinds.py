@@ -25,7 +25,7 @@ _NAME_SHOWN_MAX: Final = 80
 
 _ID_BYTES: Final = 16
 
-_COURSE_WEIGHT: Final = 16
+_PROGRESS_WEIGHT: Final = 16
 """Following a transaction means to ask the slaves again and again."""
 
 _ITEMS_PER_WEIGHT: Final = 10
@@ -55,7 +55,7 @@ class Logs(SubscriptionKind, frozen=True):
     last: int | None = None
 
     def covers(self, number: int) -> bool:
-        """Whether a block is in the filter's range."""
+        """Return whether block `number` is in the filter's range."""
         return self.first <= number and (self.last is None or number <= self.last)
 
     @property
@@ -83,11 +83,11 @@ class Course(SubscriptionKind, frozen=True):
 
     @property
     def weight(self) -> int:
-        return _COURSE_WEIGHT
+        return _PROGRESS_WEIGHT
 
 
 class Cluster(SubscriptionKind, frozen=True):
-    """The shards and slaves, whenever one is split, moves, goes away or returns, or has trouble."""
+    """The shards and slaves, whenever one is split, moves, disconnects, recovers, or has trouble."""
 
     namespace: ClassVar[Namespace] = "qp"
 
@@ -99,13 +99,15 @@ class Activity(SubscriptionKind, frozen=True):
 
 
 class Supply(SubscriptionKind, frozen=True):
-    """The sum of all balances, whenever it has been counted (`census`)."""
+    """The sum of all balances, whenever it has been counted (`supply_count`)."""
 
     namespace: ClassVar[Namespace] = "qp"
 
 
 def new_id(entropy: bytes) -> str:
-    """An id for a subscription or a filter: 128 unpredictable bits as a number, because web3.js reads it as one."""
+    """Make an id for a subscription or a filter: 128 bits of `entropy` as a number, because web3.js reads it as
+    one.
+    """
     return quantity(int.from_bytes(entropy[:_ID_BYTES], "big"))
 
 

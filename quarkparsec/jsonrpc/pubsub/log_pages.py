@@ -40,7 +40,7 @@ class SharedPage:
         self._encoded: Final = [b""] * len(logs)
 
     def reports(self, wanted: LogFilter) -> Iterator[bytes]:
-        """The logs that match a filter."""
+        """Yield the JSON of the logs that match `wanted`."""
         for position in self.index.matching(wanted):
             yield self._encoded[position] or self._encode(position)
 
@@ -61,7 +61,7 @@ class MatchingPages(NamedTuple):
 async def find_pages(
     node: Node, block: RootBlock, filters: Collection[LogFilter]
 ) -> dict[LogFilter, MatchingPages]:
-    """The pages of a block for each filter that matches any log. The shards are only asked once."""
+    """Read the logs of `block` once, and return the matching pages for each of `filters` that matches any."""
     if not filters or not log_count(block):
         return {}
     entries, receipts = await read_entries(node, block), await read_receipts(node, block)
@@ -75,7 +75,7 @@ async def find_pages(
 def removed_pages(
     block: RemovedLogs, filters: Collection[LogFilter]
 ) -> dict[LogFilter, MatchingPages]:
-    """The pages of a dropped block for each filter that matches any log."""
+    """Return the matching pages of a dropped `block` for each of `filters` that matches any log."""
     logs = (
         _PlacedLog(
             Log(Recipient(row.recipient), tuple(map(Hash32, row.topics)), row.data),
@@ -109,7 +109,7 @@ class _PlacedLog(NamedTuple):
 
 
 def _logs(body: Sequence[BodyEntry], receipts: Sequence[Receipt]) -> Iterator[_PlacedLog]:
-    """The logs of a block."""
+    """Yield the logs in `receipts`, each with its transaction and its index in the block."""
     log_index = 0
     pairs = zip(body, receipts, strict=True)
     for index, (entry, receipt) in enumerate(pairs):
@@ -123,26 +123,24 @@ def _logs(body: Sequence[BodyEntry], receipts: Sequence[Receipt]) -> Iterator[_P
 def _pages(
     block: BlockMark, logs: Iterable[_PlacedLog], *, is_removed: bool = False
 ) -> Iterator[SharedPage]:
-    some, size_bytes = [], 0
+    page, size_bytes = [], 0
     for placed in logs:
-        some.append(placed)
+        page.append(placed)
         size_bytes += notification_bytes(placed.log.data)
         if size_bytes >= LOG_PAGE_BYTES:
-            yield SharedPage(block, some, size_bytes, is_removed)
-            some, size_bytes = [], 0
-    if some:
-        yield SharedPage(block, some, size_bytes, is_removed)
-
-
-# Finds the logs that match a filter, among hundreds, without comparing it with each of them.
-#
-# A filter names alternatives at some places: the contract, and up to four topics. For each value at each place, the
-# index has the set of logs with it, as the bits of a number. So a filter costs a few operations on numbers, however
-# many logs it matches. Nothing is kept about filters, so it costs nothing when they come and go.
+            yield SharedPage(block, page, size_bytes, is_removed)
+            page, size_bytes = [], 0
+    if page:
+        yield SharedPage(block, page, size_bytes, is_removed)
 
 
 class LogIndex:
-    """Some logs, sorted by their contracts and topics."""
+    """A bitmap index of logs, which finds those that match a filter without comparing it with each.
+
+    A filter names alternatives at some places: the contract, and up to four topics. For each value at each place, the
+    index has the set of logs with it, as the bits of a number. So a filter costs a few operations on numbers, however
+    many logs it matches. Nothing is stored about filters, so it costs nothing when they come and go.
+    """
 
     def __init__(self, logs: Sequence[Log]) -> None:
         self._by_value: Final[list[dict[bytes, int]]] = [{} for _ in range(1 + TOPICS_MAX)]
@@ -156,11 +154,11 @@ class LogIndex:
                 self._with_place[place] |= bit
 
     def count(self, wanted: LogFilter) -> int:
-        """How many logs match."""
+        """Return how many logs match `wanted`."""
         return self._bits(wanted).bit_count()
 
     def matching(self, wanted: LogFilter) -> list[int]:
-        """The positions of the logs that match, in order."""
+        """Return the positions of the logs that match `wanted`, in order."""
         digits = reversed(f"{self._bits(wanted):b}")
         return [position for position, digit in enumerate(digits) if digit == "1"]
 

@@ -1,10 +1,10 @@
-"""Finds the arrivals that a slave took with it when it stopped.
+"""Recovers the notifications of pending transactions (*arrivals*) that were lost when a slave stopped.
 
 A slave has its arrivals only in memory (`shard.txpool.arrivals`). Each one that nobody had fetched is either offered
-to a pool again, and arrives anew, or it is in a block. So when a slave falls silent or has restarted, a poll also
+to a pool again, and arrives anew, or it is in a block. So when a slave stops answering or has restarted, a poll also
 returns the transactions of the blocks since the last one. Some of those may have been returned before.
 
-The state of this search is in the poll's place, beside the number for each slave.
+The state of this search is in the poll's cursor, beside the number for each slave.
 """
 
 from __future__ import annotations
@@ -33,10 +33,16 @@ answer."""
 async def with_lost_arrivals(
     node: Node, head: int, after: Mapping[str, int], answers: Mapping[str, ArrivalsResponse | None]
 ) -> NewArrivals:
-    """The result of a poll. `answers`: by slave; None if it gave none. `head`: the latest block before they came."""
+    """Merge the slaves' `answers` to a poll at the cursor `after`, and add the transactions of blocks that may hide
+    lost arrivals.
+
+    An answer is None if its slave gave none. `head` is the latest block before the slaves were asked.
+    """
     given = {slave: answer for slave, answer in answers.items() if answer is not None}
     entries = {
-        arrival.raw: Recipient(arrival.sender) for answer in given.values() for arrival in answer.arrivals
+        arrival.raw: Recipient(arrival.sender)
+        for answer in given.values()
+        for arrival in answer.arrivals
     }
     silent = len(answers) - len(given)
     has_restarted = any(0 < after.get(slave, 0) < answer.first for slave, answer in given.items())
@@ -59,7 +65,7 @@ async def _search(node: Node, searched: int, last: int, found: dict[bytes, Recip
             entries = await read_entries(node, block)
         except PrunedHistory:
             return max(number, node.first_kept - 1)
-        except Unavailable:  # its shard is still away
+        except Unavailable:  # its shard is still unavailable
             break
         found.update({entry.raw: entry.sender for entry in entries})
         searched, size_bytes = number, size_bytes + sum(len(entry.raw) for entry in entries)

@@ -1,4 +1,4 @@
-"""What subscribers are told, encoded once for all of them."""
+"""The contents of notifications, encoded once for all subscribers, and their WebSocket frames."""
 
 from __future__ import annotations
 
@@ -51,12 +51,12 @@ _LENGTH_64: Final = 127
 
 
 def head_report(block: RootBlock) -> bytes:
-    """A block's header."""
+    """Encode the header of `block` for a "newHeads" notification."""
     return orjson.dumps(header_view(block.header))
 
 
 def incoming_views(new: NewArrivals, *, full: bool) -> list[Any]:
-    """The hash of each transaction that the pools have accepted, or the whole transaction."""
+    """Return the hash of each `new` transaction, or with `full` the whole transaction."""
     if not full:
         return [data(keccak(raw)) for raw, _ in new.entries]
     return [
@@ -65,28 +65,28 @@ def incoming_views(new: NewArrivals, *, full: bool) -> list[Any]:
 
 
 class Report(NamedTuple):
-    """How something is at present."""
+    """The encoded current state of something that subscribers watch."""
 
     encoded: bytes
     is_final: bool = False
     """Whether it won't change any more."""
 
 
-async def course_report(node: Node, transaction_hash: Hash32) -> Report:
-    """The present stage of a transaction."""
+async def progress_report(node: Node, transaction_hash: Hash32) -> Report:
+    """Report the current stage of a transaction."""
     status = await get_transaction_status(node, transaction_hash)
     is_final = status is not None and status["stage"] in _FINAL_STAGES
     return Report(orjson.dumps(status), is_final)
 
 
 async def syncing_report(node: Node) -> Report:
-    """What eth_syncing says, in the form of geth's subscription."""
+    """Report the result of eth_syncing, in the form of geth's subscription."""
     status = await syncing(node)
     return Report(orjson.dumps(status and {"syncing": True, "status": status}))
 
 
 async def cluster_report(node: Node) -> Report:
-    """The shards, slaves and sources, without what changes all the time."""
+    """Report the shards, slaves and sources, without the fields that change all the time."""
     view = _without_progress(await get_cluster(node))
     view["shards"] = [_without_progress(shard) for shard in view["shards"]]
     network = view["network"] = _without_progress(view["network"])
@@ -98,29 +98,29 @@ def _without_progress(view: dict[str, Any]) -> dict[str, Any]:
     return {name: value for name, value in view.items() if name not in _PROGRESS}
 
 
-# Notifications as frames of a WebSocket (RFC 6455, section 5.2).
-#
-# A server's frames aren't masked, so a frame is a short head and the text. Hundreds of clients may wait for thousands
-# of transactions a second. So the frames of one client are made together, from results that were encoded once for
-# all.
-
-
 def notifications(namespace: str, subscription_id: str, results: Iterable[bytes]) -> bytes:
-    """The frames that tell one subscription about encoded results, in order."""
+    """Return the WebSocket frames (RFC 6455, section 5.2) that notify one subscription of encoded `results`, in
+    order.
+
+    A server's frames aren't masked, so a frame is a short head and the text. Hundreds of clients may wait for
+    thousands of transactions a second, so the frames of one client are made together.
+    """
     opening = (
         b'{"jsonrpc":"2.0","method":"%b_subscription","params":{"subscription":"%b","result":'
         % (namespace.encode(), subscription_id.encode())
     )
     closing = b"}}"
     frames = []
-    for size, some in groupby(results, len):
+    for size, same_size in groupby(results, len):
         start = _head(_TEXT | _FINAL, len(opening) + size + len(closing)) + opening
-        frames += [start, (closing + start).join(some), closing]
+        frames += [start, (closing + start).join(same_size), closing]
     return b"".join(frames)
 
 
 def message(text: bytes, *, is_first: bool = True, is_last: bool = True) -> Iterator[bytes]:
-    """The frames of one message, or of a part of it. A long one has several, so that pings can pass between them."""
+    """Yield the frames of the message `text`, or of a part of one. A long one has several, so that pings can pass
+    between them.
+    """
     kind = _TEXT if is_first else _CONTINUATION
     for start in range(0, len(text), FRAGMENT_BYTES):
         piece = text[start : start + FRAGMENT_BYTES]

@@ -1,4 +1,4 @@
-"""Who has subscribed to what.
+"""The registry of subscriptions, by kind and by connection.
 
 A connection has a limited number of subscriptions, and a network may have as many as remain free for others
 (`quotas.Shares` has the same rule for memory). So nobody can take them all.
@@ -67,13 +67,13 @@ class Subscriptions(Generic[Listener]):
         self._by_listener.pop(listener, None)
 
     def has(self, subscription: Subscription[Listener]) -> bool:
-        """Whether a subscription hasn't ended yet."""
+        """Return whether `subscription` is still active."""
         return subscription.id in self._by_listener.get(subscription.listener, ())
 
     def kinds(self, wanted: type[Wanted]) -> list[Wanted]:
-        """The kinds of this class that somebody has subscribed to."""
+        """Return the kinds of the class `wanted` that have subscribers."""
         return [kind for kind in self._by_kind if isinstance(kind, wanted)]
 
     def of(self, kind: SubscriptionKind) -> Iterable[Subscription[Listener]]:
-        """The subscriptions to a kind."""
+        """Return the subscriptions to `kind`."""
         return list(self._by_kind.get(kind, {}).values())

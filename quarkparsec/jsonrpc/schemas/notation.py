@@ -13,12 +13,12 @@ Schema = Mapping[str, Any]
 
 
 def component(name: str) -> Schema:
-    """A reference to a schema that the document lists once, by name."""
+    """Refer to the schema that the document lists once, under `name`."""
     return {"$ref": f"#/components/schemas/{name}"}
 
 
 def record(required: Mapping[str, Schema], optional: Mapping[str, Schema] | None = None) -> Schema:
-    """An object with these fields and no others."""
+    """Describe an object with the `required` and `optional` fields, and no others."""
     return {
         "type": "object",
         "required": list(required),
@@ -28,32 +28,32 @@ def record(required: Mapping[str, Schema], optional: Mapping[str, Schema] | None
 
 
 def optional_fields(**optional: Schema) -> Schema:
-    """An argument's object: any of these fields, any of them null. Others are ignored."""
+    """Describe an argument's object: any of these fields, any of them null. Others are ignored."""
     return {"type": "object", "properties": {n: or_null(schema) for n, schema in optional.items()}}
 
 
 def list_of(item: Schema) -> Schema:
-    """A list of any length."""
+    """Describe a list of `item`, of any length."""
     return {"type": "array", "items": item}
 
 
 def map_of(value: Schema) -> Schema:
-    """An object with any fields, all of this kind."""
+    """Describe an object with any field names, whose values are `value`."""
     return {"type": "object", "additionalProperties": value}
 
 
 def any_of(*schemas: Schema) -> Schema:
-    """One of several forms."""
+    """Describe a value that matches any of `schemas`."""
     return {"anyOf": list(schemas)}
 
 
 def or_null(schema: Schema) -> Schema:
-    """A value, or null."""
+    """Describe a value that matches `schema`, or is null."""
     return any_of(schema, NULL)
 
 
 def word(*words: str) -> Schema:
-    """One of these words."""
+    """Describe a string that is one of `words`."""
     return {"type": "string", "enum": list(words)}
 
 

@@ -108,7 +108,7 @@ POOL_SIZES: Final = record({"pending": QUANTITY, "queued": QUANTITY})
 
 
 def pool_of(item: Schema) -> Schema:
-    """Something for each part of the pool."""
+    """Describe an object with an `item` for the pending transactions, and one for the queued ones."""
     return record({"pending": item, "queued": item})
 
 

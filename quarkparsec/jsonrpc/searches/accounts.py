@@ -40,7 +40,7 @@ class AccountSearch:
         self._recipient: Final = recipient
 
     async def sent(self, nonce: int) -> Hash32 | None:
-        """The committed transaction that the account sent with a nonce. Raises PrunedHistory."""
+        """Return the hash of the account's committed transaction with `nonce`, or None. Raises PrunedHistory."""
 
         def is_wanted(mined: MinedTransaction) -> bool:
             if mined.entry.sender != self._recipient:
@@ -58,7 +58,9 @@ class AccountSearch:
         return keccak(found[0].entry.raw) if found else None
 
     async def creation(self) -> tuple[Hash32, Recipient] | None:
-        """The transaction that created the contract, and the account that did. Raises PrunedHistory."""
+        """Return the hash of the transaction that created the contract, and its creator, or None. Raises
+        PrunedHistory.
+        """
         code = await self._node.request(ReadCode(self._recipient, self._node.head().number))
         if not code or delegate_of(code) is not None:
             return None
@@ -109,7 +111,9 @@ class AccountSearch:
         return mined.receipt.contract == self._recipient
 
     def _factory(self, traces: Sequence[Trace]) -> tuple[Hash32, Recipient] | None:
-        """The last creation counts: an earlier one was deleted by its own transaction (EIP-6780)."""
+        """Find in `traces` the transaction and the contract that created the account. The last creation counts: an
+        earlier one was deleted by its own transaction (EIP-6780).
+        """
         shown = data(self._recipient)
         for trace in reversed(traces):
             for operation in read_json(trace.json):
@@ -139,5 +143,5 @@ def _mined(
 
 
 def _items_of(traces: Sequence[Trace]) -> int:
-    """How large traces are for `Node.make`: a KB counts as a transaction."""
+    """Return the size of `traces` for `Node.render_view`: a KB counts as a transaction."""
     return sum(len(trace.json) for trace in traces) // 1024

@@ -25,7 +25,9 @@ _OPENING: Final = b'{"action":'
 async def search_calls(
     node: Node, client: Client, wanted: TraceFilter, options: TraceOptions
 ) -> list[bytes]:
-    """The matching calls in JSON, in order. Raises RangeTooWide, PrunedHistory, and the errors of a trace."""
+    """Return the JSON of the calls that match `wanted`, in order. Raises RangeTooWide, PrunedHistory, and the errors
+    of a trace.
+    """
     first, last = await wanted.range(node)
     check_kept(node, first)
     search = InvolvedBlocks(node, _groups(wanted.calls), range(first, last + 1), PAGE_SIZE)
@@ -53,7 +55,9 @@ async def search_calls(
 
 
 def _groups(wanted: CallFilter) -> list[frozenset[bytes]]:
-    """Whoever makes a call is the transaction's sender, or has been called itself. So both sides are in the index."""
+    """Return the groups of accounts to look up for `wanted`. A caller is the transaction's sender or has been called
+    itself, so both sides are in the index.
+    """
     sides = [side for side in (wanted.senders, wanted.recipients) if side]
     return [wanted.senders | wanted.recipients] if sides and wanted.is_union else sides
 
@@ -76,5 +80,5 @@ async def _calls_in(
 
 
 def _calls(trace: Trace) -> list[bytes]:
-    """The calls of a trace, each without the comma or bracket after it."""
+    """Split `trace` into its calls, each without the comma or bracket after it."""
     return [_OPENING + rest[:-1] for rest in trace.json.split(_OPENING)[1:]]

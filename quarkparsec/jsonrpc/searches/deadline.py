@@ -18,7 +18,7 @@ class Deadline:
         self._works = range(first, first + 1)
 
     def check(self, next_block: int, cause: str = "") -> None:
-        """Raise RangeTooWide if the search may not go on with this block. The first one is always finished."""
+        """Raise RangeTooWide if there is no time left to search `next_block`. The first block is always finished."""
         first, taken_ms = self._works.start, self._node.clock_ms() - self._began_ms
         if next_block <= first:
             return

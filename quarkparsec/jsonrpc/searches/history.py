@@ -51,9 +51,10 @@ async def read_history(
     *,
     is_newest_first: bool,
 ) -> AccountPage:
-    """The oldest or newest `size` transactions in some epochs, and the others of their blocks.
+    """Return the oldest or newest `size` transactions of `recipient` in `epochs`, and its others in the same blocks.
 
-    If the time is over, the page is shorter. Nobody could go on after an empty one, so that raises TooManyResults.
+    After a timeout, the page is shorter. A client couldn't continue after an empty one, so that raises
+    TooManyResults.
     """
     size, end_ms = min(max(size, 1), ACCOUNT_PAGE_MAX), node.clock_ms() + SEARCH_TIME_MS
     search = InvolvedBlocks(node, [[recipient]], epochs, size + 1, is_newest_first=is_newest_first)
@@ -91,12 +92,12 @@ class _Tracer:
         self._left = SEARCH_TRACES_MAX
 
     async def positions_in(self, found: Found) -> _Positions:
-        """The account's transactions in a block."""
+        """Return the positions of the account's transactions in the block `found`, tracing it if the index hasn't."""
         known = {shard_id: set(involved.positions) for shard_id, involved in found.shards.items()}
         if any(involved.is_untraced for involved in found.shards.values()):
             for shard_id, position in await self._callers(found.epoch):
                 known.setdefault(shard_id, set()).add(position)
-        return {shard_id: sorted(some) for shard_id, some in known.items() if some}
+        return {shard_id: sorted(positions) for shard_id, positions in known.items() if positions}
 
     async def _callers(self, epoch: Epoch) -> list[tuple[ShardId, int]]:
         node, client = self._node, self._client
@@ -123,7 +124,9 @@ class _Tracer:
 async def _read(
     node: Node, blocks: dict[Epoch, _Positions]
 ) -> list[tuple[RootBlock, MinedTransaction]]:
-    """The transactions at some places, the newest first, without those that were pruned during the search."""
+    """Read the transactions at the positions in `blocks`, the newest first, without those that were pruned during the
+    search.
+    """
     while True:
         kept = [epoch for epoch in blocks if epoch >= node.first_kept]
         asked = [
@@ -139,7 +142,7 @@ async def _read(
             if min(kept) >= node.first_kept:
                 raise
         else:
-            found = [(roots[mined.block.epoch], mined) for some in answers for mined in some]
+            found = [(roots[mined.block.epoch], mined) for answer in answers for mined in answer]
             return sorted(found, key=_place_of, reverse=True)
 
 

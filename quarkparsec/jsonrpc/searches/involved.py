@@ -43,12 +43,12 @@ class InvolvedBlocks:
         self._next: Final = dict.fromkeys(
             shards, epochs.stop - 1 if is_newest_first else epochs.start
         )
-        """Where the next page of each shard begins that has one."""
+        """The block at which each shard's next page starts. A shard without further pages has no entry."""
         self._pages: Final = {shard_id: deque[InvolvedBlock]() for shard_id in shards}
         self._passed_over: Final[list[int]] = []
 
     async def advance(self) -> Found | None:
-        """The next block; None at the end. Raises Unavailable.
+        """Return the next block, or None at the end. Raises Unavailable.
 
         If the shards take long, it returns the last block that they have all searched, without any transactions.
         """
@@ -61,11 +61,13 @@ class InvolvedBlocks:
         if epoch is None:
             return None
         pages = self._pages.items()
-        shards = {shard_id: page.popleft() for shard_id, page in pages if page and page[0].epoch == epoch}
+        shards = {
+            shard_id: page.popleft() for shard_id, page in pages if page and page[0].epoch == epoch
+        }
         return Found(Epoch(epoch), shards)
 
     def has_passed_over(self, epoch: int) -> bool:
-        """Whether the search has met an untraced block up to this one, and hasn't named it."""
+        """Return whether the search has skipped an untraced block up to `epoch`."""
         return any(self._rank(skipped) <= self._rank(epoch) for skipped in self._passed_over)
 
     def _rank(self, epoch: int) -> int:
@@ -76,7 +78,7 @@ class InvolvedBlocks:
         return min(firsts, key=self._rank, default=None)
 
     def _behind(self) -> list[ShardId]:
-        """The shards whose next page may have the next block."""
+        """Return the shards whose next page may have the next block."""
         found = self._first_found()
         return [
             shard_id

@@ -28,9 +28,10 @@ FoundLog = tuple[ShardId, LogRow]
 async def search_logs(
     node: Node, client: Client, wanted: LogFilter, first: int, last: int
 ) -> list[FoundLog] | None:
-    """The matching logs of the epochs first … last, in any order. Raises RangeTooWide, Unavailable.
+    """Return the logs of the blocks `first` … `last` that match `wanted`, in any order. Raises RangeTooWide,
+    Unavailable.
 
-    None if that is one block, whose logs have to be streamed.
+    Return None if the range is one block, whose logs have to be streamed.
     """
     recipients = list[bytes](sorted(wanted.recipients))
     topics = [list[bytes](sorted(choices or ())) for choices in wanted.topics]
@@ -71,11 +72,13 @@ class _Results:
         self.size_bytes = self._held_bytes = 0
 
     def add(self, pages: dict[ShardId, LogsResponse]) -> None:
-        """Raises RangeTooWide if only the first block is left, and Unavailable if the gateway has no room now."""
+        """Add the shards' `pages`, and shorten the range if a limit is exceeded. Raises RangeTooWide if only the
+        first block is left, and Unavailable if the memory budget is exhausted.
+        """
         for shard_id, page in pages.items():
             self.found += [(shard_id, row) for row in page.logs]
             self.size_bytes += page.size_bytes
-        if self._first < self.last and self._excess(len(self.found), self.size_bytes):
+        if self._first < self.last and self._why_too_large(len(self.found), self.size_bytes):
             self._cut()
         # What one block has beyond the limit is paid for with the answer, as its receipts are.
         missing_bytes = min(self.size_bytes, self._limits.log_bytes) - self._held_bytes
@@ -88,7 +91,7 @@ class _Results:
         size_bytes = 0
         for count, (_, row) in enumerate(self.found, 1):
             size_bytes += row.json_bytes
-            if reason := self._excess(count, size_bytes):
+            if reason := self._why_too_large(count, size_bytes):
                 self.last = max(self._first, row.epoch - 1)
                 works = range(self._first, self.last + 1)
                 limit = count - 1 if count > self._limits.log_count else None
@@ -99,8 +102,8 @@ class _Results:
         self.found = [pair for pair in self.found if pair[1].epoch <= self.last]
         self.size_bytes = sum(row.json_bytes for _, row in self.found)
 
-    def _excess(self, count: int, size_bytes: int) -> str:
-        """Why so many results are refused; empty if they aren't."""
+    def _why_too_large(self, count: int, size_bytes: int) -> str | None:
+        """Return the reason to refuse `count` results of `size_bytes`, or None if they are within the limits."""
         limits = self._limits
         if count > limits.log_count:
             return (
@@ -109,4 +112,4 @@ class _Results:
         if size_bytes > limits.log_bytes:
             cited = limits.cite("rpc.logsizecap")
             return f"response size should not greater than {limits.log_bytes} bytes; {cited}"
-        return ""
+        return None

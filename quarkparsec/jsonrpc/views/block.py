@@ -19,7 +19,7 @@ from quarkparsec.jsonrpc.views.transaction import transaction_view
 
 
 def block_view(block: RootBlock, entries: Sequence[BodyEntry], full: bool) -> dict[str, Any]:
-    """A root block with its transactions, or only with their hashes."""
+    """Render `block` with its `full` transactions, or only with their hashes."""
     view = header_view(block.header)
     view["size"] = quantity(len(raw_block(block.header, [entry.raw for entry in entries])))
     view["transactions"] = (
@@ -31,7 +31,7 @@ def block_view(block: RootBlock, entries: Sequence[BodyEntry], full: bool) -> di
 
 
 def header_view(header: Header) -> dict[str, Any]:
-    """The fields of a block that come from its header."""
+    """Render the fields of a block that come from its `header`."""
     return {
         "hash": data(header.hash),
         "parentHash": data(header.parent_hash),
@@ -59,7 +59,7 @@ def header_view(header: Header) -> dict[str, Any]:
 
 
 def transaction_hashes(entries: Iterable[BodyEntry]) -> list[str]:
-    """The hashes of some transactions."""
+    """Return the hashes of `entries` in hexadecimal."""
     return [data(keccak(entry.raw)) for entry in entries]
 
 
@@ -71,25 +71,23 @@ def _transaction_views(block: RootBlock, entries: Iterable[BodyEntry]) -> list[d
     ]
 
 
-# Blocks and receipts in RLP, as Ethereum encodes them.
-#
-# They agree with the JSON of the same blocks. So keccak256 of the header is the block's hash, and in a true block the
-# header's roots are those of these lists.
-
-
 def raw_block(header: Header, raws: Iterable[bytes]) -> bytes:
-    """rlp([header, transactions, ommers, withdrawals]), from the raw transactions."""
+    """Encode a block as Ethereum does: rlp([header, transactions, ommers, withdrawals]).
+
+    It agrees with the block's JSON. So keccak256 of the header is the block's hash, and in a block in execution order
+    (data format 6 and later) the header's roots are those of these lists.
+    """
     transactions = b"".join(map(as_item, raws))
     return transactions.join(around_transactions(header, len(transactions)))
 
 
 def around_transactions(header: Header, size_bytes: int) -> tuple[bytes, bytes]:
-    """What a block has before and after its transactions, which have this size as items."""
+    """Return the RLP of a block before and after its transactions, whose items take `size_bytes`."""
     no_ommers = no_withdrawals = b"\xc0"
     before, after = header.encode() + rlp.list_prefix(size_bytes), no_ommers + no_withdrawals
     return rlp.list_prefix(len(before) + size_bytes + len(after)) + before, after
 
 
 def as_item(raw: bytes) -> bytes:
-    """A transaction as encoded in a block. Legacy ones are lists, typed ones are byte strings (EIP-2718)."""
+    """Encode the transaction `raw` as in a block. Legacy ones are lists, typed ones are byte strings (EIP-2718)."""
     return raw if raw[0] >= 0xC0 else rlp.encode_bytes(raw)

@@ -104,7 +104,9 @@ def _starving(starving: Starving | None) -> answers.StarvingTransaction | None:
 
 
 def _processes(health: ClusterHealth, producer: bytes | None) -> list[answers.Process]:
-    heard_hosts = {process.host for process in health.processes if process.away_since_s is None}
+    connected_hosts = {
+        process.host for process in health.processes if process.away_since_s is None
+    }
     return [
         answers.Process(
             kind=process.kind,
@@ -112,7 +114,7 @@ def _processes(health: ClusterHealth, producer: bytes | None) -> list[answers.Pr
             leads=process.leads,
             lag=process.lag,
             away_since=process.away_since_s,
-            host_answers=process.host in heard_hosts,
+            host_answers=process.host in connected_hosts,
             release=process.release or None,
             unreachable=list(process.unreachable),
             lossy=list(process.lossy),
@@ -143,7 +145,9 @@ def _backup(backup: BackupStatus) -> answers.Backup:
 
 
 def _survives(cluster: ClusterView) -> answers.Survives | None:
-    """Say what the `cluster` survives, unless the chain has stopped: the master's last word may be old then."""
+    """Describe which failures `cluster` survives, unless the chain has stopped: the master's last report may be stale
+    then.
+    """
     survival = cluster.cluster_health.survival
     if survival is None or cluster.trouble:
         return None
@@ -170,7 +174,7 @@ def autopilot_state(autopilot: AutopilotView) -> answers.Autopilot:
 def spreadings(head: RootBlock, cluster: ClusterView) -> answers.Spreadings:
     """Describe the spreading that is under way at the `head`, and what the `cluster` plans."""
     autopilot, current = cluster.cluster_health.autopilot, None
-    told = (autopilot and autopilot.spreading) or SpreadingView()
+    reported = (autopilot and autopilot.spreading) or SpreadingView()
     if (progress := head.spreading_under_way) is not None:
         current = answers.CurrentSpreading(
             contract=data(progress.contract),
@@ -178,24 +182,26 @@ def spreadings(head: RootBlock, cluster: ClusterView) -> answers.Spreadings:
             percent=progress.percent,
             slots=progress.copied,
             text=progress.text,
-            reason=told.reason if told.contract == progress.contract else None,
+            reason=reported.reason if reported.contract == progress.contract else None,
             waits_for=_awaited_by(progress, cluster),
         )
-    return answers.Spreadings(current, [*map(data, told.candidates)], [*map(data, told.exempt)])
+    return answers.Spreadings(
+        current, [*map(data, reported.candidates)], [*map(data, reported.exempt)]
+    )
 
 
 def _awaited_by(progress: Spreading, cluster: ClusterView) -> str | None:
-    """What keeps a spreading from going on, if anything does."""
+    """Return what the spreading in `progress` waits for, or None."""
     if full := cluster.cluster_health.full_slaves:
         return f"room on the disk of {', '.join(full)}"
     shards = cluster.shards
     needed = shards if progress.is_plain else [shards[progress.shard(len(shards))]]
-    away = [str(shard.shard_id) for shard in needed if shard.trouble]
-    return f"shard{'s' * (len(away) > 1)} {', '.join(away)}" if away else None
+    unavailable = [str(shard.shard_id) for shard in needed if shard.trouble]
+    return f"shard{'s' * (len(unavailable) > 1)} {', '.join(unavailable)}" if unavailable else None
 
 
 def shard_block_view(shard_id: ShardId, block: ShardBlock) -> dict[str, Any]:
-    """A shard's own block. Each transaction has the shard key under which it ran."""
+    """Render a shard's own `block`. Each transaction has the shard key under which it ran."""
     view = header_view(block.header)
     view["shardId"] = quantity(shard_id)
     view["transactions"] = [

@@ -10,7 +10,9 @@ from quarkparsec.wire.load import BusyContract, BusySlot, LoadReport
 
 
 def load_view(report: LoadReport) -> Load:
-    """The limit, the advice and the busiest contracts. Percentages are shares of the time of all calls."""
+    """Describe the limit, the advice and the busiest contracts in `report`. Percentages are shares of the time of all
+    calls.
+    """
     total_us = max(1, sum(row.time_us for row in report.contracts))
     return Load(
         limit=str(report.limit),

@@ -15,32 +15,32 @@ from quarkparsec.types import ShardId
 
 
 def transaction_count(block: RootBlock) -> int:
-    """The number of transactions in a block."""
+    """Return the number of transactions in `block`."""
     return sum(block.summaries[shard_id].transaction_count for shard_id in block.participants)
 
 
 def log_count(block: RootBlock) -> int:
-    """The number of logs in a block."""
+    """Return the number of logs in `block`."""
     return sum(block.summaries[shard_id].log_count for shard_id in block.participants)
 
 
 def index_of(block: RootBlock, shard_id: ShardId, position: int) -> int:
-    """The index in a block of the transaction at a position of a shard's block."""
+    """Return the index in `block` of the transaction at `position` in a shard's block."""
     return position + block.order.shift(shard_id, position).transactions
 
 
 def participating(block: RootBlock) -> list[BlockId]:
-    """The shard blocks of a root block, in shard order."""
+    """Return the ids of the shard blocks of `block`, in shard order."""
     return [BlockId(shard_id, block.number) for shard_id in block.participants]
 
 
 def mark(block: RootBlock) -> BlockMark:
-    """The block's mark."""
+    """Return the fields of `block` that its transactions, receipts and logs repeat."""
     return mark_of(block.header)
 
 
 def mark_of(header: Header) -> BlockMark:
-    """The mark of the block with this header."""
+    """Return the fields of `header` that its block's transactions, receipts and logs repeat."""
     return BlockMark(
         data(header.hash), quantity(header.number), quantity(header.timestamp), header.base_fee
     )

@@ -20,9 +20,11 @@ _NO_ISSUANCE: Final = dict.fromkeys(("blockReward", "uncleReward", "issuance"), 
 
 
 def details_view(block: dict[str, Any], receipts: list[dict[str, Any]]) -> dict[str, Any]:
-    """A block as eth_getBlockByNumber shows it, with the number of its transactions instead of these."""
+    """Convert the JSON of `block` for ots_getBlockDetails: the count and the total fees replace its transactions."""
     shown = {name: value for name, value in block.items() if name != "transactions"}
-    fees = sum(int(receipt["gasUsed"], 16) * int(receipt["effectiveGasPrice"], 16) for receipt in receipts)
+    fees = sum(
+        int(receipt["gasUsed"], 16) * int(receipt["effectiveGasPrice"], 16) for receipt in receipts
+    )
     return {
         "block": shown | {"transactionCount": len(block["transactions"]), "logsBloom": None},
         "issuance": _NO_ISSUANCE,
@@ -33,7 +35,9 @@ def details_view(block: dict[str, Any], receipts: list[dict[str, Any]]) -> dict[
 def page_view(
     block: dict[str, Any], receipts: list[dict[str, Any]], page: int, size: int
 ) -> dict[str, Any]:
-    """One page of transactions. Page 0 has the last ones, because Otterscan shows these first."""
+    """Return one `page` of the transactions of `block`. Page 0 has the last ones, because Otterscan shows these
+    first.
+    """
     count = len(receipts)
     stop = max(count - page * size, 0)
     part = slice(max(stop - size, 0), stop)
@@ -51,7 +55,9 @@ def account_page_view(
     has_oldest: bool,
     has_internal_calls: bool,
 ) -> dict[str, Any]:
-    """Transactions of an account. Otterscan needs a list of logs in each receipt, but an empty one will do."""
+    """Render a page of an account's transactions. Otterscan needs a list of logs in each receipt, but an empty one
+    will do.
+    """
     transactions, receipts = [], []
     for block, mined in found:
         block_mark = mark(block)

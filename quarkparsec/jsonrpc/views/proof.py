@@ -21,7 +21,9 @@ def proof_view(
     proven: Proven,
     parts: Mapping[Slot, Proven] = MappingProxyType({}),
 ) -> dict[str, Any]:
-    """A proof of an account and some of its slots, or of their absence. `parts`: those of a spread contract."""
+    """Render the proof of an account and its slots `keys`, or of their absence. `parts` has the proofs in a spread
+    contract's partitions.
+    """
     proof, account, trie = proven.proof, proven.proof.account, RootTrie(proven.block)
 
     def slot_view(key: ProofKey, own: tuple[int, list[bytes]]) -> dict[str, Any]:
@@ -50,7 +52,7 @@ def proof_view(
 
 
 def _steps_view(recipient: Recipient, proven: Proven, trie: RootTrie) -> dict[str, Any]:
-    """The way from the state root of the block to those of the account's shard and of its home."""
+    """Render the proofs from the block's state root to the state roots of the account's shard and of its home."""
     block, count, home = proven.block, proven.block.shard_count, None
     if proven.home is not None:
         home = _shard_view(block, trie, shard_of(home_key(recipient), count))

@@ -20,12 +20,12 @@ from quarkparsec.types import Hash32
 
 
 def mined_receipt_view(mined: MinedTransaction, block: RootBlock) -> dict[str, Any]:
-    """The receipt of a transaction in `block`."""
+    """Render the receipt of the transaction `mined` in `block`."""
     return receipt_view(mined.entry, mined.receipt, mark(block), start_of(mined, block))
 
 
 def start_of(mined: MinedTransaction, block: RootBlock) -> Offsets:
-    """What `block` has before one of its transactions."""
+    """Return the number of transactions and logs, and the gas, that `block` has before `mined`."""
     shift = block.order.shift(mined.block.shard_id, mined.transaction_index)
     return start_after(shift, mined.transaction_index, mined.first_log_index, mined.receipt)
 
@@ -36,7 +36,7 @@ def block_receipts_view(
     receipts: Sequence[Receipt],
     reasons: Mapping[Hash32, bytes],
 ) -> list[dict[str, Any]]:
-    """All receipts of a block, in the order of its transactions."""
+    """Render all `receipts` of `block`, with the revert data in `reasons`."""
     block_mark, start = mark(block), Offsets()
     views: list[dict[str, Any]] = []
     for entry, receipt in zip(entries, receipts, strict=True):
@@ -49,5 +49,5 @@ def block_receipts_view(
 
 
 def with_reason(view: dict[str, Any], revert_data: bytes) -> dict[str, Any]:
-    """A receipt with what its transaction has reverted with, if anything."""
+    """Return the receipt `view` with a `revertReason`, if there is `revert_data`."""
     return view | {"revertReason": data(revert_data)} if revert_data else view

@@ -11,7 +11,7 @@ from quarkparsec.codec.quantities import data, quantity
 
 
 def rules_view(block: RootBlock, first_rules: ChainRules) -> dict[str, Any]:
-    """The rules of a block, and the changes that it knows of. `first_rules` are those of the genesis file."""
+    """Render the rules of `block`, and their upcoming changes. `first_rules` are those of the genesis file."""
     rules = rules_in_force(block.rules, first_rules)
     return {
         "since": quantity(rules.since),
@@ -28,7 +28,7 @@ def rules_view(block: RootBlock, first_rules: ChainRules) -> dict[str, Any]:
 
 
 def values_view(rules: ChainRules | RuleChange) -> dict[str, Any]:
-    """The values that can change. A change has only the new ones."""
+    """Render the values of `rules` that can change. A RuleChange has only the new ones."""
     gas_limit, transaction_gas_limit = rules.gas_limit, rules.transaction_gas_limit
     view = {
         "fork": rules.fork,
@@ -60,7 +60,7 @@ def values_view(rules: ChainRules | RuleChange) -> dict[str, Any]:
 
 
 def member_view(member: ChainMember) -> dict[str, str]:
-    """One of a chain's members."""
+    """Render one `member` of a chain."""
     approver = {"approver": data(member.approver)} if member.approver else {}
     return {"address": data(member.address), "label": member.label, **approver}
 

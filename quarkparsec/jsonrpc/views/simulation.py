@@ -21,7 +21,7 @@ CALL_FAILED: Final = -32015
 
 
 def simulated_block_view(block: SimulatedBlock, *, is_full: bool) -> dict[str, Any]:
-    """A simulated block with its transactions, or only with their hashes."""
+    """Render a simulated `block`, with whole transactions if `is_full`, and otherwise with their hashes."""
     header = Header.decode(block.header)
     mark = mark_of(header)
     hashes = [data(keccak(call.raw)) for call in block.calls]

@@ -1,4 +1,4 @@
-"""A transaction's course: how far it has come, its place in the serial order, and what it did in which shard.
+"""A transaction's progress: its stage, its place in the serial order, and what it did in which shard.
 
 `types.Stage` explains the stages, and `chain/serial_order.py` the serial order.
 """
@@ -22,7 +22,7 @@ from quarkparsec.types import Fingerprint, ShardId, Stage
 
 
 def acknowledgement_view(acknowledged: Acknowledged) -> dict[str, str]:
-    """An acknowledgement. It promises this epoch or a later one, unless a crash loses the transaction."""
+    """Render an acknowledgement. It promises this epoch or a later one, unless a crash loses the transaction."""
     return {
         "transactionHash": data(acknowledged.transaction_hash),
         "stage": _stage(acknowledged.stage),
@@ -33,7 +33,9 @@ def acknowledgement_view(acknowledged: Acknowledged) -> dict[str, str]:
 
 
 def status_view(status: TransactionStatus, block: BlockMark | None, index: int | None) -> Course:
-    """A status. Once the transaction is committed, `block` and `index` are its position in the cluster's block."""
+    """Describe `status`. Once the transaction is committed, `block` and `index` are its position in the cluster's
+    block.
+    """
     fingerprint = status.fingerprint
     return Course(
         stage=_stage(status.stage),
@@ -48,26 +50,26 @@ def status_view(status: TransactionStatus, block: BlockMark | None, index: int |
 
 
 def _stage(stage: Stage) -> str:
-    """The stage as a lower-case word."""
+    """Return `stage` as a lower-case word."""
     return stage.name.lower()
 
 
 def _pool(status: TransactionStatus) -> Literal["pending", "queued"] | None:
-    """The part of the pool where the transaction waits, if it does."""
+    """Return the part of the txpool that holds the transaction, or None if it has left the txpool."""
     if status.stage is not Stage.ADMITTED:
         return None
     return "queued" if status.is_queued else "pending"
 
 
 def fingerprint_view(fingerprint: Fingerprint) -> dict[str, str]:
-    """A fingerprint. arguments/block.py reads the same format."""
+    """Render `fingerprint`. arguments/block.py reads the same format."""
     return SerialPlace(*fingerprint).view()
 
 
 def execution_view(
     mined: MinedTransaction, fingerprint: Fingerprint, block: RootBlock
 ) -> dict[str, Any]:
-    """Anoma's ExecutionSummary, which has the content of the receipt, and the logs as in the receipt."""
+    """Render Anoma's ExecutionSummary of `mined`: the content of the receipt, and its logs."""
     receipt = mined_receipt_view(mined, block)
     shown = ("gasUsed", "effectiveGasPrice", "contractAddress")
     return {
@@ -83,7 +85,7 @@ def execution_view(
 def ticket_view(
     mined: MinedTransaction, position: SerialPosition, blocks: Mapping[ShardId, ShardBlock]
 ) -> dict[str, Any]:
-    """A committed transaction, its ticket and its legs. `blocks` are the blocks of its epoch, by shard."""
+    """Render a committed transaction, its ticket and its legs. `blocks` are the blocks of its epoch, by shard."""
     call = position.call
     return {
         "status": "committed",
@@ -95,7 +97,9 @@ def ticket_view(
 
 
 def pending_view() -> dict[str, Any]:
-    """A waiting transaction. It has no ticket, because tickets only exist within an epoch."""
+    """Render qp_getTicket's answer for a transaction in a txpool. It has no ticket, because tickets only exist within
+    an epoch.
+    """
     return {
         "status": "pending",
         "fingerprint": None,
@@ -120,7 +124,9 @@ def _legs_in(legs: Legs, ticket: int) -> list[dict[str, Any]]:
 
 
 def _leg(leg: TicketLeg) -> dict[str, Any]:
-    """The execution with the accounts that it borrowed, or what it changed about accounts of another shard."""
+    """Render an execution `leg` with the accounts that it borrowed, or a write set with the accounts that it
+    changed.
+    """
     if isinstance(leg, ExecutionLeg):
         return {"kind": "call", "borrowed": [data(copy.recipient) for copy in leg.borrowed]}
     return {"kind": "writeSet", "changed": [data(copy.recipient) for copy in leg.returned]}

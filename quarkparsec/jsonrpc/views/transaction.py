@@ -27,7 +27,7 @@ from quarkparsec.types import ShardKey
 
 
 def transaction_view(transaction: Transaction, block: BlockMark, index: int) -> dict[str, Any]:
-    """A committed transaction. `index` is its index in the cluster's block."""
+    """Render a committed `transaction`. `index` is its index in the cluster's block."""
     view = _fields(transaction, effective_gas_price(transaction, block.base_fee))
     view["blockHash"] = block.hash
     view["blockNumber"] = block.number
@@ -37,7 +37,7 @@ def transaction_view(transaction: Transaction, block: BlockMark, index: int) -> 
 
 
 def pending_transaction_view(transaction: Transaction) -> dict[str, Any]:
-    """A transaction in a pool."""
+    """Render a `transaction` that is in a txpool."""
     view = _fields(transaction, transaction.max_fee_per_gas)
     in_no_block = ("blockHash", "blockNumber", "blockTimestamp", "transactionIndex")
     return view | dict.fromkeys(in_no_block)
@@ -46,7 +46,7 @@ def pending_transaction_view(transaction: Transaction) -> dict[str, Any]:
 def unsigned_view(
     kind: int, unsigned: Unsigned, authorizations: Sequence[Authorization]
 ) -> dict[str, Any]:
-    """A transaction that is still to be signed: the FilledTransaction of execution-apis.
+    """Render a transaction that is still to be signed: the FilledTransaction of execution-apis.
 
     Against that schema, and as in geth, `gasPrice` is null beside a fee cap: viem would pass both on to wallets.
     """
@@ -71,7 +71,7 @@ def unsigned_view(
 
 
 def access_list_view(access_list: AccessList) -> list[dict[str, Any]]:
-    """An access list (EIP-2930)."""
+    """Render `access_list` (EIP-2930)."""
     return [
         {"address": data(recipient), "storageKeys": [data(slot) for slot in slots]}
         for recipient, slots in access_list

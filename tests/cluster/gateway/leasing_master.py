@@ -57,7 +57,7 @@ def loop_ms() -> int:
 
 def is_led(tracker: RootTracker) -> bool:
     try:
-        tracker.check_led()
+        tracker.check_head_known()
     except Unavailable:
         return False
     return True

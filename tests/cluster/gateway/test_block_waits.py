@@ -78,7 +78,7 @@ def with_still_chain(
         async with running(identity) as (router, admission), asyncio.timeout(PATIENCE_S):
             # Before the master's first lease, `refresh` returns without waiting.
             await until(lambda: router.root._lease.gateways > 0)
-            router.root.hear(NetworkStatus(follows=follows))
+            router.root.apply_notice(NetworkStatus(follows=follows))
             await scene(ClusterNode(identity, router, admission, "test"), router.root)
 
     run_steadily(run())
@@ -101,7 +101,7 @@ def test_a_follower_waits_for_a_block_that_is_named_by_number_or_by_hash(tmp_pat
         for block in (NEXT, LATER):
             for _ in range(3):  # the master has answered their questions by then
                 await root.refresh()
-            root.hear(RootCommitted(block.encode()))
+            root.apply_notice(RootCommitted(block.encode()))
         assert await asyncio.gather(*waiting) == [0, 1, 1, 2, 2]
 
     with_still_chain(tmp_path, scene, follows=True)
@@ -131,7 +131,7 @@ def test_a_producer_does_not_wait_for_a_block_that_it_has_not_made(tmp_path: Pat
 @pytest.mark.usefixtures("_endless_waits")
 def test_a_producers_gateway_waits_for_a_notice_that_is_on_its_way(tmp_path: Path) -> None:
     async def scene(node: ClusterNode, root: RootTracker) -> None:
-        asyncio.get_running_loop().call_soon(root.hear, RootCommitted(NEXT.encode()))
+        asyncio.get_running_loop().call_soon(root.apply_notice, RootCommitted(NEXT.encode()))
         await node.until_blocks(1, [], HOME)
         assert node.head().number == 1
 
@@ -146,7 +146,7 @@ def test_one_client_takes_at_most_half_of_the_places_for_named_blocks(tmp_path: 
         await root.refresh()
         await node.until_blocks(1, [], HOME)
         assert not any(each.done() for each in waiting)
-        root.hear(RootCommitted(NEXT.encode()))
+        root.apply_notice(RootCommitted(NEXT.encode()))
         await asyncio.gather(*waiting)
         again = asyncio.create_task(node.until_blocks(2, [], HOME))
         await root.refresh()

@@ -244,7 +244,7 @@ def test_shards_whose_leaders_have_no_link_are_not_healthy(tmp_path):
         assert await node.committed(await send(node), "", 10**9)
         await until(lambda: page(node, "/health", "").status == 200)
         cut = ProcessView("slave", "slave-0", False, 0, None, "", ("slave-1",))
-        node._router.root.hear(ClusterHealth([cut], []))
+        node._router.root.apply_notice(ClusterHealth([cut], []))
         status, text = page(node, "/health", "")
         assert (status, "slave-0 can't reach slave-1" in text) == (503, True)
 

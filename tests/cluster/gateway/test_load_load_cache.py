@@ -6,7 +6,7 @@ import asyncio
 
 import pytest
 
-from cluster.gateway.load import KEPT_S, LoadCache
+from cluster.gateway.load import REPORT_CACHE_S, LoadCache
 from quarkparsec.errors import Unavailable
 from quarkparsec.wire.load import Limit, LoadReport
 from quarkparsec.wire.queries import Nothing
@@ -38,7 +38,7 @@ def test_many_clients_ask_the_master_once_a_second():
         leaving.cancel()
         assert {*await asyncio.gather(*staying), await cache.report()} == {REPORT}
         assert master.questions == 1
-        await asyncio.sleep(1.1 * KEPT_S)
+        await asyncio.sleep(1.1 * REPORT_CACHE_S)
         await cache.report()
         assert master.questions == 2
 

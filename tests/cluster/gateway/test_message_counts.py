@@ -121,7 +121,7 @@ def test_another_gateway_finds_a_transaction_without_asking_all_slaves(
 ) -> None:
     patience_ms = int(1_000 * PATIENCE_S)
     monkeypatch.setattr("cluster.gateway.transaction_search.POINTER_TIMEOUT_MS", patience_ms)
-    monkeypatch.setattr("cluster.gateway.pointer_post.POINTER_WAIT_MS", patience_ms)
+    monkeypatch.setattr("cluster.gateway.pointer_publisher.POINTER_WAIT_MS", patience_ms)
     identity = make_identity(tmp_path, slave_count=8, shard_count=8)
     raws = [transfer(key, key) for key in KEYS]
 

@@ -24,10 +24,10 @@ def test_one_range_is_made_ahead_and_none_twice(monkeypatch, size, count, head, 
     read = AsyncMock(return_value=BlockRange([b""], [[Random(1).randbytes(size)]], b""))
     monkeypatch.setattr(range_server, "read_range", read)
     router = Mock(**{"root.head.return_value.number": head})
-    workbench = Mock(do=AsyncMock(side_effect=lambda work, **_: work()))
+    worker_thread = Mock(run=AsyncMock(side_effect=lambda work, **_: work()))
 
     async def follow():
-        server = range_server.RangeServer(router, None, workbench)
+        server = range_server.RangeServer(router, None, worker_thread)
         for first in 1, 1, 2, 2:  # a large range is asked for in parts
             assert await server.packed_range(first, count, "127.0.0.1", 0)
             await asyncio.sleep(0)

@@ -44,12 +44,12 @@ def test_the_latest_block_is_known_only_while_the_lease_holds(
         while is_led(tracker):  # noqa: ASYNC110 - nobody tells
             await asyncio.sleep(0.01)
         began_ms = loop_ms()
-        await tracker.until_led()
+        await tracker.until_head_known()
         assert loop_ms() - began_ms > 100, "another master may lead soon"
         assert not is_led(tracker)
         assert tracker.head().number == 7, "old blocks are still known"
 
-        waiting = asyncio.create_task(tracker.until_led())
+        waiting = asyncio.create_task(tracker.until_head_known())
         master.left_ms = 60_000
         while not is_led(tracker):  # noqa: ASYNC110 - nobody tells
             await asyncio.sleep(0.01)
@@ -65,7 +65,7 @@ def test_the_block_of_a_single_master_is_the_latest_without_a_lease() -> None:
     master = MasterConfig("one", "127.0.0.1", 1)
     tracker = RootTracker((master,), credentials(GATEWAY), RootNotices())
     assert is_led(tracker)
-    run_steadily(asyncio.wait_for(tracker.until_led(), 1))
+    run_steadily(asyncio.wait_for(tracker.until_head_known(), 1))
 
 
 @pytest.fixture
@@ -109,7 +109,7 @@ def test_a_request_sees_the_block_that_a_gateway_with_another_port_may_have_show
             tracker,
         ):
             master.head, began_ms = 8, loop_ms()
-            await tracker.until_led()
+            await tracker.until_head_known()
             assert tracker.head().number == 8
             assert loop_ms() - began_ms < 100, "it doesn't wait for the regular renewal"
 
@@ -118,7 +118,7 @@ def test_a_request_sees_the_block_that_a_gateway_with_another_port_may_have_show
 
 def test_requests_share_the_first_question_that_is_sent_after_they_arrive(following) -> None:
     async def head_seen(tracker: RootTracker) -> int:
-        await tracker.until_led()
+        await tracker.until_head_known()
         return tracker.head().number
 
     async def scene() -> None:
@@ -143,7 +143,7 @@ def test_requests_to_the_only_gateway_dont_wait_for_the_master(following) -> Non
         async with following(gateways=1) as (master, tracker):
             master.answers.clear()
             began_ms = loop_ms()
-            await tracker.until_led()
+            await tracker.until_head_known()
             assert loop_ms() == began_ms
 
     run_steadily(scene())
@@ -158,10 +158,10 @@ def test_only_the_first_requests_wait_for_a_master_that_hangs(
         async with following(masters) as (master, tracker):
             master.answers.clear()
             began_ms = loop_ms()
-            await tracker.until_led()
+            await tracker.until_head_known()
             assert 4_000 < loop_ms() - began_ms <= 7_000
             began_ms = loop_ms()
-            await tracker.until_led()
+            await tracker.until_head_known()
             assert loop_ms() - began_ms <= 1
             assert is_led(tracker) is knows_latest
 
@@ -179,7 +179,7 @@ def behind_one_port() -> list[RootTracker]:
             RootNotices(),
             scoreboard=Scoreboard(memory, 2, column, bytes(32)),
         )
-        tracker.hear(RootCommitted(root_block(head, summary(0)).encode()))
+        tracker.apply_notice(RootCommitted(root_block(head, summary(0)).encode()))
         followers.append(tracker)
     return followers
 
@@ -187,12 +187,12 @@ def behind_one_port() -> list[RootTracker]:
 def test_a_request_waits_for_the_block_that_another_process_of_the_port_has_heard_of() -> None:
     async def run() -> None:
         ahead, behind = behind_one_port()
-        await ahead.until_led()
-        request = asyncio.create_task(behind.until_led())
+        await ahead.until_head_known()
+        request = asyncio.create_task(behind.until_head_known())
         for _ in range(10):
             await asyncio.sleep(0)
         assert not request.done()
-        behind.hear(RootCommitted(root_block(8, summary(0)).encode()))
+        behind.apply_notice(RootCommitted(root_block(8, summary(0)).encode()))
         await request
         assert is_led(behind)
 
@@ -205,12 +205,12 @@ def test_a_process_that_misses_a_block_of_its_siblings_calls_none_the_latest_and
     async def run() -> None:
         _, behind = behind_one_port()
         monkeypatch.setattr(root_tracker, "MASTER_RESTART_MS", 1)
-        await behind.until_led()
+        await behind.until_head_known()
         monkeypatch.setattr(root_tracker, "MASTER_RESTART_MS", 10**9)
-        await behind.until_led()
+        await behind.until_head_known()
         with pytest.raises(Unavailable, match="of block 8"):
-            behind.check_led()
-        behind.hear(RootCommitted(root_block(8, summary(0)).encode()))
+            behind.check_head_known()
+        behind.apply_notice(RootCommitted(root_block(8, summary(0)).encode()))
         assert is_led(behind)
 
     run_steadily(run())
@@ -229,12 +229,12 @@ def test_a_gateway_that_was_paused_waits_until_it_knows_the_head(
             monkeypatch.setattr(lease_tracker, "awake_or_asleep_ms", lambda: loop_ms() + 60_000)
             if is_cut_off:  # as the master does with a silent peer
                 tracker._connection.close()
-            await tracker.until_led()
+            await tracker.until_head_known()
             assert (is_led(tracker), tracker.head().number) == (True, 9)
             if gateways == 1:
                 master.answers.clear()
                 began_ms = loop_ms()
-                await tracker.until_led()
+                await tracker.until_head_known()
                 assert loop_ms() == began_ms, "one answer is enough"
             assert tracker.has_just_resumed()
             await asyncio.sleep(lease_tracker.RECOVERY_MS / 1000)
@@ -248,7 +248,7 @@ def test_a_pause_does_not_use_up_the_wait_of_a_request(following, monkeypatch) -
     async def scene() -> None:
         async with following(masters=2) as (master, tracker):
             master.answers.clear()
-            request = asyncio.create_task(tracker.until_led())
+            request = asyncio.create_task(tracker.until_head_known())
             await asyncio.sleep(6.5)
             assert not request.done()
             monkeypatch.setattr(lease_tracker, "awake_or_asleep_ms", lambda: loop_ms() + 60_000)

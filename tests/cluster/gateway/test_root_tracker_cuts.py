@@ -40,7 +40,7 @@ class Pair:
 
     async def latest(self) -> int | None:
         """What a request is told; None if it is refused."""
-        await self.tracker.until_led()
+        await self.tracker.until_head_known()
         return self.tracker.head().number if is_led(self.tracker) else None
 
 
@@ -78,7 +78,7 @@ def test_no_block_is_the_latest_after_a_silence_until_the_master_itself_answers(
             pair.master.head = 8
             assert await pair.latest() is None
             with pytest.raises(Unavailable, match="the master can't be reached"):
-                pair.tracker.check_led()
+                pair.tracker.check_head_known()
             pair.port.close()
             await asyncio.sleep(1.5)
             assert await pair.latest() is None, "it has made a block before it ended"

@@ -12,7 +12,7 @@ import pytest
 
 from cluster.gateway import range_server, scrapes
 from cluster.gateway.router import Router
-from cluster.gateway.workbench import Workbench
+from cluster.gateway.worker_thread import WorkerThread
 from cluster.metrics.gateway_meter import GatewayMeter
 from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.method import Client
@@ -34,9 +34,9 @@ def test_a_crowd_shares_one_survey_even_before_any_master_was_reached(
 
     async def scene() -> bytes:
         router = Router(identity, identity.credentials(Role.GATEWAY, "alone"))
-        ranges = range_server.RangeServer(router, AsyncMock(), Workbench())
+        ranges = range_server.RangeServer(router, AsyncMock(), WorkerThread())
         for follower in (b"one", b"other", b"one"):
-            ranges.meet(follower)
+            ranges.record_follower(follower)
         answer = scrapes.Scrapes(router, GatewayMeter("alone", is_in_master=False), ranges).handle
         leaver, *crowd = [asyncio.create_task(answer(b"", client)) for _ in range(50)]
         await asyncio.sleep(0)

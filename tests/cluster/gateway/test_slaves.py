@@ -8,7 +8,7 @@ import pytest
 
 from cluster.bus.lease_tracker import RECOVERY_MS
 from cluster.gateway.slaves import Slaves
-from cluster.gateway.start import Start
+from cluster.gateway.startup import Startup
 from quarkparsec.errors import Unavailable
 from quarkparsec.root.topology import ShardGroup, SlavePlace, Topology, first_topology
 from quarkparsec.wire.queries import Nothing
@@ -53,7 +53,7 @@ def test_a_query_waits_for_a_slave_only_after_a_pause(
     async def scene():
         now_s = asyncio.get_running_loop().time
         links = Links(from_s, seems_connected)
-        slaves = Slaves(links, Start(), lambda: was_paused and now_s() < RECOVERY_MS / 1000)
+        slaves = Slaves(links, Startup(), lambda: was_paused and now_s() < RECOVERY_MS / 1000)
         slaves.follow(first_topology((SlavePlace("slave-0", "127.0.0.1", 1),), 1))
         asking = slaves.request_replica(0, Nothing(), Nothing)
         (answer,) = await asyncio.gather(asking, return_exceptions=True)
@@ -82,6 +82,6 @@ def test_a_query_that_meets_a_failover_is_answered_by_the_new_leader():
         follow=lambda _: None,
         link=lambda name: SimpleNamespace(connected=True, request=partial(request, name)),
     )
-    slaves = Slaves(links, Start(), lambda: False)
+    slaves = Slaves(links, Startup(), lambda: False)
     slaves.follow(topology)
     assert run_steadily(slaves.request_replica(0, Nothing(), Nothing)) == Nothing()

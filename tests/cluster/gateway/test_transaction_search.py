@@ -97,7 +97,7 @@ async def searching(
             if slave is not None
         ]
         await until_connected(router, up)
-        router.start.lasts = False  # scripted slaves never take part in the epochs
+        router.start.is_starting = False  # scripted slaves never take part in the epochs
         yield TransactionSearch(router), router
         stop.set()
         tasks[1].cancel()

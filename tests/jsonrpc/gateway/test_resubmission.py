@@ -5,7 +5,7 @@ from __future__ import annotations
 from quarkparsec.jsonrpc.gateway.resubmission import (
     Clearings,
     LocalTransactions,
-    that_returned,
+    recovered_shards,
 )
 from quarkparsec.limits import RESUBMISSION_MS, RESUBMISSIONS_MAX
 from quarkparsec.replication.txpools.crash_guard import BAN_MS
@@ -43,8 +43,8 @@ def test_only_the_latest_are_remembered_and_not_for_ever() -> None:
 
 def test_any_shard_may_have_been_away_while_the_gateway_heard_nothing() -> None:
     one, two, three = map(ShardId, (1, 2, 3))
-    assert that_returned({one, two}, {two, three}, 4) == [1]
-    assert that_returned(None, {two}, 4) == [0, 1, 3]
+    assert recovered_shards({one, two}, {two, three}, 4) == [1]
+    assert recovered_shards(None, {two}, 4) == [0, 1, 3]
 
 
 def test_a_gateway_that_was_away_forgets_only_what_was_cleared() -> None:

@@ -14,6 +14,6 @@ def test_peers_are_the_followers_and_the_sources_that_answer(door: Door, cluster
     assert door.request("net_peerCount") == "0x0"
     sources = tuple(SourceStatus("http://source", 2, 0, each, False) for each in ("", "gone"))
     cluster.network.status = NetworkStatus(follows=True, sources=sources)
-    cluster.network.meet(b"a follower")
+    cluster.network.record_follower(b"a follower")
     assert door.request("net_peerCount") == "0x2"
     assert door.request("net_listening") is True

@@ -7,8 +7,8 @@ import pytest
 
 from quarkparsec.jsonrpc.pubsub.reports import (
     cluster_report,
-    course_report,
     head_report,
+    progress_report,
 )
 from quarkparsec.types import Hash32
 from quarkparsec.wire.network import NetworkStatus, SourceStatus
@@ -28,16 +28,16 @@ def test_a_course_ends_when_the_transaction_is_committed_or_refused(
 ) -> None:
     sent = door.request("eth_sendRawTransaction", "0x" + sign(nonce=6).hex())
     transaction_hash = Hash32(bytes.fromhex(sent[2:]))
-    before = run_steadily(course_report(cluster, transaction_hash))
+    before = run_steadily(progress_report(cluster, transaction_hash))
     assert (orjson.loads(before.encoded)["stage"], before.is_final) == ("admitted", False)
     cluster.seal({0: [Did(sign(nonce=6))]})
-    after = run_steadily(course_report(cluster, transaction_hash))
+    after = run_steadily(progress_report(cluster, transaction_hash))
     assert (orjson.loads(after.encoded)["stage"], after.is_final) == ("committed", True)
     assert orjson.loads(after.encoded) == door.request("qp_getTransactionStatus", sent)
 
 
 def test_an_unknown_transaction_may_still_arrive(cluster: MemoryCluster) -> None:
-    assert run_steadily(course_report(cluster, Hash32(bytes(32)))) == (b"null", False)
+    assert run_steadily(progress_report(cluster, Hash32(bytes(32)))) == (b"null", False)
 
 
 def test_a_new_block_is_no_notifications_about_the_cluster(cluster: MemoryCluster) -> None:

@@ -1,4 +1,4 @@
-"""Blocks when the user of a development chain wants them, the chain's clock, and the way back to earlier blocks."""
+"""Mining on demand, the clock and snapshots of a development chain."""
 
 from __future__ import annotations
 
@@ -153,7 +153,8 @@ async def drop_all(dev_api: DevApi) -> bool:
 async def pending_transactions(dev_api: DevApi) -> list[dict[str, Any]]:
     """All transactions that wait."""
     return [
-        pending_transaction_view(pooled.transaction) for pooled in await read_waiting(dev_api, None)
+        pending_transaction_view(pooled.transaction)
+        for pooled in await read_waiting(dev_api, None)
     ]
 
 

@@ -54,7 +54,7 @@ async def set_gas_price_min(dev_api: DevApi, wei: Wei) -> bool:
 
 
 async def usual_tip(dev_api: DevApi, base_fee: Wei) -> Wei:
-    """The priority fee with which a transaction gets into the next block."""
+    """Return the priority fee that gets a transaction into the next block, which has `base_fee`."""
     least = from_amount((await dev_api.settings()).gas_price_min) - base_fee
     return Wei(max(least, TIP_MIN if base_fee else 0))
 
@@ -65,7 +65,7 @@ async def gas_price(dev_api: DevApi) -> str:
 
 
 async def usual_price(dev_api: DevApi) -> int:
-    """What a wallet that follows the node's advice pays for each gas."""
+    """Return the gas price that a development chain suggests."""
     base_fee = (await dev_api.next_plan()).base_fee
     price = base_fee + await usual_tip(dev_api, base_fee)
     # A call runs in the latest block, which only takes a lower price if that is 0.

@@ -18,7 +18,7 @@ from quarkparsec.jsonrpc.limits import RPC_BATCH_MAX
 from quarkparsec.jsonrpc.method import Cost, Method
 from quarkparsec.jsonrpc.methods.development.arguments import parse_number
 from quarkparsec.jsonrpc.methods.development.sending import (
-    can_buy,
+    can_afford,
     estimate_after,
     fees_of,
     sender_of,
@@ -67,7 +67,7 @@ def _last_kept(dev_api: DevApi, depth: int) -> Epoch:
 
 
 async def _sign_all(dev_api: DevApi, kept: Epoch, pairs: Sequence[Pair]) -> list[bytes]:
-    """The raw transactions. Nonces go on from the last kept block.
+    """Complete and sign the transactions of `pairs`, and return them raw. Nonces continue from block `kept`.
 
     An estimate can't see the earlier transactions of the reorg. So one without a gas limit gets at least an equal
     share of its block, if its sender can pay for that and is no wallet with code.
@@ -89,7 +89,7 @@ async def _sign_all(dev_api: DevApi, kept: Epoch, pairs: Sequence[Pair]) -> list
             if gas_limit is None:
                 share = rules.block_gas_limit(parent.shard_count) // counts[block_index]
                 share = min(share, rules.transaction_gas_limit)
-                share = share if can_buy(given, account, share * fee_cap) else 0
+                share = share if can_afford(given, account, share * fee_cap) else 0
                 estimate = estimate_after(dev_api, given, kept, (tip, fee_cap))
                 gas_limit = await _gas_limit(
                     estimate, share, may_pad=not is_wallet(given.call.request, account)
@@ -104,7 +104,9 @@ async def _sign_all(dev_api: DevApi, kept: Epoch, pairs: Sequence[Pair]) -> list
 
 
 async def _gas_limit(estimate: Awaitable[int], share: int, *, may_pad: bool) -> int:
-    """The estimate, or else `share`; if `may_pad`, the higher of them. Raises Rejected if there is neither."""
+    """Return the `estimate`, or `share` if it fails; with `may_pad`, the higher of them. Raises Rejected if there is
+    neither.
+    """
     try:
         return max(share if may_pad else 0, await estimate)
     except Rejected:

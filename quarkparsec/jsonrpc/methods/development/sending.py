@@ -100,7 +100,7 @@ async def _send(dev_api: DevApi, sending: Sending, *, may_skip_estimate: bool) -
 async def _complete(
     dev_api: DevApi, sending: Sending, *, may_skip_estimate: bool
 ) -> tuple[bytes, bool]:
-    """The transaction with what its sender has left out, signed; and whether an estimate was skipped."""
+    """Fill in and sign `sending`. Return the raw transaction, and whether its gas estimate was skipped."""
     nonce, gas_limit, sender = sending.call.nonce, sending.call.gas_limit, sender_of(sending)
     account = await dev_api.request(ReadAccount(sender, dev_api.head().number))
     signer, plan = await signer_of(dev_api, sending, account), await dev_api.next_plan()
@@ -109,7 +109,7 @@ async def _complete(
     if gas_limit is None:
         # A block of its own has room for the most gas. That saves an estimate, which costs several runs.
         gas_limit = rules_in_force(plan.rules, dev_api.first_rules).transaction_gas_limit
-        can_pay = can_buy(sending, account, gas_limit * fee_cap) and not is_wallet(
+        can_pay = can_afford(sending, account, gas_limit * fee_cap) and not is_wallet(
             sending.call.request, account
         )
         skips = may_skip_estimate and can_pay and (await dev_api.settings()).at_once
@@ -121,20 +121,22 @@ async def _complete(
     return signer(nonce, tip, fee_cap, gas_limit), skips
 
 
-def can_buy(sending: Sending, account: Account | None, fee: int) -> bool:
-    """Whether the sender can pay a fee beside the transaction's value."""
+def can_afford(sending: Sending, account: Account | None, fee: int) -> bool:
+    """Return whether the sender's `account` can pay `fee` besides the value of `sending`."""
     return account is not None and fee + sending.call.request.value <= account.balance
 
 
 def sender_of(sending: Sending) -> Recipient:
-    """The sender of a transaction object, by default the first development account."""
+    """Return the sender of `sending`, by default the first development account."""
     return sending.call.request.sender if sending.has_sender else next(iter(keys()))
 
 
 async def signer_of(
     dev_api: DevApi, sending: Sending, account: Account | None
 ) -> Callable[[int, int, int, int], bytes]:
-    """What makes the raw transaction of a nonce, a priority fee, a fee cap and a gas limit. Raises Rejected."""
+    """Return a function that signs `sending`, given a nonce, a priority fee, a fee cap and a gas limit. Raises
+    Rejected.
+    """
     call.check_chain_id(dev_api, sending.call)
     request, signer = sending.call.request, await _signer(dev_api, sender_of(sending), account)
 
@@ -149,7 +151,7 @@ async def signer_of(
 async def estimate_after(
     dev_api: DevApi, sending: Sending, epoch: Epoch, fees: tuple[int, int]
 ) -> Gas:
-    """The gas that a transaction object needs after a block, with a priority fee and a fee cap. Raises Rejected."""
+    """Estimate the gas of `sending` after `epoch`. `fees` are its priority fee and fee cap. Raises Rejected."""
     free = sending.call.request._replace(
         sender=sender_of(sending), max_fee_per_gas=Wei(0), max_priority_fee_per_gas=Wei(0)
     )
@@ -166,7 +168,7 @@ async def estimate_after(
 
 @contextmanager
 def _out_of_gas_with_data() -> Iterator[None]:
-    """Hardhat's matchers need data in the error of every failed execution, and geth's for this one has none."""
+    """Give an out-of-gas error empty data. Hardhat's matchers need data in the error of every failed execution."""
     try:
         yield
     except NeedsMoreGas as refusal:
@@ -174,12 +176,16 @@ def _out_of_gas_with_data() -> Iterator[None]:
 
 
 async def fees_of(dev_api: DevApi, sending: Sending, base_fee: Wei) -> tuple[int, int]:
-    """The priority fee and the fee cap."""
+    """Return the priority fee and the fee cap of `sending`, with defaults for a block with `base_fee`."""
     return sending.fees(base_fee, await usual_tip(dev_api, base_fee) if sending.tip is None else 0)
 
 
 async def _signer(dev_api: DevApi, sender: Recipient, account: Account | None) -> Sign:
-    """A development account that was given code is impersonated, because its signature doesn't count (EIP-3607)."""
+    """Return the signing function of `sender`: with its key, or a placeholder signature if it is impersonated. Raises
+    Rejected.
+
+    A development account that was given code is impersonated, because its signature doesn't count (EIP-3607).
+    """
     if (key := keys().get(sender)) is None:
         settings = await dev_api.settings()
         if not (settings.impersonates_all or sender in settings.impersonated):
@@ -192,14 +198,19 @@ async def _signer(dev_api: DevApi, sender: Recipient, account: Account | None) -
         or delegate_of(await dev_api.request(ReadCode(sender, dev_api.head().number)))
     ):
         return partial(sign, private_key=key)
-    stand_in = stand_in_for(await dev_api.address(sender))
-    return lambda _: stand_in
+    placeholder = stand_in_for(await dev_api.address(sender))
+    return lambda _: placeholder
 
 
-_NONCE: Final = next(method for method in state.METHODS if method.run is state.get_transaction_count)
+_NONCE: Final = next(
+    method for method in state.METHODS if method.run is state.get_transaction_count
+)
 _SENDING: Final = (Argument("transaction", parse_sending),)
 _AT_PENDING: Final = tuple(
-    [argument._replace(default=Tag.PENDING) if argument is BLOCK else argument for argument in call.ARGUMENTS]
+    [
+        argument._replace(default=Tag.PENDING) if argument is BLOCK else argument
+        for argument in call.ARGUMENTS
+    ]
 )
 
 METHODS: Final = (

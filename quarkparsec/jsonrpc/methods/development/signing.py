@@ -24,7 +24,7 @@ from quarkparsec.wire.development import Impersonate
 
 @cache
 def keys() -> Mapping[Recipient, bytes]:
-    """The private keys of the development accounts."""
+    """Return the private keys of the development accounts, by address."""
     return {recipient_of(key): key for key in derive_keys(TEST_MNEMONIC, TEST_ACCOUNTS)}
 
 

@@ -35,7 +35,9 @@ Types = Mapping[str, tuple[Field, ...]]
 
 
 def hash_typed_data(value: object) -> Hash32:
-    """The hash to sign. `value` is parsed JSON with types, primaryType, domain and message. Raises InvalidInput."""
+    """Return the hash to sign for `value`, parsed JSON with types, primaryType, domain and message. Raises
+    InvalidInput.
+    """
     document = _object(value)
     types = {
         name: tuple([_field(field) for field in _list(fields)])
@@ -51,21 +53,23 @@ def hash_typed_data(value: object) -> Hash32:
 
 
 def hash_struct(types: Types, name: str, value: object) -> Hash32:
-    """The hash of a struct. Raises InvalidInput."""
+    """Return EIP-712's hashStruct of `value`, which has the type `name`. Raises InvalidInput."""
     given = _object(value)
     encoded = [_encode(types, field.type, given.get(field.name)) for field in types[name]]
-    return keccak(keccak(_describe(types, name).encode()) + b"".join(encoded))
+    return keccak(keccak(_encode_type(types, name).encode()) + b"".join(encoded))
 
 
-def _describe(types: Types, name: str) -> str:
-    """The type as text, followed by all types that it uses, in alphabetical order."""
+def _encode_type(types: Types, name: str) -> str:
+    """Return EIP-712's encodeType: the type `name` as text, followed by all types that it uses, in alphabetical
+    order.
+    """
     used: set[str] = set()
     waiting = [name]
     while waiting:
-        one = waiting.pop()
-        if one in types and one not in used:
-            used.add(one)
-            waiting += [field.type.partition("[")[0] for field in types[one]]
+        current = waiting.pop()
+        if current in types and current not in used:
+            used.add(current)
+            waiting += [field.type.partition("[")[0] for field in types[current]]
     return "".join(
         f"{type_name}({','.join(f'{field.type} {field.name}' for field in types[type_name])})"
         for type_name in (name, *sorted(used - {name}))
@@ -73,7 +77,7 @@ def _describe(types: Types, name: str) -> str:
 
 
 def _encode(types: Types, kind: str, value: object) -> bytes:
-    """The 32 bytes that stand for a field."""
+    """Encode `value`, a field of the type `kind`, in 32 bytes."""
     array = _ARRAY.fullmatch(kind)
     if array is not None:
         items = _list(value)

@@ -53,7 +53,7 @@ async def get_block(
 
 
 async def whole_block(node: Node, block: RootBlock, full: bool) -> dict[str, Any]:
-    """A block in memory, with its transactions or only with their hashes."""
+    """Render `block` in memory, with its `full` transactions or only with their hashes."""
     entries = await read_entries(node, block)
     return await node.render_view(
         transaction_count(block), lambda: block_view(block, entries, full)
@@ -79,7 +79,7 @@ async def get_block_receipts(
 async def whole_receipts(
     node: Node, block: RootBlock, client: Client | None = None
 ) -> list[dict[str, Any]]:
-    """A block's receipts in memory. They have their `revertReason` if there is a client who pays for finding it."""
+    """Render the receipts of `block` in memory. They get their `revertReason` if a `client` pays for finding it."""
     entries, receipts = await read_entries(node, block), await read_receipts(node, block)
     reasons = await block_revert_reasons(node, client, block, entries, receipts) if client else {}
     return await node.render_view(

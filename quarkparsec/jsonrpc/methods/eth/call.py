@@ -43,16 +43,16 @@ async def call(
 async def calls(
     node: Node, requests: Sequence[Sequence[Any]]
 ) -> list[str | QuarkparsecError | None]:
-    """The results of many calls of one client. A call that assumes something needs a state of its own."""
+    """Run many eth_call `requests` of one client together. A call with overrides gets None, and runs alone."""
     client: Client = requests[0][0]
     chain_ids, usual = (None, node.chain_id), BLOCK_OVERRIDES.default
     shared, gas_cap = [], node.limits.call_gas
     for _, wanted, block, accounts, of_block in requests:
-        assumes = accounts or of_block is not usual or wanted.max_fee_per_blob_gas == 0
+        has_overrides = accounts or of_block is not usual or wanted.max_fee_per_blob_gas == 0
         shared.append(
             (
                 wanted.capped(gas_cap),
-                None if assumes or wanted.chain_id not in chain_ids else block,
+                None if has_overrides or wanted.chain_id not in chain_ids else block,
             )
         )
     outcomes: Sequence[CallOutcome | None] = await read_together(
@@ -101,7 +101,9 @@ def check_chain_id(node: Node, wanted: CallObject) -> None:
 
 
 def check_call(node: Node, client: Client, wanted: CallObject, *overrides: Any) -> CallMessage:
-    """The call of a client, if it is for this chain. Raises RpcError."""
+    """Return the call `wanted` with the gas cap, its `client` and its `overrides`. Raises RpcError if it is for
+    another chain.
+    """
     check_chain_id(node, wanted)
     assumed = Overrides(*overrides)
     if wanted.max_fee_per_blob_gas == 0:  # as in geth, the base fee isn't above its cap

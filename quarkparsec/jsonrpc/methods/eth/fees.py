@@ -18,7 +18,7 @@ from quarkparsec.jsonrpc.fees import (
     SUGGESTION_BLOCKS_MAX,
     block_rewards,
     fee_history_view,
-    hides_a_crowd,
+    has_hidden_congestion,
     suggested_tip,
 )
 from quarkparsec.jsonrpc.limits import FEE_HISTORY_BLOCKS_MAX, FEE_HISTORY_REWARD_BLOCKS_MAX
@@ -82,25 +82,25 @@ async def _history(
 
 
 async def quoted_price(node: Node) -> int:
-    """What a wallet that follows the node's advice pays for each gas."""
+    """Return the gas price that the node suggests."""
     return await quoted_tip(node) + await quoted_base_fee(node)
 
 
 async def quoted_base_fee(node: Node) -> Wei:
-    """The base fee in a quoted price. A call runs in the latest block, but a transaction in the next one."""
+    """Return the base fee to suggest: the higher of the latest block's, in which calls run, and the next block's."""
     following = (await node.next_plan()).base_fee
     return following and max(following, node.head().header.base_fee)  # a call may always be free
 
 
 async def quoted_tip(node: Node) -> Wei:
-    """The priority fee in a quoted price."""
+    """Return the priority fee that the node suggests."""
     head = node.head().header.number
     oldest = max(min(node.first_kept, head), head + 1 - SUGGESTION_BLOCKS_MAX)
     blocks: Sequence[RootBlock] = ()
     for last in range(head, oldest - 1, -SUGGESTION_BLOCKS):
         first = max(oldest, last + 1 - SUGGESTION_BLOCKS)
         blocks = await node.root_blocks(list(map(Epoch, range(first, last + 1))))
-        if not hides_a_crowd(blocks):
+        if not has_hidden_congestion(blocks):
             break
     return suggested_tip(blocks, (await node.next_plan()).timestamp)
 
@@ -109,11 +109,13 @@ async def _rewards(
     node: Node, blocks: Sequence[RootBlock], percentiles: Sequence[float]
 ) -> list[list[str]]:
     joined = [participating(block) for block in blocks]
-    found = iter(await node.request_all([ReadReceipts(*block_id) for some in joined for block_id in some]))
-    receipts = [[receipt for _ in some for receipt in next(found)] for some in joined]
+    found = iter(
+        await node.request_all([ReadReceipts(*block_id) for group in joined for block_id in group])
+    )
+    receipts = [[receipt for _ in group for receipt in next(found)] for group in joined]
     return [
-        block_rewards(block, some, percentiles)
-        for block, some in zip(blocks, receipts, strict=True)
+        block_rewards(block, group, percentiles)
+        for block, group in zip(blocks, receipts, strict=True)
     ]
 
 

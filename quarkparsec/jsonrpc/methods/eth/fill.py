@@ -34,7 +34,9 @@ async def fill_transaction(node: Node, client: Client, sending: Sending) -> dict
 async def filled(
     node: Node, client: Client, sending: Sending, next_nonce: int, usual_tip: int
 ) -> dict[str, Any]:
-    """The answer of eth_fillTransaction. Raises what eth_estimateGas does."""
+    """Build the answer of eth_fillTransaction, with `next_nonce` and `usual_tip` as defaults. Raises the errors of
+    eth_estimateGas.
+    """
     request, gas_limit = check_call(node, client, sending.call), sending.call.gas_limit
     if request.to is None and request.authorizations:
         raise Rejected("EIP-7702 transaction cannot be used to create contract")

@@ -35,8 +35,8 @@ from quarkparsec.types import Epoch
 from quarkparsec.wire.connection_limiter import network_of
 from quarkparsec.wire.queries import StoredFilter, WriteFilter
 
-_GONE: Final = b""
-"""The value of the note of a filter that was uninstalled."""
+_TOMBSTONE: Final = b""
+"""The tombstone that replaces an uninstalled filter."""
 
 
 async def new_filter(node: Node, client: Client, query: LogQuery) -> str:
@@ -64,7 +64,7 @@ async def get_filter_changes(node: Node, client: Client, filter_id: str) -> list
         before, begun = decode_filter(stored.value), node.filter_positions.ways_back
         try:
             after, changes = await _changes(node, client, before)
-        except PrunedHistory:  # it could never go on. If it is gone, clients make a new one
+        except PrunedHistory:  # the filter is stuck; once it is removed, clients create a new one
             await _remove(node, client, filter_id, stored)
             continue
         if node.filter_positions.ways_back != begun:  # it may have read blocks of two chains
@@ -84,7 +84,7 @@ async def get_filter_logs(node: Node, client: Client, filter_id: str) -> list[An
 async def uninstall_filter(node: Node, client: Client, filter_id: str) -> bool:
     """Forget a filter. Returns whether there was one."""
     stored = await node.read_filter(filter_id.encode())
-    if stored is None or stored.value == _GONE:
+    if stored is None or stored.value == _TOMBSTONE:
         return False
     return await _remove(node, client, filter_id, stored)
 
@@ -92,7 +92,7 @@ async def uninstall_filter(node: Node, client: Client, filter_id: str) -> bool:
 async def _changes(
     node: Node, client: Client, before: Filter
 ) -> tuple[Filter, list[Any] | Stream]:
-    """The filter after this poll, and what it returns."""
+    """Poll the filter `before`. Return its new state, and the changes for the client."""
     if isinstance(before, IncomingFilter):
         new = await node.arrivals(before.place)
         return replace(before, place=dict(new.place)), incoming_views(new, full=before.full)
@@ -117,7 +117,9 @@ async def _changes(
 
 
 def _removed_logs(node: Node, before: LogsFilter) -> list[Any]:
-    """The logs that a filter has passed, and that a rollback or a reorg has removed since. Raises PrunedHistory."""
+    """Return the logs that the filter `before` has passed, and that a rollback or a reorg has removed since. Raises
+    PrunedHistory.
+    """
     query = before.query
     return [
         orjson.Fragment(report)
@@ -130,7 +132,9 @@ def _removed_logs(node: Node, before: LogsFilter) -> list[Any]:
 
 
 async def _past_gap(node: Node, last: Epoch) -> Epoch:
-    """A filter leaves out the rest of a gap, or it would take thousands of polls to reach the head."""
+    """Return the end of the run of empty blocks that `last` is in on a development chain, or else `last`. Otherwise a
+    filter would take thousands of polls to reach the head.
+    """
     if not node.is_development:
         return last
     (block,) = await node.root_blocks([last])
@@ -140,7 +144,9 @@ async def _past_gap(node: Node, last: Epoch) -> Epoch:
 async def _new_logs(
     node: Node, client: Client, query: FollowedQuery, first: Epoch, last: Epoch
 ) -> tuple[Epoch, list[Any] | Stream]:
-    """The logs of as many blocks as fit in an answer, and the last of these blocks."""
+    """Find the logs of as many blocks from `first` on as fit in an answer. Return the last of these blocks, and the
+    logs.
+    """
     if not (numbers := query.within(first, last)):
         return last, []
     try:
@@ -159,7 +165,7 @@ async def _create(node: Node, client: Client, new: Filter) -> str:
 
 async def _find(node: Node, filter_id: str) -> StoredFilter:
     stored = await node.read_filter(filter_id.encode())
-    if stored is None or stored.value == _GONE:
+    if stored is None or stored.value == _TOMBSTONE:
         raise Rejected("filter not found")
     return stored
 
@@ -172,7 +178,7 @@ async def _write(node: Node, client: Client, filter_id: str, version: int, state
 
 async def _remove(node: Node, client: Client, filter_id: str, stored: StoredFilter) -> bool:
     return await node.write_filter(
-        _order(client, filter_id, StoredFilter(stored.version + 1, _GONE))
+        _order(client, filter_id, StoredFilter(stored.version + 1, _TOMBSTONE))
     )
 
 

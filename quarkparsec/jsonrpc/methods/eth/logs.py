@@ -38,7 +38,9 @@ async def get_logs(node: Node, client: Client, query: LogQuery) -> list[dict[str
 async def find_logs(
     node: Node, client: Client, wanted: LogFilter, first: Epoch, last: Epoch
 ) -> list[dict[str, Any]] | Stream:
-    """The matching logs of the epochs first … last. Raises RangeTooWide."""
+    """Return the logs of the blocks `first` … `last` that match `wanted`, streamed if one block has too many. Raises
+    RangeTooWide.
+    """
     found = await search_logs(node, client, wanted, first, last)
     if found is not None:
         return await _views(node, found)
@@ -47,7 +49,7 @@ async def find_logs(
 
 
 async def _range(node: Node, query: LogQuery) -> tuple[int, int]:
-    """The first and the last epoch. Raises RpcError unless both exist, in that order."""
+    """Resolve the first and the last block of `query`. Raises RpcError unless both exist, in that order."""
     if query.block_hash is not None:
         block = await find_block(node, query.block_hash)
         if block is None:

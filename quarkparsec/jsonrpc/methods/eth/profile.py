@@ -68,7 +68,7 @@ async def config(node: Node) -> dict[str, Any]:
 
 
 async def _fork_blocks(node: Node, block: RootBlock) -> list[RootBlock]:
-    """The first block of each fork after that of the genesis file, up to a block, in ascending order."""
+    """Return the first block of each fork after the genesis file's, up to `block`, in ascending order."""
     found: list[RootBlock] = []
     while block.rules is not None and block.rules.fork != node.first_rules.fork:
         since, fork = block.rules.since, block.rules.fork
@@ -85,7 +85,7 @@ async def _fork_blocks(node: Node, block: RootBlock) -> list[RootBlock]:
 def _fork_view(
     node: Node, rules: ChainRules, genesis_hash: Hash32, numbers: Sequence[int], time: int
 ) -> dict[str, Any]:
-    """The fork of some rules. `numbers` are the first blocks of all forks up to it."""
+    """Describe the fork of `rules` as in EIP-7910. `numbers` are the first blocks of all forks up to it."""
     history = genesis_hash + b"".join(number.to_bytes(8, "big") for number in numbers)
     precompiles = map(data, sorted(PRECOMPILES[rules.fork]))
     contracts = {"HISTORY_STORAGE_ADDRESS": data(HISTORY_ADDRESS)} if rules.history_since else {}

@@ -21,7 +21,9 @@ async def revert_reasons(
     block: RootBlock,
     mined: Iterable[tuple[ShardId, BodyEntry, Receipt]],
 ) -> Mapping[Hash32, bytes]:
-    """The revert data of those transactions of a block that have any. Successful ones cost nothing."""
+    """Find the revert data of the reverted transactions among `mined`, by hash. Successful ones cost `client`
+    nothing.
+    """
     fork, wanted = rules_in_force(block.rules, node.first_rules).fork, {}
     for shard_id, entry, receipt in mined:
         if not receipt.status:
@@ -42,6 +44,6 @@ async def block_revert_reasons(
     entries: Sequence[BodyEntry],
     receipts: Sequence[Receipt],
 ) -> Mapping[Hash32, bytes]:
-    """The revert data of all transactions of a block that have any."""
+    """Find the revert data of all reverted transactions of `block`, by hash."""
     shards = (run.shard_id for run in block.order.runs for _ in run.positions)
     return await revert_reasons(node, client, block, zip(shards, entries, receipts, strict=True))

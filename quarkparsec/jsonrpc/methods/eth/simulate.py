@@ -30,7 +30,8 @@ async def simulate(
     blocks = await node.simulate(simulation, await resolve_state(node, block))
     items = sum(1 + len(call.logs) for simulated in blocks for call in simulated.calls)
     return await node.render_view(
-        items, lambda: [simulated_block_view(simulated, is_full=wanted.is_full) for simulated in blocks]
+        items,
+        lambda: [simulated_block_view(simulated, is_full=wanted.is_full) for simulated in blocks],
     )
 
 

@@ -50,7 +50,7 @@ async def get_balance(node: Node, recipient: Recipient, block: BlockReference) -
 async def get_balances(
     node: Node, requests: Sequence[tuple[Recipient, BlockReference]]
 ) -> list[str | None]:
-    """The results of many requests for balances."""
+    """Answer many eth_getBalance `requests` together. A postponed one gets None."""
     infos = await read_together(node, requests, node.account_infos)
     return [None if info is None else quantity(info.balance) for info in infos]
 
@@ -65,7 +65,7 @@ async def get_transaction_count(node: Node, recipient: Recipient, block: BlockRe
 async def get_transaction_counts(
     node: Node, requests: Sequence[tuple[Recipient, BlockReference]]
 ) -> list[str | None]:
-    """The results of many requests for nonces."""
+    """Answer many eth_getTransactionCount `requests` together. A postponed one gets None."""
     infos = await read_together(node, requests, node.account_infos)
     return [None if info is None else quantity(info.nonce) for info in infos]
 
@@ -105,7 +105,7 @@ async def get_storage_values(
 
 
 async def _spread_words(node: Node, query: ReadStorage) -> list[int]:
-    """The words that a query asks for, from the parts of a spread contract."""
+    """Read the words of `query` from the storage partitions of a spread contract."""
     parts = by_part(query.recipient, dict.fromkeys(query.slots))
     copies = await node.request_all(
         [Lend(part, home_key(part), query.epoch, tuple(slots)) for part, slots in parts.items()]

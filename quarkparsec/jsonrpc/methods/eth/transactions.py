@@ -74,12 +74,14 @@ async def get_transaction_by_hash(node: Node, wanted: Hash32) -> dict[str, Any] 
 async def get_transaction_receipt(
     node: Node, client: Client, wanted: Hash32
 ) -> dict[str, Any] | Stream | None:
-    """The receipt of a transaction; null until it is committed. If that will happen soon, the answer waits for it"""
+    """The receipt of a transaction; null until it is committed. If that will happen soon, the answer waits for it."""
     found = await node.find_transaction(wanted)
     if isinstance(found, BodyEntry):
         if not client.may_wait:
             return None
-        found = await node.committed(wanted, client.network_address, _paced(node, RECEIPT_WAIT_MS))
+        found = await node.committed(
+            wanted, client.network_address, _plus_block_interval(node, RECEIPT_WAIT_MS)
+        )
     return await _receipt(node, client, found)
 
 
@@ -91,15 +93,15 @@ async def send_raw_transaction_sync(
     if isinstance(outcome, QuarkparsecError):
         raise outcome
     wanted = outcome.transaction_hash
-    limit_ms = min(limit_ms or _paced(node, SYNC_WAIT_MS), SYNC_WAIT_MS_MAX)
+    limit_ms = min(limit_ms or _plus_block_interval(node, SYNC_WAIT_MS), SYNC_WAIT_MS_MAX)
     found = await node.committed(wanted, client.network_address, limit_ms)
     if found is None:
         raise _not_committed(wanted, await node.transaction_status(wanted), limit_ms)
     return await _receipt(node, client, found)
 
 
-def _paced(node: Node, wait_ms: int) -> int:
-    """A wait for a block, lengthened by the time that may pass before its epoch opens."""
+def _plus_block_interval(node: Node, wait_ms: int) -> int:
+    """Return `wait_ms` plus the chain's minimum block interval, unless that is very long."""
     return wait_ms + (node.min_epoch_ms if node.min_epoch_ms <= PACE_WAIT_MS_MAX else 0)
 
 
@@ -159,7 +161,7 @@ async def _receipt(
 def _not_committed(
     wanted: Hash32, status: TransactionStatus | None, limit_ms: int
 ) -> QuarkparsecError:
-    """Why there is no receipt yet, with the codes of EIP-7966."""
+    """Return the error that says why the transaction `wanted` has no receipt yet, with the codes of EIP-7966."""
     if status is not None and status.stage is Stage.REFUSED:
         return Rejected(status.reason)
     if status is not None and status.is_queued:
@@ -170,7 +172,7 @@ def _not_committed(
 
 
 async def _block_of(node: Node, found: MinedTransaction | None) -> RootBlock | None:
-    """The root block of a transaction. None if it is later than the head, and so not visible yet."""
+    """Return the root block of `found`, or None if that is later than the head, and so not visible yet."""
     return None if found is None else await find_block(node, found.block.epoch)
 
 

@@ -2,22 +2,22 @@
 
 import pytest
 
-from cluster.gateway.page.faucet import CLIENT_GIFTS_MAX, PERIOD_MS, GiftLimiter, faucet_method
+from cluster.gateway.page.faucet import CLIENT_GIFTS_MAX, PERIOD_MS, PayoutLimiter, faucet_method
 from quarkparsec.jsonrpc.limits import SYNC_WAIT_MS_MAX
 from quarkparsec.jsonrpc.rpc_error import LIMIT_EXCEEDED, TIMED_OUT, RpcError
 from tests.jsonrpc.cluster import Did, Door, MemoryCluster
 
 
 def test_an_address_gets_one_gift_in_a_period():
-    limiter = GiftLimiter()
+    limiter = PayoutLimiter()
     limiter.take(0, b"a", "here")
-    with pytest.raises(RpcError, match="this address has had"):
+    with pytest.raises(RpcError, match="this address has already"):
         limiter.take(PERIOD_MS - 1, b"a", "elsewhere")
     limiter.take(PERIOD_MS, b"a", "here")
 
 
 def test_a_client_gets_a_limited_number_and_a_failed_gift_does_not_count():
-    limiter = GiftLimiter()
+    limiter = PayoutLimiter()
     for number in range(CLIENT_GIFTS_MAX):
         limiter.take(number, bytes([number]), "here")
     with pytest.raises(RpcError, match="you have asked"):
@@ -28,14 +28,14 @@ def test_a_client_gets_a_limited_number_and_a_failed_gift_does_not_count():
 
 
 def test_a_refused_gift_counts_for_the_client_but_not_for_the_address():
-    limiter = GiftLimiter()
+    limiter = PayoutLimiter()
     for _ in range(CLIENT_GIFTS_MAX):
         limiter.take(0, b"a", "here")
         limiter.refused()
     with pytest.raises(RpcError, match="you have asked"):
         limiter.take(1, b"a", "here")
     limiter.take(1, b"a", "elsewhere")
-    with pytest.raises(RpcError, match="this address has had"):
+    with pytest.raises(RpcError, match="this address has already"):
         limiter.take(PERIOD_MS, b"a", "here")
 
 

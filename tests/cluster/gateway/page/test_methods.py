@@ -10,7 +10,7 @@ import orjson
 import pytest
 
 from cluster.gateway.page import methods
-from cluster.gateway.page.methods import SharedHistory, SourceShelf
+from cluster.gateway.page.methods import SharedHistory, SourceStore
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Rejected
 from quarkparsec.jsonrpc.gateway.solidity_metadata import ipfs_hash
@@ -25,7 +25,7 @@ def build(source: str, copies: int = 1) -> tuple[bytes, list[str]]:
 
 
 def test_only_what_the_hash_names_is_kept(tmp_path: Path) -> None:
-    shelf, (named, texts) = SourceShelf(tmp_path), build("honest")
+    shelf, (named, texts) = SourceStore(tmp_path), build("honest")
     with pytest.raises(Rejected, match="none of these files"):
         shelf.add(named, build("forged")[1])
     with pytest.raises(Rejected, match="isn't solc's metadata"):
@@ -41,7 +41,7 @@ def test_only_what_the_hash_names_is_kept(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("compiled", ["one\ntwo\n", "one\r\ntwo\r\n"], ids=["forge", "solc"])
 def test_a_source_with_the_line_ends_of_windows_is_found(tmp_path: Path, compiled: str) -> None:
-    shelf, (named, (metadata, *_)) = SourceShelf(tmp_path), build(compiled)
+    shelf, (named, (metadata, *_)) = SourceStore(tmp_path), build(compiled)
     shelf.add(named, [metadata, "one\r\ntwo\r\n"])
     assert shelf.read(named)["files"] == {"../0.sol": compiled}
 
@@ -49,7 +49,7 @@ def test_a_source_with_the_line_ends_of_windows_is_found(tmp_path: Path, compile
 def test_sources_of_an_older_release_get_their_metadata_when_they_are_added_again(
     tmp_path: Path,
 ) -> None:
-    shelf, (named, texts) = SourceShelf(tmp_path), build("honest")
+    shelf, (named, texts) = SourceStore(tmp_path), build("honest")
     old = {"compiler": "0.8", "files": {"../0.sol": "honest"}}
     (tmp_path / f"{named.hex()}.json").write_bytes(orjson.dumps(old))
     assert shelf.read(named) == old
@@ -61,7 +61,7 @@ def test_the_shelf_and_each_contract_have_a_limit(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(methods, "SOURCES_BYTES_MAX", 1_500)
-    shelf = SourceShelf(tmp_path)
+    shelf = SourceStore(tmp_path)
     with pytest.raises(Rejected, match="larger than"):
         shelf.add(*build("a" * 100_000, copies=1_000))
     shelf.add(*build("a" * 1_000))

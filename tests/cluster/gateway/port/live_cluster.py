@@ -41,7 +41,7 @@ class LiveCluster(MemoryCluster):
     def entropy(self) -> bytes:
         return os.urandom(32)
 
-    async def until_upheaval(self, limit_s: float) -> None:
+    async def until_cluster_changed(self, limit_s: float) -> None:
         await asyncio.sleep(limit_s)
 
     def age_ms(self, epoch: Epoch) -> int | None:

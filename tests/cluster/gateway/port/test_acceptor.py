@@ -26,7 +26,7 @@ BUDGET = 1_000
 @pytest.fixture(autouse=True)
 def _endless_patience(monkeypatch):
     """Let no acceptor lose patience. Otherwise a busy machine would decide who accepts."""
-    monkeypatch.setattr(acceptor, "ACCEPT_PATIENCE_MS", 10**9)
+    monkeypatch.setattr(acceptor, "ACCEPT_TURN_TIMEOUT_MS", 10**9)
 
 
 class Port:
@@ -113,11 +113,11 @@ def test_new_connections_go_to_the_process_that_has_lost_some():
 def test_a_silent_process_is_waited_for_only_once(monkeypatch):
     async def run():
         async with shared_port(servers=2) as port:
-            port.board.looks_ms[2] = now_ms() - 1  # it has looked, and then died
+            port.board.heartbeats_ms[2] = now_ms() - 1  # it has looked, and then died
             with monkeypatch.context() as patch:
-                patch.setattr(acceptor, "ACCEPT_PATIENCE_MS", 5)
+                patch.setattr(acceptor, "ACCEPT_TURN_TIMEOUT_MS", 5)
                 # A server passes it over the first time that it has to wait for it.
-                while not all(server._listener._passed_over_ms[2] for server in port.servers):
+                while not all(server._listener._skipped_at_ms[2] for server in port.servers):
                     await column_of_new(port)
             for _ in range(4):
                 await column_of_new(port)

@@ -19,10 +19,10 @@ def test_notifications_is_held_back_until_nobody_holds_them() -> None:
     outbox = outbox_to(client)
     with outbox.holding_notifications():
         with outbox.holding_notifications():
-            outbox.tell(b"1")
-        outbox.tell(b"2")
+            outbox.notify(b"1")
+        outbox.notify(b"2")
         assert client.unread == b""
-    outbox.tell(b"3")
+    outbox.notify(b"3")
     assert client.unread == b"123"
 
 
@@ -34,7 +34,7 @@ def test_notifications_never_interrupt_a_long_answer() -> None:
         received = b""
         while not answer.done():
             await asyncio.sleep(0.001)
-            outbox.tell(b"n")
+            outbox.notify(b"n")
             received, client.unread = received + client.unread, b""
         first = received.index(b"n")
         assert received.count(b"a") == 4 * HTTP_PIECE_BYTES
@@ -60,9 +60,9 @@ def test_a_client_that_does_not_read_its_notifications_is_disconnected(is_held: 
         holding: Any = outbox.holding_notifications()
         if is_held:
             holding.__enter__()
-        outbox.tell(bytes(UNREAD_NOTIFICATION_BYTES_MAX))
+        outbox.notify(bytes(UNREAD_NOTIFICATION_BYTES_MAX))
         assert not client.is_gone
-        outbox.tell(b"1")
+        outbox.notify(b"1")
         assert client.is_gone
 
     run_steadily(scene())
@@ -77,9 +77,9 @@ def test_unread_notifications_take_budget_until_they_are_read(
         budget = MemoryBudget(2 * UNREAD_NOTIFICATION_BYTES_MAX)
         first, second = Client(), Client()
         outboxes = [outbox_to(client, budget) for client in (first, second)]
-        outboxes[0].tell(bytes(UNREAD_NOTIFICATION_BYTES_MAX))
+        outboxes[0].notify(bytes(UNREAD_NOTIFICATION_BYTES_MAX))
         assert not budget.take("home", UNREAD_NOTIFICATION_BYTES_MAX)
-        outboxes[1].tell(bytes(UNREAD_NOTIFICATION_BYTES_MAX))
+        outboxes[1].notify(bytes(UNREAD_NOTIFICATION_BYTES_MAX))
         assert (first.is_gone, second.is_gone) == (False, True)
         first.unread = b""
         await asyncio.sleep(0.05)

@@ -238,7 +238,9 @@ def test_the_subscribers_of_a_reporter_that_fails_are_disconnected(
             assert await other.request("eth_chainId")
 
     run(scene)
-    assert [message.split(";")[0] for message in caplog.messages] == ["a reporter has failed"]
+    assert [message.split(";")[0] for message in caplog.messages] == [
+        "sending notifications failed"
+    ]
 
 
 @pytest.mark.parametrize("kind", ["newHeads", "logs"])

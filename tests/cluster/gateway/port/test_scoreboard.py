@@ -10,18 +10,18 @@ def boards(count=3):
 
 def test_the_head_is_the_highest_that_any_process_has_heard_of_and_never_falls():
     first, second, third = boards()
-    first.hear_of(7)
-    second.hear_of(9)
-    second.hear_of(3)  # as after a restart, from a master that was replaced
+    first.publish_head(7)
+    second.publish_head(9)
+    second.publish_head(3)  # as after a restart, from a master that was replaced
     assert (first.head, third.head) == (9, 9)
 
 
 def test_a_follower_counts_once_and_only_while_some_process_names_it():
     first, second, third = boards()
-    first.name_followers([b"a", b"b", b"c"])
-    second.name_followers([b"c", b"d"])
+    first.publish_followers([b"a", b"b", b"c"])
+    second.publish_followers([b"c", b"d"])
     assert third.follower_count == 4
-    first.name_followers([b"b"])
+    first.publish_followers([b"b"])
     assert third.follower_count == 3
 
 

@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from quarkparsec.errors import Unavailable
-from quarkparsec.jsonrpc.pubsub.census import Census
+from quarkparsec.jsonrpc.pubsub.supply_count import SupplyCount
 from quarkparsec.primitives.store import Store
 from quarkparsec.shard.queries.activity import SUMMED_ACCOUNTS_MAX, SumBalances
 from quarkparsec.shard.queries.shard import Shard
@@ -24,8 +24,8 @@ GENESIS = genesis_with({each: {"balance": hex(2**70)} for each in OWNERS}, 4)
 BLOCK = replace(MemoryCluster().head(), supply=Wei(GENESIS.supply + 5), fees_pending=Wei(5))
 
 
-def counted(stores: dict[ShardId, Store]) -> Census:
-    census = Census(BLOCK)
+def counted(stores: dict[ShardId, Store]) -> SupplyCount:
+    census = SupplyCount(BLOCK)
     while (query := census.query()) is not None:
         shard_id = query.shard_id
         census.take(query.handle(Shard(GENESIS, shard_id, None, stores[shard_id], 4)))
@@ -59,7 +59,7 @@ def test_only_shards_with_another_state_are_counted_again() -> None:
         (replace(header, state_root=header.hash), SumBalances(ShardId(0), Epoch(0), 4, b"")),
     ):
         block = replace(BLOCK, summaries=(first._replace(header=changed.encode()), *others))
-        assert Census(block, earlier).query() == query
+        assert SupplyCount(block, earlier).query() == query
 
 
 def test_a_census_does_not_go_on_after_a_split() -> None:

@@ -1,7 +1,7 @@
-"""Brings pointers to transactions (quarkparsec/jsonrpc/gateway/pointers.py) to the slaves that keep them.
+"""Publishes pointers to transactions (quarkparsec/jsonrpc/gateway/pointers.py) to the slaves that store them.
 
-Under load, they travel with the transactions that go to the same slave. The others leave in messages of their own: at
-once if the gateway is idle, and otherwise every `POINTER_WAIT_MS`. Nobody waits for those.
+Under load, pointers are piggybacked on the transactions that go to the same slave. The others are sent in messages of
+their own: at once if the gateway is idle, and otherwise every `POINTER_WAIT_MS`. No request waits for those.
 """
 
 from __future__ import annotations
@@ -15,48 +15,48 @@ from typing import Final
 from cluster.gateway.slaves import Slaves
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.errors import QuarkparsecError
-from quarkparsec.jsonrpc.gateway.pointers import encode_pointer, has_pointers, keeper_of
+from quarkparsec.jsonrpc.gateway.pointers import encode_pointer, has_pointers, pointer_slave_of
 from quarkparsec.wire.queries import KeepPointers, Nothing, Submission
 
 POINTER_WAIT_MS: Final = 100
-"""How long a busy gateway's pointer waits for a transaction to the same slave: less than a busy epoch. A slave that
-takes longer than this for its answer isn't waited for."""
+"""How long a pointer waits to be piggybacked: less than a busy epoch. Also the timeout of a separate message."""
 
 
-class PointerPost:
-    """The pointers that one gateway hasn't sent yet."""
+class PointerPublisher:
+    """Buffers one gateway's pointers by slave, and sends them."""
 
     def __init__(self, slaves: Slaves) -> None:
         self._slaves: Final = slaves
-        self._waiting = defaultdict[str, list[bytes]](list)
+        self._buffered = defaultdict[str, list[bytes]](list)
         self._sending: asyncio.Task[None] | None = None
 
     def add(self, sent: Iterable[tuple[Transaction, Submission]]) -> None:
-        """Point to transactions that are about to be sent to their shards."""
-        topology, waiting = self._slaves.topology, self._waiting
+        """Buffer a pointer for each transaction in `sent`, which is about to go to its shard."""
+        topology, buffered = self._slaves.topology, self._buffered
         if has_pointers(topology):
             for transaction, submission in sent:
                 pointer = encode_pointer(
                     transaction.hash, transaction.origin_key, submission.frame_key
                 )
-                waiting[keeper_of(transaction.hash, topology)].append(pointer)
+                buffered[pointer_slave_of(transaction.hash, topology)].append(pointer)
             if self._sending is None or self._sending.done():
-                self._sending = asyncio.create_task(self._send_the_rest())
+                self._sending = asyncio.create_task(self._flush_periodically())
 
     def take(self, slave: str) -> bytes:
-        """The pointers for a slave, to be sent with its transactions."""
-        return b"".join(self._waiting.pop(slave, ()))
+        """Remove and return the buffered pointers for `slave`, to be sent with its transactions."""
+        return b"".join(self._buffered.pop(slave, ()))
 
     def close(self) -> None:
-        """Send no more."""
+        """Stop sending pointers."""
         if self._sending is not None:
             self._sending.cancel()
 
-    async def _send_the_rest(self) -> None:
-        while self._waiting:
+    async def _flush_periodically(self) -> None:
+        """Send the pointers that weren't piggybacked, every POINTER_WAIT_MS, until the buffer is empty."""
+        while self._buffered:
             sends = [
                 asyncio.create_task(self._send(slave, self.take(slave)))
-                for slave in list(self._waiting)
+                for slave in list(self._buffered)
             ]
             try:
                 await asyncio.sleep(POINTER_WAIT_MS / 1000)

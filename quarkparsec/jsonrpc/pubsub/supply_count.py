@@ -1,8 +1,8 @@
-"""A census counts all money of a running chain at one root block, a few accounts at a time.
+"""An incremental count of all balances at one root block, a few accounts at a time, to verify the supply.
 
-The supply in a root block comes from bookkeeping: that of genesis, less what was burned. The census reads every
-balance from the shards' databases instead. With the pending fees, they must be the supply, to the wei. A shard whose
-state root is that of the last census isn't counted again, so an idle chain costs nothing.
+The supply in a root block comes from bookkeeping: that of genesis, less what was burned. This count reads every
+balance from the shards' databases instead. With the pending fees, they must equal the supply, to the wei. A shard
+whose state root hasn't changed since the last count isn't counted again, so an idle chain costs nothing.
 """
 
 from __future__ import annotations
@@ -20,11 +20,11 @@ class _ShardSum(NamedTuple):
     accounts: int = 0
 
 
-class Census:
+class SupplyCount:
     """The count at one root block."""
 
-    def __init__(self, block: RootBlock, earlier: Census | None = None) -> None:
-        """`earlier`: a complete census whose sums can be trusted."""
+    def __init__(self, block: RootBlock, earlier: SupplyCount | None = None) -> None:
+        """`earlier` is a complete count whose sums are reused for unchanged shards."""
         self.block: Final = block
         self._sums: Final[dict[ShardId, _ShardSum]] = {}
         if earlier is not None and earlier.block.shard_count == block.shard_count:
@@ -37,13 +37,13 @@ class Census:
         self._after = b""
 
     def query(self) -> SumBalances | None:
-        """What to ask next; None if the census is complete."""
+        """Return the next query to send, or None if the count is complete."""
         if not self._left:
             return None
         return SumBalances(self._left[-1], self.block.number, self.block.shard_count, self._after)
 
     def take(self, answer: Subtotal) -> None:
-        """Add the answer to that query."""
+        """Add the `answer` to the last `query`."""
         shard_id = self._left[-1] if answer.last else self._left.pop()
         balances, accounts = self._sums.get(shard_id, _ShardSum())
         self._sums[shard_id] = _ShardSum(
@@ -57,7 +57,7 @@ class Census:
         return self._balances + self.block.fees_pending == self.block.supply
 
     def view(self) -> dict[str, Any]:
-        """The result of a complete census."""
+        """Return the JSON of a complete count."""
         return {
             "number": self.block.number,
             "accounts": sum(shard_sum.accounts for shard_sum in self._sums.values()),

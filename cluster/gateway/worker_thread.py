@@ -1,4 +1,4 @@
-"""A thread for work that is too large for a gateway's event loop.
+"""A worker thread for jobs that would block a gateway's event loop.
 
 A single transaction can emit 80,000 logs. Decoding its receipt takes half a second, and any client can request it
 again and again.
@@ -17,15 +17,17 @@ from quarkparsec.errors import Unavailable
 Result = TypeVar("Result")
 
 
-class Workbench:
-    """Runs small work at once, and large work in a thread, one piece after another."""
+class WorkerThread:
+    """Runs small jobs inline, and large ones in a single thread, one after another."""
 
     def __init__(self) -> None:
-        self._thread: Final = ThreadPoolExecutor(1, "workbench")
+        self._thread: Final = ThreadPoolExecutor(1, "large-answers")
         self._waiting = 0
 
-    async def do(self, work: Callable[[], Result], *, is_large: bool) -> Result:
-        """Run `work` and return its result. Raises Unavailable if too many large pieces are waiting."""
+    async def run(self, work: Callable[[], Result], *, is_large: bool) -> Result:
+        """Run `work`, in the thread if it `is_large`, and return its result. Raises Unavailable if too many jobs are
+        queued.
+        """
         if not is_large:
             return work()
         if self._waiting >= LARGE_PIECES_MAX:

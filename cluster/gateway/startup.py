@@ -1,8 +1,8 @@
-"""Requests that wait for the start of the cluster.
+"""Startup barrier: holds requests until the master and the shards that they need have started.
 
-A gateway listens before the master and the slaves are up, and tools send requests as soon as it does. So a request
-waits for the master, and for the shards that it needs. A shard has started once it has taken part in the epochs, or
-has said that it can't. If it fails later, its requests fail at once.
+A gateway listens before the master and the slaves are up, and tools send requests as soon as it does. A shard has
+started once it has taken part in the epochs, or has reported that it can't. If it fails later, its requests fail at
+once.
 """
 
 from __future__ import annotations
@@ -22,16 +22,16 @@ from quarkparsec.wire.health import ReplicaStage
 _POLL_S: Final = 0.02
 
 
-class Start:
-    """What one gateway still waits for."""
+class Startup:
+    """Tracks which parts of the cluster one gateway still waits for."""
 
     def __init__(self) -> None:
-        self.lasts = False
-        """True from `begin` until everything has started, or has had its time."""
+        self.is_starting = False
+        """True from `begin` until all shards have started, or START_TIMEOUT_MS has passed."""
         self._awaited: set[ShardId] | None = None
-        """The shards that haven't started; None until the master has named them."""
-        self._looked = asyncio.Event()
-        """Set and replaced after each look."""
+        """The shards that haven't started; None until the master has named them. The set only shrinks."""
+        self._polled = asyncio.Event()
+        """Set and replaced after each poll."""
 
     def begin(
         self,
@@ -39,36 +39,39 @@ class Start:
         topology: Callable[[], Topology],
         is_connected: Callable[[str], bool],
     ) -> asyncio.Task[None]:
-        """The gateway begins to connect. Returns the task that looks at the others until the start is over."""
-        self.lasts = True
-        looking = asyncio.create_task(self._keep_looking(root, topology, is_connected))
-        limit = asyncio.get_running_loop().call_later(START_TIMEOUT_MS / 1000, looking.cancel)
+        """Startup the barrier. Return the task that polls the master's reports and the connections until startup is
+        over.
+        """
+        self.is_starting = True
+        polling = asyncio.create_task(self._poll_until_started(root, topology, is_connected))
+        limit = asyncio.get_running_loop().call_later(START_TIMEOUT_MS / 1000, polling.cancel)
 
         def end(_: object) -> None:
             limit.cancel()
-            self.lasts = False
-            self._looked.set()
+            self.is_starting = False
+            self._polled.set()
 
-        looking.add_done_callback(end)
-        return looking
+        polling.add_done_callback(end)
+        return polling
 
     async def until_master(self) -> None:
-        """Wait, for at most START_WAIT_MS, until a master has named the latest block."""
+        """Wait up to START_WAIT_MS until the latest block is known."""
         await self.until_shards(())
 
     async def until_shards(self, shards: Collection[ShardId]) -> None:
-        """Wait, for at most START_WAIT_MS, until a master has named the latest block and these shards have
-        started."""
-        if not self.lasts or disk_monitor.state.fault:  # the master in this process can't start
+        """Wait up to START_WAIT_MS until the latest block is known and `shards` have started."""
+        if (
+            not self.is_starting or disk_monitor.state.fault
+        ):  # the master in this process can't start
             return
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(START_WAIT_MS / 1000):
-                while self.lasts and (
+                while self.is_starting and (
                     self._awaited is None or not self._awaited.isdisjoint(shards)
                 ):
-                    await self._looked.wait()
+                    await self._polled.wait()
 
-    async def _keep_looking(
+    async def _poll_until_started(
         self,
         root: RootTracker,
         topology: Callable[[], Topology],
@@ -76,17 +79,19 @@ class Start:
     ) -> None:
         while True:
             if root.knows_head:
-                self._look(root, topology(), is_connected)
+                self._poll(root, topology(), is_connected)
             if self._awaited == set():
                 return
             await asyncio.sleep(_POLL_S)
 
-    def _look(
+    def _poll(
         self,
         root: RootTracker,
         topology: Topology,
         is_connected: Callable[[str], bool],
     ) -> None:
+        """Remove the shards that have started from `_awaited`, and wake the waiting requests."""
+
         def has_started(shard_id: ShardId) -> bool:
             leader = topology.holder(shard_id)
             is_stopped = any(
@@ -99,5 +104,5 @@ class Start:
         shards = map(ShardId, range(topology.shard_count))
         before = shards if self._awaited is None else self._awaited
         self._awaited = {shard_id for shard_id in before if not has_started(shard_id)}
-        self._looked.set()
-        self._looked = asyncio.Event()
+        self._polled.set()
+        self._polled = asyncio.Event()

@@ -14,9 +14,9 @@ from msgspec.structs import replace
 from cluster.bus.identity import Identity
 from cluster.configuration.cluster_file import Endpoint, GatewayConfig
 from cluster.disk.monitor import disk_monitor
-from cluster.gateway import start
+from cluster.gateway import startup
 from cluster.gateway.process import serve
-from cluster.gateway.start import Start
+from cluster.gateway.startup import Startup
 from cluster.master.process import run_master
 from cluster.slave.process import run_slave
 from quarkparsec.wire.health import DiskState
@@ -88,8 +88,8 @@ def play(folder: Path, scene: Callable[[Starting], Awaitable[None]]) -> None:
 
 @pytest.fixture(autouse=True)
 def _endless_waits(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(start, "START_WAIT_MS", 10**9)
-    monkeypatch.setattr(start, "START_TIMEOUT_MS", 10**9)
+    monkeypatch.setattr(startup, "START_WAIT_MS", 10**9)
+    monkeypatch.setattr(startup, "START_TIMEOUT_MS", 10**9)
 
 
 def test_a_request_waits_for_the_master_and_for_the_shards_that_it_needs(tmp_path: Path) -> None:
@@ -123,7 +123,7 @@ def test_a_shard_that_has_started_is_not_waited_for_again(tmp_path: Path) -> Non
 def test_the_wait_ends_with_what_is_missing(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, limit: str
 ) -> None:
-    monkeypatch.setattr(start, limit, 50)
+    monkeypatch.setattr(startup, limit, 50)
 
     async def scene(cluster: Starting) -> None:
         assert await cluster.ask("eth_blockNumber") == "the gateway has not reached the master yet"
@@ -137,8 +137,8 @@ def test_the_wait_ends_with_what_is_missing(
 
 def test_no_request_waits_for_a_master_in_this_process_whose_disk_is_faulty(monkeypatch):
     async def waits():
-        starting = Start()
-        starting.lasts = True
+        starting = Startup()
+        starting.is_starting = True
         request = asyncio.create_task(starting.until_master())
         await asyncio.sleep(0)
         return not request.done()
