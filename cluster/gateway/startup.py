@@ -39,7 +39,7 @@ class Startup:
         topology: Callable[[], Topology],
         is_connected: Callable[[str], bool],
     ) -> asyncio.Task[None]:
-        """Startup the barrier. Return the task that polls the master's reports and the connections until startup is
+        """Start the barrier. Return the task that polls the master's reports and the connections until startup is
         over.
         """
         self.is_starting = True

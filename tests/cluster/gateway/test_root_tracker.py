@@ -208,7 +208,7 @@ def test_a_process_that_misses_a_block_of_its_siblings_calls_none_the_latest_and
         await behind.until_head_known()
         monkeypatch.setattr(root_tracker, "MASTER_RESTART_MS", 10**9)
         await behind.until_head_known()
-        with pytest.raises(Unavailable, match="of block 8"):
+        with pytest.raises(Unavailable, match="received block 8"):
             behind.check_head_known()
         behind.apply_notice(RootCommitted(root_block(8, summary(0)).encode()))
         assert is_led(behind)

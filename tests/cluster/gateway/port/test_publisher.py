@@ -239,7 +239,7 @@ def test_the_subscribers_of_a_reporter_that_fails_are_disconnected(
 
     run(scene)
     assert [message.split(";")[0] for message in caplog.messages] == [
-        "sending notifications failed"
+        "sending notifications failed, disconnecting their subscribers"
     ]
 
 
