@@ -52,18 +52,20 @@ class NamedSources(msgspec.Struct, frozen=True):
 
 
 def metadata_hash(code: bytes) -> bytes | None:
-    """The hash at the end of some code, if it has one. The last two bytes are the length of that part."""
+    """Return the IPFS hash of the metadata at the end of `code`, or None. The last two bytes are the length of that
+    trailer.
+    """
     found = _IPFS_ENTRY.match(code[-2 - int.from_bytes(code[-2:]) : -2])
     return found[1] if found else None
 
 
 def find_sources(wanted: bytes, texts: Sequence[str]) -> NamedSources:
-    """Pick the metadata with this hash from some texts, and all its sources. Raises Rejected."""
+    """Pick from `texts` the metadata with the hash `wanted`, and all its sources. Raises Rejected."""
     text, metadata = _find_metadata(wanted, texts)
     offered = [*texts, *(entry.content for entry in metadata.sources.values())]
     # as forge compiles them
-    offered += [each.replace("\r\n", "\n") for each in offered if "\r\n" in each]
-    by_hash = {data(keccak(each.encode())): each for each in offered}
+    offered += [source.replace("\r\n", "\n") for source in offered if "\r\n" in source]
+    by_hash = {data(keccak(source.encode())): source for source in offered}
     files, size_bytes = {}, 0
     for path, entry in metadata.sources.items():
         if entry.keccak256 not in by_hash:
@@ -76,7 +78,7 @@ def find_sources(wanted: bytes, texts: Sequence[str]) -> NamedSources:
 
 
 def ipfs_hash(file: bytes) -> bytes:
-    """The hash of a file of one chunk: a UnixFS record in a DAG node, both in protobuf."""
+    """Return the IPFS hash of a `file` of one chunk: a UnixFS record in a DAG node, both in protobuf."""
     size = _varint(len(file))
     record = b"\x08\x02\x12" + size + file + b"\x18" + size
     return sha256(b"\x0a" + _varint(len(record)) + record).digest()

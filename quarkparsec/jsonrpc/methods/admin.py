@@ -165,12 +165,14 @@ async def get_clock(operator: Operator) -> dict[str, Any]:
 
 
 async def confirm_clock(operator: Operator, seen_s: int) -> dict[str, Any]:
-    """Believe the master's clock. With a time, that is refused unless the clock shows about that time."""
+    """Trust the master's clock. With a time, that is refused unless the clock shows about that time."""
     return _clock_view(await operator.ask_clock(ConfirmClock(1_000 * seen_s or None)))
 
 
 def _changed_view(done: RulesChanged) -> dict[str, Any]:
-    before, after = (ChainRules.from_item(rlp.decode(each)) for each in (done.before, done.after))
+    before, after = (
+        ChainRules.from_item(rlp.decode(encoded)) for encoded in (done.before, done.after)
+    )
     return ChangedRules(
         done.block, values_view(before), values_view(after), done.proposal or UNSET
     ).view()
@@ -267,7 +269,7 @@ async def get_blocks(operator: Operator, after: int) -> list[dict[str, str | boo
     """The sizes of the blocks after a block number, at most the last 256."""
     head = operator.last_seen_head().number
     first = max(after + 1, operator.first_kept, head - LISTED_BLOCKS_MAX + 1)
-    blocks = await operator.root_blocks([Epoch(each) for each in range(first, head + 1)])
+    blocks = await operator.root_blocks([Epoch(number) for number in range(first, head + 1)])
     is_quiet = operator.is_development and not (await operator.settings()).is_logging
     return [
         BlockSize(

@@ -25,7 +25,9 @@ _OPENING: Final = b'{"action":'
 async def search_calls(
     node: Node, client: Client, wanted: TraceFilter, options: TraceOptions
 ) -> list[bytes]:
-    """The matching calls in JSON, in order. Raises RangeTooWide, PrunedHistory, and the errors of a trace."""
+    """Return the JSON of the calls that match `wanted`, in order. Raises RangeTooWide, PrunedHistory, and the errors
+    of a trace.
+    """
     first, last = await wanted.range(node)
     check_kept(node, first)
     search = InvolvedBlocks(node, _groups(wanted.calls), range(first, last + 1), PAGE_SIZE)
@@ -37,7 +39,7 @@ async def search_calls(
         if (found := await search.advance()) is None:
             reached = last
             break
-        if any(each.is_untraced for each in found.shards.values()):
+        if any(involved.is_untraced for involved in found.shards.values()):
             cause = " until the index has traced the blocks of earlier releases"
         deadline.check(found.epoch, cause)
         try:
@@ -53,8 +55,10 @@ async def search_calls(
 
 
 def _groups(wanted: CallFilter) -> list[frozenset[bytes]]:
-    """Whoever makes a call is the transaction's sender, or has been called itself. So both sides are in the index."""
-    sides = [each for each in (wanted.senders, wanted.recipients) if each]
+    """Return the groups of accounts to look up for `wanted`. A caller is the transaction's sender or has been called
+    itself, so both sides are in the index.
+    """
+    sides = [side for side in (wanted.senders, wanted.recipients) if side]
     return [wanted.senders | wanted.recipients] if sides and wanted.is_union else sides
 
 
@@ -67,14 +71,14 @@ async def _calls_in(
     (block,) = await node.root_blocks([found.epoch])
     chosen = {
         shard_id: range(block.summaries[shard_id].transaction_count)
-        if each.is_untraced
-        else each.positions
-        for shard_id, each in found.shards.items()
+        if involved.is_untraced
+        else involved.positions
+        for shard_id, involved in found.shards.items()
     }
     traces = await node.chosen_traces(block, chosen, options, results)
     return [call for trace in traces for call in _calls(trace)]
 
 
 def _calls(trace: Trace) -> list[bytes]:
-    """The calls of a trace, each without the comma or bracket after it."""
+    """Split `trace` into its calls, each without the comma or bracket after it."""
     return [_OPENING + rest[:-1] for rest in trace.json.split(_OPENING)[1:]]

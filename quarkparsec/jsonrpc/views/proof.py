@@ -21,7 +21,9 @@ def proof_view(
     proven: Proven,
     parts: Mapping[Slot, Proven] = MappingProxyType({}),
 ) -> dict[str, Any]:
-    """A proof of an account and some of its slots, or of their absence. `parts`: those of a spread contract."""
+    """Render the proof of an account and its slots `keys`, or of their absence. `parts` has the proofs in a spread
+    contract's partitions.
+    """
     proof, account, trie = proven.proof, proven.proof.account, RootTrie(proven.block)
 
     def slot_view(key: ProofKey, own: tuple[int, list[bytes]]) -> dict[str, Any]:
@@ -44,13 +46,13 @@ def proof_view(
         "nonce": quantity(account.nonce if account else 0),
         "codeHash": data(account.code_hash if account else EMPTY_HASH),
         "storageHash": data(account.storage_root if account else EMPTY_TRIE_ROOT),
-        "storageProof": [slot_view(*each) for each in zip(keys, proof.slots, strict=True)],
+        "storageProof": [slot_view(*pair) for pair in zip(keys, proof.slots, strict=True)],
         **(_steps_view(recipient, proven, trie) if trie.is_in_header else {}),
     }
 
 
 def _steps_view(recipient: Recipient, proven: Proven, trie: RootTrie) -> dict[str, Any]:
-    """The way from the state root of the block to those of the account's shard and of its home."""
+    """Render the proofs from the block's state root to the state roots of the account's shard and of its home."""
     block, count, home = proven.block, proven.block.shard_count, None
     if proven.home is not None:
         home = _shard_view(block, trie, shard_of(home_key(recipient), count))
@@ -59,7 +61,7 @@ def _steps_view(recipient: Recipient, proven: Proven, trie: RootTrie) -> dict[st
         "blockNumber": quantity(block.number),
         "blockHash": data(block.hash),
         "shardCount": quantity(count),
-        "shardCountProof": [list(map(data, trie.prove(each))) for each in (count - 1, count)],
+        "shardCountProof": [list(map(data, trie.prove(shard))) for shard in (count - 1, count)],
         **_shard_view(block, trie, proven.shard_id),
         "home": home,
     }

@@ -18,7 +18,7 @@ from quarkparsec.jsonrpc.limits import RPC_BATCH_MAX
 from quarkparsec.jsonrpc.method import Cost, Method
 from quarkparsec.jsonrpc.methods.development.arguments import parse_number
 from quarkparsec.jsonrpc.methods.development.sending import (
-    can_buy,
+    can_afford,
     estimate_after,
     fees_of,
     sender_of,
@@ -47,11 +47,11 @@ async def rollback(dev_api: DevApi, depth: int) -> None:
 
 async def reorg(dev_api: DevApi, depth: int, pairs: Sequence[Pair]) -> None:
     """Replace the last blocks by as many new ones, with the given transactions. The old logs are `removed`."""
-    if late := [each.block_index for each in pairs if each.block_index >= depth]:
+    if late := [pair.block_index for pair in pairs if pair.block_index >= depth]:
         raise invalid_params(
             f"a transaction is for block {late[0]}, but the depth is {depth}, and they count from 0"
         )
-    pairs = sorted(pairs, key=lambda each: each.block_index)
+    pairs = sorted(pairs, key=lambda pair: pair.block_index)
     async with dev_api.signing_lock:
         raws = await _sign_all(dev_api, _last_kept(dev_api, depth), pairs)
         placed = zip(pairs, await dev_api.submissions(raws), strict=True)
@@ -67,14 +67,14 @@ def _last_kept(dev_api: DevApi, depth: int) -> Epoch:
 
 
 async def _sign_all(dev_api: DevApi, kept: Epoch, pairs: Sequence[Pair]) -> list[bytes]:
-    """The raw transactions. Nonces go on from the last kept block.
+    """Complete and sign the transactions of `pairs`, and return them raw. Nonces continue from block `kept`.
 
     An estimate can't see the earlier transactions of the reorg. So one without a gas limit gets at least an equal
     share of its block, if its sender can pay for that and is no wallet with code.
     """
     (parent,) = await dev_api.root_blocks([kept])
     rules = next_rules(parent, dev_api.first_rules, NextBlock())
-    counts = Counter(each.block_index for each in pairs)
+    counts = Counter(pair.block_index for pair in pairs)
     nonces: dict[Recipient, int] = {}
     raws = []
     for given, block_index in pairs:
@@ -89,7 +89,7 @@ async def _sign_all(dev_api: DevApi, kept: Epoch, pairs: Sequence[Pair]) -> list
             if gas_limit is None:
                 share = rules.block_gas_limit(parent.shard_count) // counts[block_index]
                 share = min(share, rules.transaction_gas_limit)
-                share = share if can_buy(given, account, share * fee_cap) else 0
+                share = share if can_afford(given, account, share * fee_cap) else 0
                 estimate = estimate_after(dev_api, given, kept, (tip, fee_cap))
                 gas_limit = await _gas_limit(
                     estimate, share, may_pad=not is_wallet(given.call.request, account)
@@ -104,7 +104,9 @@ async def _sign_all(dev_api: DevApi, kept: Epoch, pairs: Sequence[Pair]) -> list
 
 
 async def _gas_limit(estimate: Awaitable[int], share: int, *, may_pad: bool) -> int:
-    """The estimate, or else `share`; if `may_pad`, the higher of them. Raises Rejected if there is neither."""
+    """Return the `estimate`, or `share` if it fails; with `may_pad`, the higher of them. Raises Rejected if there is
+    neither.
+    """
     try:
         return max(share if may_pad else 0, await estimate)
     except Rejected:
@@ -115,7 +117,7 @@ async def _gas_limit(estimate: Awaitable[int], share: int, *, may_pad: bool) -> 
 
 def parse_pairs(value: object) -> list[Pair]:
     """Read the transactions of a reorg. Raises InvalidInput."""
-    if type(value) is not list or any(type(each) is not list or len(each) != 2 for each in value):
+    if type(value) is not list or any(type(pair) is not list or len(pair) != 2 for pair in value):
         raise InvalidInput(
             "expected a list of pairs, each a transaction and the index of its block"
         )
