@@ -62,8 +62,8 @@ class Users:
             except InvalidInput as error:
                 return Caller(None, self._open_methods, str(error))
             self._verified.put(token, grant)
-        fault = grant.fault(now_s, self._withdrawn)
-        return Caller(None if fault else grant, self._open_methods, fault)
+        fault = grant.why_invalid(now_s, self._withdrawn)
+        return Caller(None if fault else grant, self._open_methods, fault or "")
 
     def _read_files(self, now_s: float) -> None:
         """Reload the withdrawals and the keys. If the keys have changed, clear the cache of verified tokens."""

@@ -113,7 +113,7 @@ def _record(directory: DataDirectory, follower: RosterFollower, new: NewHost) ->
     if (
         config.etcd is not None
     ):  # otherwise there is only one master, and it couldn't read the request
-        roster = replace(roster, wishes=roster.wishes.with_joining(own))
+        roster = replace(roster, desired=roster.desired.with_joining(own))
     follower.write(roster)
     follower.save()
 

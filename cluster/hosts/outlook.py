@@ -37,7 +37,7 @@ def cluster_of(
             for replica in shard.replicas
             if replica.state not in ATTACHED
         },
-        leaving={slave.name for slave in topology.slaves if slave.host in roster.wishes.leaving},
+        leaving={slave.name for slave in topology.slaves if slave.host in roster.desired.leaving},
     )
     membership = {
         host: Member(has_vote=True, works=name in working)
@@ -48,7 +48,7 @@ def cluster_of(
         control,
         membership=membership if is_placed_by_planner(config) else None,
         learner=None,  # a move that is under way is planned again from its beginning
-        launchers={**dict.fromkeys(roster.wishes.joining, True), **control.launchers},
+        launchers={**dict.fromkeys(roster.desired.joining, True), **control.launchers},
     )
     return Cluster(survey, control, {*control.masters, *control.members} - working)
 

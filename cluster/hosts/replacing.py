@@ -108,7 +108,7 @@ def replaced(
     change = Change(zones={own: zone} if zone else {}, vacant=(*(config.vacant or ()), *vacated))
     roster = roster.changed(config, {name: own for name in names if name not in vacated}, change)
     roster = roster.without(lost)
-    return replace(roster, wishes=roster.wishes.with_joining(own))
+    return replace(roster, desired=roster.desired.with_joining(own))
 
 
 def _checked_address(folder: Path, config: ClusterConfig, lost: str, new: NewHost) -> str:

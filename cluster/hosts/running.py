@@ -271,7 +271,7 @@ async def _finish_joining(console: Console, host: Host) -> bool:
 async def _show_joining(console: Console, host: Host, admin: RpcClient) -> None:
     """Print the planner's steps for as long as this host is joining."""
     progress = Progress(partial(console.print, markup=False, highlight=False))
-    while host.address in host.follower.roster.wishes.joining:
+    while host.address in host.follower.roster.desired.joining:
         with suppress(QuarkparsecError):
             progress.show(await read_status(admin))
         await asyncio.sleep(REPORT_MS / 1000)

@@ -29,7 +29,7 @@ from quarkparsec.root.topology import Topology
 
 
 class _ReportedEtcdHealth:
-    """An `EtcdWatch` that takes the etcd members' health from the leading master's status."""
+    """An `EtcdMonitor` that takes the etcd members' health from the leading master's status."""
 
     def __init__(self, config: ClusterConfig) -> None:
         self.config = config
@@ -74,7 +74,7 @@ async def _plan_once(
         return
     reached = {slave.name for slave in view.slaves if slave.connected}
     slaves = tuple(place for place in etcd_health.config.places() if place.name in reached)
-    control = replace(control, launchers={host: control.launchers[host]}, wishes=Wishes())
+    control = replace(control, launchers={host: control.launchers[host]}, desired=Wishes())
     idle = {*control.masters, *control.members} - etcd_health.working
     change = next_change(Survey(Topology(0, slaves, ())), control, Circumstances(idle=idle))
     if isinstance(change, MembershipChange | RosterChange):

@@ -15,7 +15,7 @@ from quarkparsec.types import ShardId
 def survey_of(
     status: AdminStatus, loads: Sequence[ShardUsage], topology: Topology, away: Set[str]
 ) -> Survey:
-    """Survey a `topology` without the slaves that are `away`, with the disks in `status` and the sizes in `loads`."""
+    """Return a snapshot of `topology` without the slaves that are `away`, with the disks in `status` and the sizes in `loads`."""
     free_bytes = {
         slave.host: place.free_bytes
         for slave in topology.slaves

@@ -162,7 +162,7 @@ class LaneEnded(Struct, frozen=True, tag=True):
 
     wants_turn: bool = False
     """Whether a transaction of its pool waits for a *turn*: a lock escalation to all shards
-    (shard/lanes/tickets/turn.py)."""
+    (shard/lanes/tickets/escalation.py)."""
 
     has_run_turn: bool = False
     """Whether it has locked all shards for a turn in this epoch."""

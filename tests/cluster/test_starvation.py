@@ -41,7 +41,7 @@ def test_health_status_and_metrics_tell_of_a_starving_transaction_until_it_runs(
                 await until(lambda: page(node, "/health", "").status == 503)
                 assert page(node, "/health", "").text.startswith(f"shard 2: transaction {words}")
                 (problem,) = diagnose(Findings.read(await get_cluster(node)), 0)
-                assert problem.startswith(f"Transactions starve in shard 2: {words}")
+                assert problem.startswith(f"Transactions are starved in shard 2: {words}")
                 answer = await router.slaves.request("slave-0", ReadMeasurements(), Measurements)
                 waits = {
                     each.labels[1]: each.value >= 1

@@ -104,8 +104,8 @@ class FollowsTheClockBackwards(Root):
 class ShowsSealedBlocks(Shard):
     """Shows a block's receipts as soon as the block is sealed."""
 
-    def _be_sealed(self, storing: shard_states.Storing, event: Any) -> shard_states.State:
-        after = super()._be_sealed(storing, event)
+    def _on_record_stored(self, storing: shard_states.Storing, event: Any) -> shard_states.State:
+        after = super()._on_record_stored(storing, event)
         if isinstance(after, shard_states.InDoubt):
             built = after.built
             announce = shard_events.BlockCommitted(
@@ -125,11 +125,11 @@ class NeverSyncsSealedBlocks(Shard):
 class SkipsReplay(Shard):
     """After a crash, assumes that the state of a committed block is on disk."""
 
-    def _be_welcomed(
+    def _on_welcome(
         self, joining: shard_states.Joining, event: wire.Welcome
     ) -> shard_states.State:
         if joining.record is None or joining.built is not None:
-            return super()._be_welcomed(joining, event)
+            return super()._on_welcome(joining, event)
         if event.join_attempt != joining.join_attempt:
             return joining
         return self._commit(RootHead.of(event), tuple(map(Hash32, event.root_hashes)), None)
@@ -138,10 +138,10 @@ class SkipsReplay(Shard):
 class AcceptsOldWelcomes(Shard):
     """Accepts a Welcome that answers an earlier join attempt."""
 
-    def _be_welcomed(
+    def _on_welcome(
         self, joining: shard_states.Joining, event: wire.Welcome
     ) -> shard_states.State:
-        return super()._be_welcomed(joining, replace(event, join_attempt=joining.join_attempt))
+        return super()._on_welcome(joining, replace(event, join_attempt=joining.join_attempt))
 
 
 class LosesMoney(Shard):
@@ -156,10 +156,10 @@ class LosesMoney(Shard):
 class AcceptsOtherRounds(Shard):
     """Accepts messages that other shards sent in an earlier round."""
 
-    def _hear_shard(
+    def _on_lane_messages(
         self, now: shard_states.AtBarrier | shard_states.Crossing, event: LaneMessages
     ) -> shard_states.State:
-        return super()._hear_shard(now, replace(event, round=now.open_round.round))
+        return super()._on_lane_messages(now, replace(event, round=now.open_round.round))
 
 
 class ForgetsSkippedHashes(Shard):

@@ -40,8 +40,8 @@ _TAKE: Final = Placement.take
 _LEARN: Final = Placement.learn
 
 GATEWAY_PATCHES: Final[dict[str, Patch]] = {
-    "never asks again": Patch(Search, "_behind", _never_asks_again),
-    "counts every answer": Patch(Search, "_counts", _counts_every_answer),
+    "never asks again": Patch(Search, "_lagging_slaves", _never_asks_again),
+    "counts every answer": Patch(Search, "_share_topology", _counts_every_answer),
     "ignores missed blocks": Patch(Placement, "take", _ignores_missed_blocks),
     "remembers late answers": Patch(Placement, "learn", _remembers_late_answers),
 }

@@ -59,7 +59,7 @@ def _doesnt_judge(*_: object) -> tuple[Verdict, tuple[Reply, ...]]:
 
 
 def _always_waits(self: LockTable, ticket: int, accessed: Any) -> Verdict:
-    is_free = not list(self._holders_against(ticket, accessed))
+    is_free = not list(self._conflicting_holders(ticket, accessed))
     return Verdict.PROCEED if is_free else Verdict.WAIT
 
 
@@ -139,7 +139,7 @@ def _tells_readers_no_position(self: Agent, *arguments: Any) -> list[Outgoing]:
     for shard, commit in _COMMIT(self, *arguments):
         if not any(each.returned for each in commit.by_calls):
             self._awaited[shard] = replace(commit, position=0, by_calls=())
-    return self.repeat(self.said_ms)
+    return self.repeat(self.sent_ms)
 
 
 def _needs_no_locks(*_: object) -> tuple[Need, ...]:
@@ -170,7 +170,7 @@ def _releases_when_prepared(
         return said
     for key in [key for key, lock in self.locks._locks.items() if item.ticket in lock.holders]:
         del self.locks._locks[key].holders[item.ticket]
-        self.locks._pump(key)
+        self.locks._advance_queue(key)
         self.locks._tickets[item.ticket].held.clear()
     return said
 
@@ -250,7 +250,7 @@ def _prepares_too_early(self: Agent, source: ShardId, item: lanes.Locked) -> lis
 
 
 def _ignores_wounds(self: Agent, source: ShardId, _: lanes.Wounded) -> list[Outgoing]:
-    return self._execute() if self._is_last(source) else []
+    return self._execute() if self._record_answer(source) else []
 
 
 def _wounds_prepared_tickets(self: LockTable, victim: Any, by: int, key: Recipient) -> None:
@@ -303,13 +303,13 @@ def _ends_without_answers(self: TransferLane) -> None:
     _END_IF_TAKEN(self)
 
 
-_HEAR_AGENT: Final = Participant.hear
+_HEAR_AGENT: Final = Participant.receive
 _APPLY_WRITE_SET: Final = apply_write_set
 _COPIES: Final = copies
 _LOCK: Final = Wanted._lock
 _SETTLE: Final = Loan.settle
 _COMMIT: Final = Agent.commit
-_HEAR_SUBMISSION: Final = Batcher.hear
+_HEAR_SUBMISSION: Final = Batcher.receive
 _ANSWER: Final = Batcher._answer
 _TAKE_BACK: Final = WorkingState.take_back
 _FIND: Final = BorrowedReader.find
@@ -321,28 +321,28 @@ _PREPARING: Final = AgentStage.PREPARING
 _WOUND: Final = LockTable._wound
 _LOCKED: Final = Agent._locked
 _MAKE_PLAN: Final = TransferLane._make_plan
-_HEAR: Final = TransferLane._hear
+_HEAR: Final = TransferLane._receive
 _TAKE_CREDITS: Final = TransferLane._take_credits
 _END_IF_TAKEN: Final = TransferLane._end_if_taken
 
 PATCHES: Final[dict[str, Patch]] = {
     "doesn't judge": Patch(LockTable, "judge", _doesnt_judge),
     "always waits": Patch(LockTable, "foresee", _always_waits),
-    "forgets positions": Patch(Participant, "hear", _forgets_positions),
-    "votes without a position": Patch(Participant, "hear", _votes_without_a_position),
-    "commits twice": Patch(Participant, "hear", _commits_twice),
-    "loses writes": Patch(Participant, "hear", _loses_writes),
+    "forgets positions": Patch(Participant, "receive", _forgets_positions),
+    "votes without a position": Patch(Participant, "receive", _votes_without_a_position),
+    "commits twice": Patch(Participant, "receive", _commits_twice),
+    "loses writes": Patch(Participant, "receive", _loses_writes),
     "lends stale copies": Patch(participants, "copies", _lends_stale_copies),
     "locks only for reading": Patch(Wanted, "_lock", _locks_only_for_reading),
     "returns only the first writes": Patch(Loan, "settle", _returns_only_the_first_writes),
     "doesn't update the loan": Patch(loans, "_take_back", _never),
     "commits without locks": Patch(Loan, "unlocked", _needs_no_locks),
     "knows contracts too early": Patch(WorkingState, "take_back", _knows_contracts_too_early),
-    "releases when prepared": Patch(Participant, "hear", _releases_when_prepared),
-    "grants every lock": Patch(Participant, "hear", _grants_every_lock),
+    "releases when prepared": Patch(Participant, "receive", _releases_when_prepared),
+    "grants every lock": Patch(Participant, "receive", _grants_every_lock),
     "leaves no references": Patch(participants, "apply_write_set", _leaves_no_references),
     "omits legs": Patch(participants, "apply_write_set", _omits_legs),
-    "executes repeated submissions": Patch(Batcher, "hear", _executes_repeated_submissions),
+    "executes repeated submissions": Patch(Batcher, "receive", _executes_repeated_submissions),
     "never rolls back": Patch(Decider, "_judge", _never_rolls_back),
     "asks no homes": Patch(deciders, "run_in_leg", _asks_no_homes),
     "prepares too early": Patch(Agent.transitions, (_LOCKING, lanes.Locked), _prepares_too_early),
@@ -352,7 +352,7 @@ PATCHES: Final[dict[str, Patch]] = {
     "forgets its term": Patch(RootStore, "term", _remembers_nothing),
     "drops old destinations": Patch(TransferLane, "_make_plan", _drops_old_destinations),
     "debits twice": Patch(TransferLane, "_make_plan", _debits_twice),
-    "accepts old answers": Patch(TransferLane, "_hear", _accepts_old_answers),
+    "accepts old answers": Patch(TransferLane, "_receive", _accepts_old_answers),
     "accepts old credits": Patch(TransferLane, "_take_credits", _accepts_old_credits),
     "accepts everything": Patch(TransferLane, "_refusal", _accepts_everything),
     "ends without answers": Patch(TransferLane, "_end_if_taken", _ends_without_answers),

@@ -55,7 +55,7 @@ def _wants_no_lane(open_round: Any) -> set[int]:
 
 _TAKE_CREDITS: Final = TransferLane._take_credits
 _CREDIT_WORD: Final = Journal.credit_word_later
-_WANTED: Final = lane_run._wanted
+_WANTED: Final = lane_run._wanted_lanes
 
 ROW_PATCHES: Final[dict[str, Patch]] = {
     "adds repeated credits": Patch(TransferLane, "_take_credits", _adds_repeated_credits),
@@ -64,5 +64,5 @@ ROW_PATCHES: Final[dict[str, Patch]] = {
     ),
     "deletes touched rows": Patch(Entry, "is_blank", property(_deletes_touched_rows)),
     "loses rows": Patch(WorkingState, "credit_row", _loses_rows),
-    "wants no lane": Patch(lane_run, "_wanted", _wants_no_lane),
+    "wants no lane": Patch(lane_run, "_wanted_lanes", _wants_no_lane),
 }

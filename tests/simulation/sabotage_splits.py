@@ -72,7 +72,7 @@ class ContinuesAlone(Shard):
     def _split(self) -> shard_states.State:
         super()._split()
         child = self._chain.child_id
-        return self._be_split(shard_states.Splitting(child), DatabaseSplit(child))
+        return self._on_database_split(shard_states.Splitting(child), DatabaseSplit(child))
 
 
 class DividesTooEarly(Shard):
@@ -201,7 +201,7 @@ SPLIT_PATCHES: Final[dict[str, Patch]] = {
     "shows foreign money": Patch(shard_state, "seen_in", _shows_foreign_money),
     "owns both halves": Patch(Place, "owns", _owns_both_halves),
     "burns twice": Patch(root_states, "build_root_block", _burns_twice),
-    "shows everything": Patch(BlockStore, "_shows", _shows_everything),
+    "shows everything": Patch(BlockStore, "_is_own_block", _shows_everything),
     "shows all blocks": Patch(halves, "half_batch", _shows_all_blocks),
     "starts as swept": Patch(halves, "half_batch", _begins_swept),
     "loses the other half": Patch(Pool, "take_other_half", _loses_other_half),

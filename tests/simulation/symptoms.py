@@ -8,8 +8,8 @@ from quarkparsec.errors import Corrupt, InvariantBroken
 from quarkparsec.state.missing import KeysNeeded
 from tests.plants import Symptom
 
-STALE_COPY: Final = Symptom(r"borrowed account \w+ as it never was")
-OTHER_WRITES: Final = Symptom("returned something else than was taken back")
+STALE_COPY: Final = Symptom(r"borrowed account \w+ in a state that its lender never had")
+OTHER_WRITES: Final = Symptom("returned changes that differ from the lenders' write sets")
 OTHER_CREDITS: Final = Symptom(r"shipped other credits than shard \d+ took")
 OTHER_REPLAY: Final = Symptom(r"another block \d+ comes out of a replay")
 INCOMPLETE_LEG: Final = Symptom("a block holds a transaction that it can't hold: NeedKeys")
@@ -27,7 +27,7 @@ SYMPTOMS: Final = {
     "commits before persisting": Symptom("receipts are shown before the commit point"),
     "never syncs root blocks": Symptom("a commit is announced before it is durable"),
     "welcomes too early": Symptom(
-        "the root chain has a block of this shard that is missing here", Corrupt
+        "a committed block is missing from this shard's database", Corrupt
     ),
     "continues without answers": Symptom(
         "no fee is credited twice, and no more is burned than exists", InvariantBroken

@@ -8,7 +8,7 @@ import textwrap
 
 import pytest
 
-from quarkparsec.replication.txpools import holdings, replicator
+from quarkparsec.replication.txpools import store, replicator
 from quarkparsec.replication.txpools.crash_guard import CRASHES_MAX
 from quarkparsec.replication.txpools.replicator import WaitingMachine
 from quarkparsec.replication.txpools.session import SyncSession
@@ -24,15 +24,15 @@ BUGS = {
     "answers before the copy": (
         WaitingMachine,
         "_is_copied",
-        "each.confirmed >= version",
+        "session.match_version >= version",
         "True",
         EARLY,
     ),
     "counts its own host": (
         WaitingMachine,
-        "_apart",
-        "self._places[each].host != own.host",
-        "each != self._name",
+        "_in_other_failure_domain",
+        "self._places[name].host != own.host",
+        "name != self._name",
         EARLY,
     ),
     "confirms a part": (SyncSession, "request", "not any(self._unsent.values())", "True", EARLY),
@@ -45,14 +45,14 @@ BUGS = {
     ),
     "collects from a majority only": (
         WaitingMachine,
-        "_may_show",
-        "heard.issuperset(self._reachable)",
+        "_has_collected",
+        "collected.issuperset(self._reachable)",
         "True",
         LOST,
     ),
     "shows its pool before it has joined": (
         WaitingMachine,
-        "_may_show",
+        "_has_collected",
         "shard.has_joined",
         "True",
         "a pending nonce goes back",
@@ -60,28 +60,28 @@ BUGS = {
     "hides its restart": (
         WaitingMachine,
         "sync_wanted",
-        "must_ask = True",
-        "must_ask |= False",
+        "must_poll = True",
+        "must_poll |= False",
         "a copy stays for ever",
     ),
-    "copies only new transactions": (SyncSession, "__init__", "holdings.of(each)", "{}", ONE_COPY),
+    "copies only new transactions": (SyncSession, "__init__", "store.of(shard_id)", "{}", ONE_COPY),
     "clears only its own pool": (
         WaitingMachine,
         "clear",
-        "session.is_swept = False",
+        "session.is_reconciled = False",
         "pass",
         "a cleared transaction is back",
     ),
     "renews every lifetime": (
-        holdings,
-        "_refusal",
+        store,
+        "_readmit_one",
         "stranded.hash, stranded.arrived_ms",
         "stranded.hash, now_ms",
         "an expired transaction is back",
     ),
     "prefers the first copy": (
-        holdings,
-        "_refusal",
+        store,
+        "_readmit_one",
         "is_superseded(stranded, pool)",
         "pool.with_nonce(stranded.candidate.transaction.sender, stranded.candidate.transaction.nonce)",
         "lost to the one that it replaced",
@@ -118,8 +118,8 @@ GUARD_BUGS = {
         BACK,
     ),
     "readmits a banned copy": (
-        holdings,
-        "_refusal",
+        store,
+        "_readmit_one",
         "admit(shard, [stranded.candidate], guard)",
         "shard.admit([stranded.candidate])",
         BACK,

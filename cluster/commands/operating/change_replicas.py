@@ -88,7 +88,7 @@ async def _make_proposal(admin: RpcClient, follower: RosterFollower) -> Proposal
     if _has_five_replicas(follower.config, view):
         return None
     check_all_upgraded(view, follower.roster.launchers)
-    if leaving := follower.roster.wishes.leaving:
+    if leaving := follower.roster.desired.leaving:
         raise Rejected(f"{', '.join(leaving)} is being retired; wait until that is done")
     return proposal(follower.config, follower.roster, view, await read_loads(admin))
 

@@ -79,10 +79,10 @@ def main(host: str, yes: bool, dry_run: bool, cancel: bool, data_dir: Path) -> N
 async def _cancel(follower: RosterFollower, host: str) -> None:
     """Remove the request to retire `host` from the roster. Raises Rejected if there is none."""
     follower.read()
-    wishes = follower.roster.wishes
+    wishes = follower.roster.desired
     if host not in wishes.leaving:
         raise Rejected(f"{host} isn't being retired")
-    follower.write(replace(follower.roster, wishes=wishes.without(host)))
+    follower.write(replace(follower.roster, desired=wishes.without(host)))
     click.echo(f"{host} stays.")
 
 
@@ -140,22 +140,22 @@ def proposal(
     `view` and `loads` are the answers to `admin_status` and `admin_getLoad`. Raises Rejected.
     """
     cluster = cluster_of(config, roster, view, loads)
-    topology = cluster.survey.topology
+    topology = cluster.snapshot.topology
     own = [slave.name for slave in topology.slaves if slave.host == host]
     own += [process.name for process in (*config.slaves, *config.gateways) if process.host == host]
-    names = tuple(dict.fromkeys([*roster.wishes.leaving.get(host, ()), *own]))
+    names = tuple(dict.fromkeys([*roster.desired.leaving.get(host, ()), *own]))
     forecast = of_retirement(cluster, config.replicas, host, names)
     replicas = counted(sum(len(topology.held_by(name)) for name in names), "replica")
     headlines = [f"{host} leaves with {', '.join(names)}; {replicas} will move."]
-    headlines += [f"{other} is leaving, too." for other in roster.wishes.leaving if other != host]
-    return Proposal(headlines, forecast, replace(roster, wishes=forecast.before.control.wishes))
+    headlines += [f"{other} is leaving, too." for other in roster.desired.leaving if other != host]
+    return Proposal(headlines, forecast, replace(roster, desired=forecast.before.control.desired))
 
 
 def _known_hosts(config: ClusterConfig, roster: Roster, view: AdminStatus) -> list[str]:
     """Return the hosts that have a master, a slave or a gateway, or are being retired."""
     hosts = {gateway.host for gateway in config.gateways}
     hosts |= {slave.host for slave in addressed_topology(view).slaves}
-    return sorted({*config.hosts, *hosts, *roster.wishes.leaving})
+    return sorted({*config.hosts, *hosts, *roster.desired.leaving})
 
 
 def _check_can_retire(config: ClusterConfig, roster: Roster, view: AdminStatus, host: str) -> None:
@@ -169,7 +169,7 @@ def _check_can_retire(config: ClusterConfig, roster: Roster, view: AdminStatus, 
         raise Rejected(
             f"this cluster has no etcd through which to notify its master; run the command on {first}"
         )
-    if not {*hosts_with(view, "gateway")} - {host, *roster.wishes.leaving}:
+    if not {*hosts_with(view, "gateway")} - {host, *roster.desired.leaving}:
         raise Rejected(f"only the gateway on {host} runs; start another one first")
     check_grants_wishes(view)
 
@@ -186,7 +186,7 @@ async def _wait_until_retired(
     async def is_complete(view: AdminStatus) -> bool:
         nonlocal stopped_ms
         follower.read()
-        if host in follower.roster.wishes.leaving:
+        if host in follower.roster.desired.leaving:
             stopped_ms = now_ms() + STOPPING_MS
             return False
         if not any(

@@ -25,7 +25,7 @@ from cluster.command_line.options import DATA_DIR, Url, data_dir_option
 from cluster.commands.operating.diagnosis import Findings, choose_best_view, diagnose, warnings
 from cluster.commands.operating.overview import overview
 from cluster.configuration.cluster_file import load_config
-from cluster.disk.faults import refusal_of, shortage
+from cluster.disk.faults import find_read_only_error, shortage
 from cluster.limits import MASTER_RESTART_MS
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.own_urls import public_url
@@ -172,7 +172,7 @@ def _advice_if_unreachable(urls: Sequence[str], data_dir: Path | None) -> str:
     """Return the advice for the case that no gateway at `urls` answers."""
     if data_dir and data_dir.exists() and shortage(data_dir):
         return f"The disk of {data_dir} is full: free up space, and start the cluster again unless it still runs"
-    if data_dir and (refusal := refusal_of(data_dir)):
+    if data_dir and (refusal := find_read_only_error(data_dir)):
         return f"The disk of {data_dir} refuses writes: {refusal}. Fix that first"
     is_local = all(is_loopback(urlsplit(url).hostname or "") for url in urls)
     return _IF_LOCAL if is_local else _IF_REMOTE

@@ -53,7 +53,7 @@ class BlockImport:
         for shard_id, built in self._execute(given).items():
             store = self._stores[shard_id]
             # `finish` writes the hashes of the root blocks, which only a running shard reads.
-            batch = commit_batch(store, block.number, (), built, goes_on=True)
+            batch = commit_batch(store, block.number, (), built, is_contiguous=True)
             if (
                 self.certificates.has_members
             ):  # as a running shard, keep the states after a certificate

@@ -45,7 +45,7 @@ def test_a_host_that_nobody_hears_is_replaced(replace_third):
         "slave-2",
         "gateway-2",
     ]
-    assert (config.vacant, roster.wishes.joining) == (("master-2", "etcd-2"), (NEW,))
+    assert (config.vacant, roster.desired.joining) == (("master-2", "etcd-2"), (NEW,))
     assert roster.awaited(config) == {"master-2": HOSTS[2], "etcd-2": HOSTS[2]}
 
 

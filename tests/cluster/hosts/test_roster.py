@@ -90,9 +90,9 @@ def test_of_two_wishes_that_were_made_for_the_same_roster_only_one_is_recorded(t
     ):
         before = first.read()
         assert second.read() == before == Roster()
-        wished = [replace(before, wishes=before.wishes.with_joining(host)) for host in "ab"]
+        wished = [replace(before, desired=before.desired.with_joining(host)) for host in "ab"]
         first.write(before, wished[0])
-        with pytest.raises(Unavailable, match="changed just now"):
+        with pytest.raises(Unavailable, match="changed concurrently"):
             second.write(before, wished[1])
         assert second.read() == wished[0]
 

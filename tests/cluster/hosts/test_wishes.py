@@ -84,7 +84,7 @@ def test_a_new_cluster_keeps_them_apart_and_says_what_it_survives(tmp_path, word
 
 
 @pytest.mark.parametrize(
-    ("words", "said"), [("@1= @2 @3", "no zone's name"), ("@1=a @1=b @2 @3", "only once")]
+    ("words", "said"), [("@1= @2 @3", "not a valid zone name"), ("@1=a @1=b @2 @3", "only once")]
 )
 def test_a_mistake_in_the_zones_writes_nothing(tmp_path, words, said):
     assert said in new_cluster(tmp_path, words).output

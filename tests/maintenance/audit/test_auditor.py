@@ -418,7 +418,7 @@ def test_a_replay_compares_write_sets_with_what_the_calls_returned() -> None:
         return block_rows.header_row(block_rows.decode_header_row(row)._replace(legs=legs))
 
     alter(databases.shards[lender], key, forget)
-    words = f"the call under ticket {last.ticket} returned something else than was taken back"
+    words = f"the call under ticket {last.ticket} returned changes that differ from the lenders' write sets"
     found = databases.findings(0, databases.head, replay=True)
     assert (block.number, 1 - lender, "replay", words) in {finding[:4] for finding in found}
 

@@ -77,7 +77,7 @@ def test_a_member_signs_on_an_unproved_state_only_once_it_is_certified_or_accept
     offer.withhold(rows.CERTIFIED_ROW, rows.BOUNDARIES_ROW)
     offer.certify(BOUNDARY, HONEST)
     member = Master(offer.genesis, offer.store, member="M0")
-    assert "no certificate vouches" in member.role.attester.obstacle(address_of("M0"))
+    assert "no certificate covers" in member.role.attester.obstacle(address_of("M0"))
     assert not member.attest()
     if is_accepted:
         member.add_key("M0", offer.chain.oldest())
@@ -165,5 +165,5 @@ def test_the_summary_of_a_genesis_file_can_neither_add_members_nor_hide_them():
 
     assert read(owned, owned).members
     for pair in ((plain, owned), (owned, plain)):
-        with pytest.raises(Corrupt, match="its summary is of another one"):
+        with pytest.raises(Corrupt, match="its summary doesn't match it"):
             read(*pair)

@@ -181,7 +181,7 @@ MISFITS: dict[str, tuple[Blocks, str]] = {
         {ZERO: fitting()[ZERO]},
         "shard 0 shipped other credits than shard 1 took",
     ),
-    "nobody called": (_with_write_set(ticket=8), "ticket 8, which no other executed"),
+    "nobody called": (_with_write_set(ticket=8), "ticket 8, which no other shard executed"),
     "the call was here": (_with_second_call(), "2 calls were executed under 1 tickets"),
     "another position": (_with_write_set(position=2), "different positions"),
     "an account that wasn't borrowed": (

@@ -22,7 +22,7 @@ from quarkparsec.shard.lanes.in_shard import Taker
 from quarkparsec.shard.lanes.sums.leg import Leg
 from quarkparsec.shard.lanes.sums.owner import Owner
 from quarkparsec.shard.lanes.tickets.task import Task
-from quarkparsec.shard.lanes.tickets.turn import Turn
+from quarkparsec.shard.lanes.tickets.escalation import LockEscalation
 from tests.simulation.backlog.loads import SHARD_COUNT, calls, genesis
 from tests.simulation.harness import FaultlessCluster, first_disks
 
@@ -106,7 +106,7 @@ class BacklogWorld(FaultlessCluster):
             ),
             ("locks", LockTable, "apply", lambda _, command: len(getattr(command, "needs", ()))),
             ("included", BlockDraft, "include"),
-            ("turns", Turn, "hear"),
+            ("turns", LockEscalation, "receive"),
         ):
             counted = counting(name, getattr(owner, method), *amount)
             stack.enter_context(patch.object(owner, method, counted))

@@ -239,7 +239,7 @@ def more_gas_than_a_transaction_may_have(epoch):
     return redirect(epoch, lambda wallet, old, _: wallet.sign(old.nonce, old.to, 1, b"", gas))
 
 
-@forgery("but is none")
+@forgery("is not a plain transfer")
 def a_creation_that_is_only_paid_for(epoch):
     return redirect(epoch, lambda wallet, old, _: wallet.sign(old.nonce, None, 1, b"\0", 99_000))
 
@@ -295,7 +295,7 @@ def a_payment_that_is_given_up(epoch):
 # --- loans
 
 
-@forgery("as it never was here")
+@forgery("in a state that its lender never had")
 def a_loan_that_never_was(epoch):
     """The sender is richer when it is borrowed, and when it comes back."""
     calls = [call for block in epoch.blocks.values() for call in block.legs.calls]
@@ -313,7 +313,7 @@ def a_loan_that_never_was(epoch):
     return epoch.root() if is_changed else None
 
 
-@forgery("returned something else than was taken back")
+@forgery("returned changes that differ from the lenders' write sets")
 def more_comes_back_than_a_call_left(epoch):
     for shard_id, block in epoch.blocks.items():
         last = block.legs.tickets[-1:]
@@ -326,7 +326,7 @@ def more_comes_back_than_a_call_left(epoch):
     return None
 
 
-@forgery("comes back without its new code")
+@forgery("is returned without its new code")
 def code_that_nobody_has(epoch):
     """The shard of the call is the later one, so its own complaint comes second.
 
@@ -372,7 +372,7 @@ def a_position_that_fits_in_no_outline(epoch):
     return epoch.root()
 
 
-@forgery("which no other executed")
+@forgery("which no other shard executed")
 def a_write_set_without_a_call(epoch):
     shard_id, block = first(epoch, lambda _: True)
     copy = richer(EntryCopy(thief(shard_id), _user(shard_id)))
@@ -486,7 +486,7 @@ def two_splits_in_one_block(epoch):
     return epoch.with_fields(summaries=divide(divide(epoch.honest.summaries)), shard_count=16)
 
 
-@forgery("its sweep went back")
+@forgery("its garbage collection cursor moved backwards")
 def a_sweep_without_a_split(epoch):
     return epoch.root(sweep=lambda _: bytes(20))
 

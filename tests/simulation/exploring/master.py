@@ -13,7 +13,7 @@ from quarkparsec.replication.moves.states import (
     ReleaseShard,
     SlaveDown,
     SlaveUp,
-    Tell,
+    SendOrder,
 )
 from quarkparsec.root.failover.eligibility import Eligibility
 from quarkparsec.root.failover.promotions import (
@@ -124,7 +124,7 @@ class Master:
                     )
                 case AskReplica():
                     self.outbox.append((effect.slave, effect))
-                case Tell(order=EndMove()):
+                case SendOrder(order=EndMove()):
                     self.outbox.append(effect)
                 case RootStepped():
                     self._carry_out(effect.effects)

@@ -126,7 +126,7 @@ def test_a_lie_about_any_slot_ends_in_evidence(name, lie):
         produce(scene)
     assert len(victims) >= 2
     for victim in victims:
-        assert "other legs" in reason_against(scene, _by_the_source(victim, SLOT_LIES[lie]))
+        assert "its legs differ" in reason_against(scene, _by_the_source(victim, SLOT_LIES[lie]))
         assert "other credits" in reason_against(
             scene, _by_the_destination(victim, SLOT_LIES[lie])
         )
@@ -181,7 +181,7 @@ STEP_LIES = {
         orders,
         "step_for",
         _only_for_the_contract,
-        "other legs",
+        "its legs differ",
     ),
     "a slot that is not cleared": ("clearing", Journal, "clear_words", lambda *_: None, "state"),
 }

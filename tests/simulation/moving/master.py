@@ -66,7 +66,7 @@ class Master:
     def _carry_out(self, effects: list[Any]) -> None:
         for effect in effects:
             match effect:
-                case master_side.Tell():
+                case master_side.SendOrder():
                     self._world.send(MASTER, effect.name, effect.order)
                 case master_side.HoldShard():
                     self._wanted.add(effect.shard_id)

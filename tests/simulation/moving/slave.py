@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from quarkparsec.replication.moves import arrival as target_side
 from quarkparsec.replication.moves.arrival import (
     Arrival,
-    Given,
+    ShardsAssigned,
     HasCome,
     HasFailed,
     IsWhole,
@@ -93,7 +93,7 @@ class Slave:
     def _follow(self) -> None:
         """Open the slave's shards, and delete those that now belong to another slave."""
         mine = frozenset(self.disk.topology.shards_of(self.name))
-        self._step(Given(mine))
+        self._step(ShardsAssigned(mine))
         self._later(self._open)
         self.open &= mine
         for shard_id in list(self.disk.shards):
@@ -113,7 +113,7 @@ class Slave:
 
     def _carry_out(self, effect: Any) -> None:
         match effect:
-            case target_side.Say():
+            case target_side.SendReport():
                 self._world.send(self.name, MASTER, effect.report)
             case target_side.Copy():
                 self.copies[effect.move] = Copied(effect.source, 0)

@@ -116,7 +116,7 @@ class Hosts(World):
         slave = SlaveConfig(f"slave-{host}", host, 3)
         change = Change(slaves=[slave], gateways=[gateway], zones={host: zone} if zone else {})
         roster = self.roster.changed(self.config, {}, change)
-        self.roster = with_fields(roster, wishes=roster.wishes.with_joining(host))
+        self.roster = with_fields(roster, desired=roster.desired.with_joining(host))
         if walled:
             self.walled.add(host)
             self.etcd.cut_off.add(host)
@@ -134,17 +134,17 @@ class Hosts(World):
         with suppress(Rejected, Unavailable):
             forecast = of_retirement(self._cluster(self.roster), config.replicas, host, names)
             if yes or not forecast.lowers_survival:
-                self.roster = with_fields(self.roster, wishes=forecast.before.control.wishes)
-                self.concedes |= self.roster.wishes.concessions.hosts
+                self.roster = with_fields(self.roster, desired=forecast.before.control.desired)
+                self.concedes |= self.roster.desired.concessions.hosts
                 return forecast
         return None
 
     def cancel(self, host):
         if self.is_running:
-            self.roster = with_fields(self.roster, wishes=self.roster.wishes.without(host))
+            self.roster = with_fields(self.roster, desired=self.roster.desired.without(host))
 
     def grow(self):
-        if not self.is_running or self.roster.wishes.leaving or self.config.replicas == 5:
+        if not self.is_running or self.roster.desired.leaving or self.config.replicas == 5:
             return None
         roster = self.roster.changed(self.config, {}, Change(replicas=5))
         with suppress(Rejected):
@@ -163,7 +163,7 @@ class Hosts(World):
             self.topology,
             away={slave.name for slave in slaves} - working,
             detached=self.detached.keys(),
-            leaving={slave.name for slave in slaves if slave.host in roster.wishes.leaving},
+            leaving={slave.name for slave in slaves if slave.host in roster.desired.leaving},
         )
         membership = {
             host: Member(True, name in working) for name, host in control.members.items() if host
@@ -233,7 +233,7 @@ class Hosts(World):
         for slave in self.config.slaves:
             place = SlavePlace(slave.name, slave.host, slave.port, self.config.zone_of(slave.host))
             known = self.topology.slave(slave.name)
-            if slave.host in {*self.down, *self.walled, *self.roster.wishes.leaving}:
+            if slave.host in {*self.down, *self.walled, *self.roster.desired.leaving}:
                 continue
             if known is None:
                 self.join(place)

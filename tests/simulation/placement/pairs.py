@@ -132,7 +132,7 @@ class Trial(Hosts):
         )
         attempts = sum(isinstance(change, BeginMove | AbandonMove) for change in self.changes)
         moves = len(self.fetched), self.topology.version, min(attempts, 4)
-        return roster.history, roster.changes, roster.wishes, learner, reached, moves, {*self.down}
+        return roster.history, roster.changes, roster.desired, learner, reached, moves, {*self.down}
 
     def check_end(self, events):
         if not self.has_quorums():
@@ -145,7 +145,7 @@ class Trial(Hosts):
             require(self.has_quorums(lost), "status promises too much")
         is_undisturbed = not (self.gone or self.etcd.cut_off or "retire and cancel" in events)
         if is_undisturbed:
-            require(not self.roster.wishes.leaving, "a retirement doesn't end")
+            require(not self.roster.desired.leaving, "a retirement doesn't end")
             require(self.survives.hosts == self.true_tolerance(), "status promises too little")
         if is_undisturbed and self.promise:
             require(
@@ -166,7 +166,7 @@ class Trial(Hosts):
         return {harms[event] for event in events if event in harms}
 
     def _check_healed(self):
-        usable = self._hosts() - self.gone - self.etcd.cut_off - self.roster.wishes.leaving.keys()
+        usable = self._hosts() - self.gone - self.etcd.cut_off - self.roster.desired.leaving.keys()
         wanted = self.config.replicas
         if len(usable) >= wanted:
             require(self.survives.hosts == wanted - majority(wanted), "the cluster doesn't heal")

@@ -227,17 +227,17 @@ class World:
     def _carry_out(self, effects):
         for effect in effects:
             match effect:
-                case states.Tell(name, moves.FetchShard(shard_id) as order):
+                case states.SendOrder(name, moves.FetchShard(shard_id) as order):
                     self.copies[name] = order, 0
                     self.fetched.append((shard_id, name))
-                case states.Tell(name, moves.EndMove(move=move)):
+                case states.SendOrder(name, moves.EndMove(move=move)):
                     if name in self.copies and self.copies[name][0].move == move:
                         del self.copies[name]
                 case states.Dismiss(name):
                     self.rearrange(self.topology.left(name))
                 case states.HoldShard(shard_id):
                     self._tell(Held(shard_id, bytes(32)))
-                case states.Tell(name, moves.CompleteCopy(shard_id, move)):
+                case states.SendOrder(name, moves.CompleteCopy(shard_id, move)):
                     del self.copies[name]
                     self._tell(states.Reported(name, moves.Arrived(shard_id, move)))
                 case states.Rearrange(move):

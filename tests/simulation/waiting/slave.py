@@ -6,7 +6,7 @@ from contextlib import suppress
 
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT
 from quarkparsec.errors import Elsewhere, Rejected
-from quarkparsec.replication.txpools import holdings
+from quarkparsec.replication.txpools import store
 from quarkparsec.replication.txpools.crash_guard import CrashRecord, calls_among
 from quarkparsec.replication.txpools.replicator import WaitingMachine
 from quarkparsec.replication.txpools.session import by_own_clock
@@ -112,7 +112,7 @@ class Slave:
     def keep_ticking(self):
         for shard in self.led.values():
             shard.pool.expire(self.now_ms)
-        self.guard.tick(self.now_ms, self.machine.holdings.is_pooled)
+        self.guard.tick(self.now_ms, self.machine.store.is_pooled)
         self.tick()
         for name in self.machine.leaders_to_remind():
             if leader := self.world.slaves.get(name):
@@ -123,7 +123,7 @@ class Slave:
 
     def held(self):
         return [
-            copy_of(each) if isinstance(each, Pooled) else each for each in self.machine.holdings
+            copy_of(each) if isinstance(each, Pooled) else each for each in self.machine.store
         ]
 
     def save(self):
@@ -135,7 +135,7 @@ class Slave:
         if self.guard.suspect(self.now_ms, calls_among([candidate])) > self.guard.recorded:
             self.later(20, self.admit, shard_id, candidate)
             return
-        (self.last_refusal,) = holdings.admit(self.led[shard_id], [candidate], self.guard)
+        (self.last_refusal,) = store.admit(self.led[shard_id], [candidate], self.guard)
         if not self.last_refusal:
             admitted = self.machine.admitted(shard_id, [candidate.transaction.hash])
             self.unconfirmed.append((admitted, candidate.transaction))

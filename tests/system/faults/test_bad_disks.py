@@ -8,7 +8,7 @@ import pytest
 from click.testing import CliRunner
 
 from cluster.commands.operating import status
-from cluster.disk.faults import probe, refusal_of
+from cluster.disk.faults import find_read_only_error, probe
 from tests.patience import wait_for
 from tests.system.faults.disk_image import mounted_image
 from tests.system.faults.rounds import PROBERS, Rounds
@@ -68,8 +68,8 @@ def test_receipts_go_on_while_the_disk_of_a_host_hangs_and_its_late_writes_do_no
             rounds.measure("a disk hangs")
             until_status_says(
                 cluster,
-                "slave-0 doesn't work: the disk of slave-0 hangs",
-                "master-0 doesn't work: the disk of master-0 hangs",
+                "slave-0 is stalled: the disk of slave-0 hangs",
+                "master-0 is stalled: the disk of master-0 hangs",
             )
             rounds.go_on()
         rounds.go_on()
@@ -110,7 +110,7 @@ def test_without_replicas_the_other_shards_go_on_beside_a_hanging_disk(tmp_path,
 
 @pytest.mark.parametrize("option", ["ro", "abort"])
 def test_a_read_only_disk_is_recognised_without_a_write(disk, option):
-    assert not refusal_of(disk.path)
+    assert not find_read_only_error(disk.path)
     subprocess.run(["mount", "-o", f"remount,errors=remount-ro,{option}", disk.path], check=False)
-    assert refusal_of(disk.path) == "Read-only file system"
+    assert find_read_only_error(disk.path) == "Read-only file system"
     assert "refuses writes" in str(probe(disk.path))

@@ -113,6 +113,6 @@ def test_no_host_may_be_lost_while_an_etcd_member_lacks_a_link_or_is_cut_off(hos
     with hosts.network.cut_both_ways(one, other, port=2_380):
         until_status_says(hosts, "No host may be lost now, because of the etcd members")
         with hosts.network.cut_both_ways(one, middle, port=2_380):
-            until_status_says(hosts, f"etcd-{one - 1} doesn't work: it commits no writes")
+            until_status_says(hosts, f"etcd-{one - 1} is stalled: it commits no writes")
             wait_for(lambda: survives(middle, 0), "a host may still be lost")
     wait_for(lambda: survives(middle, 1), "the member doesn't count again")

@@ -155,5 +155,5 @@ def test_a_node_that_lies_is_not_believed(chain):
             ("--receipt", receipt["transactionHash"]),
         ):
             code, said = verify(chain, url, *arguments)
-            assert (code, "don't believe" in said) == (1, True), said
+            assert (code, "don't trust" in said) == (1, True), said
     assert verify(chain, chain.producer.url, "--receipt", "0x" + keccak(b"").hex())[0] != 0

@@ -89,7 +89,7 @@ def test_a_transaction_waits_for_a_slow_successor_that_would_still_forward_it_ba
         successor = network_of(second)["candidate"]
         with paused(second, "slave-0"):
             Operator(first).request("admin_handOver", successor, second.url, 0)
-            wait_for(lambda: "has a way" in (network_of(first)["trouble"] or ""), "it has a way")
+            wait_for(lambda: "has a route" in (network_of(first)["trouble"] or ""), "it has a route")
             sending = wallet.submit(first.rpc, "eth_sendRawTransaction", sign(rich(), BOB, 1, 0))
             assert not wait([sending], 1.5 * SOURCE_WAIT_MS / 1000).done
         assert sending.result()
@@ -185,16 +185,16 @@ def test_a_deposed_producer_and_its_follower_stop_and_join_the_new_one_after_a_r
             assert requests.get(f"{each.url}/health", timeout=PATIENCE_S).status_code == 503
             with pytest.raises(Refused, match=f"blocks from {common + 1} on are lost"):
                 JsonRpc(each.url).request("eth_getTransactionReceipt", lost)
-        assert "gone on without this cluster" in fails(old, "handover", "--resume")
+        assert "the chain has a later producer" in fails(old, "handover", "--resume")
         verify = "--genesis", chain[1], "--account", BOB, "--url"
         assert run_script("verify", *verify, old.url, "--url", heir.url)[0] == 0
 
         assert "in use" in fails(ahead, "rewind")
         ahead.stop()
         old.stop()
-        assert "keeps lost blocks" in succeeds(ahead, "rewind", str(last - 1), "--dry-run")
+        assert "keeps orphaned blocks" in succeeds(ahead, "rewind", str(last - 1), "--dry-run")
         said = [succeeds(each, "rewind") for each in (ahead, old)]
-        assert [(lost in each, "it would produce as" in each) for each in said] == [
+        assert [(lost in each, "this cluster would produce as" in each) for each in said] == [
             (True, False),
             (True, True),
         ]

@@ -61,7 +61,7 @@ def test_snap_sync_joins_a_pruned_chain_despite_a_wrong_state_and_an_interruptio
             follower.kill_everything()
             goes_on.set()
             with follower:
-                assert "Going on with the state" in log_of(follower)
+                assert "Resuming the download of the state" in log_of(follower)
                 load.rpc = JsonRpc(follower.url)
                 load.send(40)
                 load.settle()
@@ -93,7 +93,7 @@ def test_one_command_runs_three_clusters(tmp_path):
 @pytest.mark.parametrize(
     ("flags", "words"),
     [
-        (("--clean", "--sync", "snap"), "belong to --follow"),
+        (("--clean", "--sync", "snap"), "--sync need --follow"),
         (("--clean", "--genesis", "{}/genesis.json"), "--clean would delete"),
         ((), "must be a private key"),
     ],

@@ -106,7 +106,7 @@ def _check_receipt(node, genesis, paid, path):
     code, said = run_script(
         "verify", path, *genesis, "--url", node.url, "--anchor", "0x" + "11" * 32
     )
-    assert (code, "no node shows the block of --anchor" in said) == (2, True), said
+    assert (code, "no node serves the block of --anchor" in said) == (2, True), said
 
 
 def test_an_heir_gets_back_to_the_history_that_the_members_have_certified_instead(tmp_path):

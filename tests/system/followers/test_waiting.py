@@ -45,7 +45,7 @@ def test_a_new_follower_waits_for_its_source_and_says_why_once(capsys, path, sha
         _, genesis = followed_chain(path, shards, Joining((url,), sync=sync), untracked)
     assert genesis.shard_count == 2
     assert capsys.readouterr().err == (
-        f"Waiting for a source: {url} doesn't say which chain it has: it is starting\n"
+        f"Waiting for a source: {url} didn't report which chain it has: it is starting\n"
     )
 
 
@@ -64,7 +64,7 @@ def test_snap_sync_waits_until_its_source_reaches_the_producer(capsys):
     ("answer", "words"),
     [
         ({"error": {"code": -32601}}, "no QuarkParsec node"),
-        ({"result": {"epoch": "0x1"}}, "knows no followers"),
+        ({"result": {"epoch": "0x1"}}, "doesn't support followers"),
     ],
 )
 def test_a_server_that_can_never_be_followed_is_refused_at_once(answer, words):

@@ -81,7 +81,7 @@ def test_a_master_goes_to_a_new_zone_and_its_old_host_keeps_running(tmp_path):
         wait_until_repaired(guide, 4, (1, 2, 3, 4))
         wait_for(lambda: (view(1)["survives"] or {}).get("zones") == "0x1", "no zone may be lost")
         guide.enter(1, "! quarkparsec retire-host 10.0.0.4 < /dev/null")
-        assert "this lowers what the cluster survives" in guide.said(1)
+        assert "this lowers the cluster's fault tolerance" in guide.said(1)
         guide.enter(1, "quarkparsec retire-host --yes 10.0.0.4")  # the member goes back
         wait_until_repaired(guide, 3, HOSTS)
         network.switch_off(1)

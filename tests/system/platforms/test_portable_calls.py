@@ -49,7 +49,7 @@ def test_a_disk_and_an_address_are_judged_without_proc(monkeypatch, tmp_path) ->
         raise FileNotFoundError(path)
 
     monkeypatch.setattr(bounded, "read_file", read_file)
-    assert faults.refusal_of(tmp_path) == ""
+    assert faults.find_read_only_error(tmp_path) is None
     assert not hosts._binds_any_address(socket.AF_INET)
 
 

@@ -28,7 +28,7 @@ def cluster(tmp_path_factory):
 @pytest.mark.parametrize(
     ("arguments", "status", "words"),
     [
-        ((), 2, "name a new --gas-limit"),
+        ((), 2, "give a new --gas-limit"),
         (("--gas-limit", "lots"), 2, "'lots' is not a whole number"),
         (("--gas-limit", "6,0"), 2, "'6,0' is not a whole number"),
         (("--gas-limit", "450000000"), 1, "at most 67108864 under osaka"),

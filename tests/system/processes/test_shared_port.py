@@ -167,7 +167,7 @@ def test_all_processes_have_one_faucet(clients):
         assert client.ask("page_requestFunds", asker)["status"] == "0x1"
     for client in clients:
         for asker in askers:
-            with pytest.raises(Refused, match="this address has had its money") as refused:
+            with pytest.raises(Refused, match="this address has already been funded") as refused:
                 client.ask("page_requestFunds", asker)
             assert refused.value.code == -32005
 

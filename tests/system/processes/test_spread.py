@@ -89,7 +89,7 @@ def check_light_client(producer, coin):
     assert f"= {coin.balances[1]:#066x}" in said_at(producer.url, 0)
     nothing = {"storageProof": [{"key": SLOTS[1], "value": "0x0", "proof": []}]}
     with source(changing(producer.url, eth_getProof=lambda found, _: found | nothing)) as url:
-        assert "don't believe" in said_at(url, 1)
+        assert "don't trust" in said_at(url, 1)
 
 
 def check_exports(producer, coin, folder):

@@ -173,7 +173,7 @@ def test_a_faucet_pays_on_a_chain_whose_id_looks_like_that_of_a_key(tmp_path):
         w3 = cluster.web3()
         for account in (PUPIL, STRANGER):
             assert cluster.rpc("page_requestFunds", account.address)["status"] == "0x1"
-        with pytest.raises(RuntimeError, match="this address has had its money"):
+        with pytest.raises(RuntimeError, match="this address has already been funded"):
             cluster.rpc("page_requestFunds", PUPIL.address)
         counter = send(w3, PUPIL, data=deploying(COUNTER), **FEES)["contractAddress"]
         assert send(w3, STRANGER, to=counter, **FEES)["status"] == 1
