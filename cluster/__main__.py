@@ -22,7 +22,7 @@ import click
 import uvloop
 
 from cluster.bus.identity import Identity, load_identity
-from cluster.bus.upkeep import report_disk_fault
+from cluster.bus.maintenance_report import report_disk_fault
 from cluster.command_line.command import Command, Group
 from cluster.command_line.progress import progress_to_launcher
 from cluster.configuration.cluster_file import load_config

@@ -80,7 +80,7 @@ and an attempt takes milliseconds."""
 
 # --- disks
 
-DISK_LOOK_MS: Final = 500
+DISK_CHECK_MS: Final = 500
 """How often a process checks whether its disk has free space again, or a damaged database was replaced."""
 
 # --- the gateway
@@ -352,7 +352,7 @@ FORK_ORDER_BYTES: Final = 32
 SCANNED_BYTES_MAX: Final = 2**20
 """Bytes in one answer to a scan, which limits large rows."""
 
-ASKING_TIMEOUT_MS: Final = 1_000
+SANDBOX_READ_TIMEOUT_MS: Final = 1_000
 """How long a call in a sandbox waits for data from another shard or the master, which may be unreachable."""
 
 THREAD_STACK_BYTES: Final = 16 * 2**20

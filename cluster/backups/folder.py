@@ -11,7 +11,7 @@ from typing import BinaryIO, Final
 
 from cluster.disk import bounded
 from cluster.disk.durable import make_folder, sync_folder, write_file
-from cluster.disk.workspace import leave_room
+from cluster.disk.workspace import check_backup_reserve
 from cluster.limits import COPIED_ROWS_BYTES
 from cluster.runtime.exit_status import explain
 from quarkparsec.errors import Corrupt, Rejected, Unavailable
@@ -88,7 +88,7 @@ class Folder:
         shares_disk = self._root.stat().st_dev == self._data_dir.stat().st_dev
         for piece in pieces:
             if shares_disk:
-                leave_room(self._root)
+                check_backup_reserve(self._root)
             yield piece
 
     @contextmanager

@@ -24,7 +24,7 @@ from typing import Final
 from cluster.bus.connection import Connection
 from cluster.bus.tcp import FarEnd, is_refused
 from cluster.limits import LEASE_RENEWAL_MS, MASTER_RESTART_MS, SILENCE_MS
-from cluster.runtime.driver import awake_or_asleep_ms
+from cluster.runtime.driver import boot_time_ms
 from quarkparsec.errors import Unavailable
 from quarkparsec.wire.root_queries import Lease, ReadLease
 
@@ -77,11 +77,11 @@ class LeaseTracker:
     def has_just_resumed(self) -> bool:
         """Whether a pause of this process ended less than RECOVERY_MS ago."""
         self._detect_pause()
-        return bool(self._resumed_ms) and awake_or_asleep_ms() < self._resumed_ms + RECOVERY_MS
+        return bool(self._resumed_ms) and boot_time_ms() < self._resumed_ms + RECOVERY_MS
 
     async def watch_for_pauses(self) -> None:
         """Read the clock regularly to detect pauses of this process, until the task is cancelled."""
-        self._clock_read_ms = awake_or_asleep_ms()
+        self._clock_read_ms = boot_time_ms()
         while True:
             await asyncio.sleep(LEASE_RENEWAL_MS / 1000)
             self._detect_pause()
@@ -89,9 +89,9 @@ class LeaseTracker:
     def holds(self) -> bool:
         """Return whether the lease is valid, so that no block can be made without this process being notified."""
         if not self._has_single_master:
-            return awake_or_asleep_ms() < self._until_ms
+            return boot_time_ms() < self._until_ms
         # A firewall that rejects packets causes refusals, too, but only after the bus has waited for this long.
-        return self._far_end is None or awake_or_asleep_ms() < self._known_ms + SILENCE_MS
+        return self._far_end is None or boot_time_ms() < self._known_ms + SILENCE_MS
 
     async def until_renewed(self) -> None:
         """Wait for the answer to the next lease query. Returns early if no master has answered for MASTER_RESTART_MS.
@@ -102,7 +102,7 @@ class LeaseTracker:
         for _ in range(1 + PAUSES_MAX):
             self._detect_pause()
             resumed_ms = self._resumed_ms
-            left_ms = max(self._known_ms, resumed_ms) + MASTER_RESTART_MS - awake_or_asleep_ms()
+            left_ms = max(self._known_ms, resumed_ms) + MASTER_RESTART_MS - boot_time_ms()
             if left_ms <= 0:
                 return
             self._is_wanted.set()
@@ -119,7 +119,7 @@ class LeaseTracker:
         """Switch to a new `master`. Call this before that master reports its latest block."""
         self._far_end = master.far_end if self._has_single_master else None
 
-    async def keep_asking(self, master: Connection) -> None:
+    async def poll_lease(self, master: Connection) -> None:
         """Query the lease of `master` regularly, and at once if a request is waiting, until the task is cancelled.
 
         Once the connection is lost, this returns, or probes the port of a single master on another machine.
@@ -146,13 +146,13 @@ class LeaseTracker:
     def _detect_pause(self) -> None:
         """Record a pause if the clock has jumped by more than PAUSE_MS since the last call."""
         if self._clock_read_ms is not None:
-            before_ms, self._clock_read_ms = self._clock_read_ms, awake_or_asleep_ms()
+            before_ms, self._clock_read_ms = self._clock_read_ms, boot_time_ms()
             if self._last_answered and self._clock_read_ms - before_ms > PAUSE_MS:
                 self._resumed_ms, self._sent_before_pause = self._clock_read_ms, self._queries_sent
 
     async def _query_lease(self, master: Connection) -> None:
         self._queries_sent += 1
-        began_ms = awake_or_asleep_ms()
+        began_ms = boot_time_ms()
         timeout_ms = SILENCE_MS if self._has_single_master else 2 * LEASE_RENEWAL_MS
         answer = await master.request(ReadLease(), timeout_ms)
         if isinstance(answer, Lease):
@@ -164,7 +164,7 @@ class LeaseTracker:
         """Check that a single master is still down, by a refused connection to `port`. Raises Unavailable if that
         isn't certain."""
         self._queries_sent += 1
-        began_ms = awake_or_asleep_ms()
+        began_ms = boot_time_ms()
         if not (self.holds() and await is_refused(port) and self.holds()):
             raise Unavailable("the master may be running")
         self._refused_ms = began_ms

@@ -141,7 +141,7 @@ class SlaveLinks:
         for entry in self._entries.values():
             entry.link.notify(Beat())
 
-    def look_for_losses(self) -> tuple[str, ...]:
+    def detect_lossy_links(self) -> tuple[str, ...]:
         """Sample the packet counters, and return the slaves with lossy links. Call this about once a second."""
         for name, entry in self._entries.items():
             self._loss.hear(now_ms(), name, entry.link.take_packets())

@@ -93,12 +93,12 @@ def read_secret(path: Path) -> bytes:
         text = bounded.read_file(path, bounded.SECRET)
     except OSError as error:
         raise InvalidInput(f"cannot read {path}: {error.strerror}") from error
-    if warning := exposure_of(path):
+    if warning := permissions_warning(path):
         click.echo(f"Warning: {warning}", err=True)
     return plain_text(text)
 
 
-def exposure_of(path: Path) -> str | None:
+def permissions_warning(path: Path) -> str | None:
     """Return a warning if users other than its owner can access the file `path`; otherwise None."""
     try:
         is_exposed = path.is_file() and not is_private(path)

@@ -8,7 +8,7 @@ from typing import Final
 
 from cluster.disk.checkpoint import DRAFT_SUFFIX, copy_database, open_database
 from cluster.disk.durable import rename
-from cluster.disk.leveldb import LevelDBStore, Sharers
+from cluster.disk.leveldb import LevelDBStore, MemoryShare
 from cluster.disk.monitor import disk_monitor
 from cluster.disk.shard_folders import ShardFolders, candidates, shard_folder
 from cluster.disk.topology_file import TOPOLOGY_FILE, save_topology
@@ -69,7 +69,9 @@ class FolderDisks:
             if not path.exists():
                 self._complete_move_or_split(topology, shard_id, path)
             if shard_id not in self._open:
-                self._open[shard_id] = open_database(path, shard_id, Sharers(topology.shard_count))
+                self._open[shard_id] = open_database(
+                    path, shard_id, MemoryShare(topology.shard_count)
+                )
                 self._open[shard_id].expect_small_writes()
         for path in self._data_dir.iterdir():
             if topology.slave(path.name) or (path / TOPOLOGY_FILE).exists():

@@ -16,7 +16,7 @@ from typing import Final
 
 from cluster.bus.identity import Identity
 from cluster.development.disks import FolderDisks, MemoryDisks
-from cluster.limits import DISK_LOOK_MS
+from cluster.limits import DISK_CHECK_MS
 from cluster.master.root_reads import read_root
 from cluster.metrics.master_meter import MasterMeter
 from cluster.metrics.slave_meter import SlaveMeter
@@ -203,7 +203,7 @@ class ChainService:
         """Notify the subscribers whenever the disk becomes unusable or recovers, until the task is cancelled."""
         reported = self._disk_status()
         while True:
-            await asyncio.sleep(DISK_LOOK_MS / 1000)
+            await asyncio.sleep(DISK_CHECK_MS / 1000)
             if reported != (reported := self._disk_status()):
                 self._notify(reported)
 

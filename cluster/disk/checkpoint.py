@@ -19,7 +19,7 @@ from typing import Final
 
 from cluster.disk import bounded
 from cluster.disk.durable import copy_file, make_folder, rename, sync_file, sync_folder, write_file
-from cluster.disk.leveldb import ALONE, LevelDBStore, Sharers
+from cluster.disk.leveldb import ALONE, LevelDBStore, MemoryShare
 from cluster.disk.manifest import CURRENT, TABLE_SUFFIXES, Manifest, logs_of, read_manifest
 from cluster.limits import COPY_TRIES_MAX
 from quarkparsec.errors import Corrupt, InvalidInput, Unavailable
@@ -149,7 +149,7 @@ def split_database(database: Path, half: Path, born: Epoch) -> None:
     rename(draft, half)
 
 
-def open_database(path: Path, shard_id: ShardId, sharers: Sharers = ALONE) -> LevelDBStore:
+def open_database(path: Path, shard_id: ShardId, sharers: MemoryShare = ALONE) -> LevelDBStore:
     """Open a shard's database. On the first start after a split, store in it which shard it belongs to.
 
     That becomes durable with the next write of the first start, so the file stays until the second start. Raises

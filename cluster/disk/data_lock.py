@@ -23,7 +23,7 @@ import psutil
 
 from quarkparsec.errors import Rejected
 
-LAST_BREATH_MS: Final = 3_000
+LOCK_RELEASE_MS: Final = 3_000
 """A killed process may take this long to release its data directory, because it has a lot of memory."""
 
 LOCK_FILE: Final = "lock"
@@ -38,7 +38,7 @@ def slave_lock(slave: str) -> str:
 
 def running_slaves(folder: Path, slaves: Iterable[str]) -> set[str]:
     """Return those of `slaves` that hold their lock in `folder`. Waits a moment for ones that were just killed."""
-    deadline = time.monotonic() + LAST_BREATH_MS / 1000
+    deadline = time.monotonic() + LOCK_RELEASE_MS / 1000
     running = {slave for slave in slaves if is_held(folder / slave_lock(slave))}
     while running and time.monotonic() < deadline:
         time.sleep(_POLL_S)
@@ -83,7 +83,7 @@ class DataLock:
     ) -> None:
         os.close(self._descriptor)
 
-    def take_alone(self) -> None:
+    def take_exclusive(self) -> None:
         """Take the lock exclusively. Raises Rejected while another process holds it."""
         self._take(fcntl.LOCK_EX)
 
@@ -93,7 +93,7 @@ class DataLock:
 
     def _take(self, kind: int) -> None:
         """Take the lock in the mode `kind`, retrying for a moment, because a killed process may still hold it."""
-        deadline = time.monotonic() + LAST_BREATH_MS / 1000
+        deadline = time.monotonic() + LOCK_RELEASE_MS / 1000
         while True:
             with contextlib.suppress(BlockingIOError):
                 fcntl.flock(self._descriptor, kind | fcntl.LOCK_NB)

@@ -17,9 +17,9 @@ from pathlib import Path
 from typing import Final
 
 from cluster.disk.faults import check_free_space, probe, shortage
-from cluster.limits import DISK_LOOK_MS
+from cluster.limits import DISK_CHECK_MS
 from quarkparsec.errors import DiskFault
-from quarkparsec.root.failover.stalls import PROBE_MS, DiskWatch
+from quarkparsec.root.failover.stalls import PROBE_MS, DiskHealthDetector
 from quarkparsec.wire.health import DiskState
 
 log = logging.getLogger("disk")
@@ -36,7 +36,7 @@ class DiskMonitor:
 
     def start(self, folder: Path, on_fault: Callable[[], None]) -> None:
         """Watch the disk of `folder` until the process ends. `on_fault` runs in a new thread when a fault begins."""
-        watch = DiskWatch(folder.name, _now_ms())
+        watch = DiskHealthDetector(folder.name, _now_ms())
         _start_thread("disk-probe", lambda: self._keep_probing(folder, watch))
         _start_thread("disk-monitor", lambda: self._keep_evaluating(folder, watch, on_fault))
 
@@ -62,26 +62,26 @@ class DiskMonitor:
     async def until_usable(self, folder: Path) -> None:
         """Pause after a failed write, and then wait until the disk of `folder` can take new work."""
         while True:
-            await asyncio.sleep(DISK_LOOK_MS / 1000)
+            await asyncio.sleep(DISK_CHECK_MS / 1000)
             with suppress(DiskFault):
                 return self.check_usable(folder)
 
-    def _keep_probing(self, folder: Path, watch: DiskWatch) -> None:
+    def _keep_probing(self, folder: Path, watch: DiskHealthDetector) -> None:
         while True:
             with self._lock:
                 watch.begin_probe(began_ms := _now_ms())
             refusal = probe(folder)
             with self._lock:
                 watch.end_probe(_now_ms(), str(refusal or ""))
-            pause_ms = DISK_LOOK_MS if refusal else began_ms + PROBE_MS - _now_ms()
+            pause_ms = DISK_CHECK_MS if refusal else began_ms + PROBE_MS - _now_ms()
             time.sleep(max(0, pause_ms) / 1000)
 
     def _keep_evaluating(
-        self, folder: Path, watch: DiskWatch, on_fault: Callable[[], None]
+        self, folder: Path, watch: DiskHealthDetector, on_fault: Callable[[], None]
     ) -> None:
         """Update `state` regularly, log its changes, and start `on_fault` when a fault begins."""
         while True:
-            time.sleep(DISK_LOOK_MS / 1000)
+            time.sleep(DISK_CHECK_MS / 1000)
             before = self.state.fault
             oldest_ms = min(self._writes_began_ms.copy().values(), default=None)
             with self._lock:

@@ -12,7 +12,7 @@ from collections.abc import Awaitable, Callable
 from typing import Final, Protocol
 
 from cluster.disk.leveldb import LevelDBStore
-from cluster.limits import DISK_LOOK_MS
+from cluster.limits import DISK_CHECK_MS
 from quarkparsec.primitives.duty_cycle import rest_s
 from quarkparsec.primitives.store import WriteBatch
 
@@ -54,7 +54,7 @@ class Pruning:
         self._work = -1, time.monotonic()
         """The last value of `Pruner.last_work`, and when it was first seen."""
 
-    async def take_turn(self, in_thread: InThread) -> bool:
+    async def run_step_and_pause(self, in_thread: InThread) -> bool:
         """Run one step through `in_thread`, then pause. Returns whether there was any work. Raises Corrupt,
         DiskFault."""
         began_s = time.monotonic()
@@ -73,8 +73,8 @@ class Pruning:
                 await asyncio.wait((done,))
 
         while True:
-            if not await self.take_turn(in_thread):
-                await asyncio.sleep(DISK_LOOK_MS / 1000)
+            if not await self.run_step_and_pause(in_thread):
+                await asyncio.sleep(DISK_CHECK_MS / 1000)
 
     def _step(self) -> bool:
         """Delete one batch, or else compact one piece if enough is freed and the database is idle. Returns whether it

@@ -12,7 +12,7 @@ from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 from typing import BinaryIO, Final
 
-from cluster.disk.leveldb import LevelDBStore, Sharers
+from cluster.disk.leveldb import LevelDBStore, MemoryShare
 from cluster.disk.open_files import allow_open_files
 from cluster.disk.shard_folders import shard_folder
 from quarkparsec.errors import DiskFull
@@ -32,12 +32,12 @@ def new_databases(
     """Create empty databases for a root chain and its shards in `folder`, and close them at the end of the
     context."""
     allow_open_files()
-    leave_room(folder)
+    check_backup_reserve(folder)
     with ExitStack() as open_ones:
 
         def create(name: str) -> LevelDBStore:
             return open_ones.enter_context(
-                closing(LevelDBStore(folder / name, Sharers(shard_count)))
+                closing(LevelDBStore(folder / name, MemoryShare(shard_count)))
             )
 
         shard_ids = map(ShardId, range(shard_count))
@@ -49,21 +49,21 @@ def new_databases(
 
 def put(store: LevelDBStore, batch: WriteBatch) -> None:
     """Write `batch` to `store` without a sync, after checking the free space. Raises DiskFull."""
-    leave_room(store.path)
+    check_backup_reserve(store.path)
     store.write(batch, sync=False)
 
 
-def careful_writer(file: BinaryIO, folder: Path) -> Callable[[bytes], None]:
+def space_checked_writer(file: BinaryIO, folder: Path) -> Callable[[bytes], None]:
     """Return a function that writes to `file`, after checking the free space on the disk of `folder`."""
 
     def write(piece: bytes) -> None:
-        leave_room(folder)
+        check_backup_reserve(folder)
         file.write(piece)
 
     return write
 
 
-def leave_room(folder: Path) -> None:
+def check_backup_reserve(folder: Path) -> None:
     """Raise DiskFull if the disk of `folder` has less than BACKUP_RESERVE_BYTES free."""
     if shutil.disk_usage(folder).free < BACKUP_RESERVE_BYTES:
         raise DiskFull(

@@ -22,12 +22,12 @@ from msgspec.structs import replace
 from cluster.bus.address_book import Place
 from cluster.bus.connection import Connection, Credentials
 from cluster.bus.lease_tracker import LeaseTracker
+from cluster.bus.maintenance_report import send_maintenance_report
 from cluster.bus.masters import LeadingMaster
-from cluster.bus.upkeep import tell_upkeep
 from cluster.disk.monitor import disk_monitor
 from cluster.gateway.port.scoreboard import Scoreboard
 from cluster.limits import MASTER_RESTART_MS, ROOT_BLOCK_CACHE_MAX
-from cluster.runtime.driver import awake_or_asleep_ms, now_ms
+from cluster.runtime.driver import boot_time_ms, now_ms
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.errors import InvalidInput, Unavailable, answer_of
 from quarkparsec.jsonrpc.gateway.resubmission import recovered_shards
@@ -151,7 +151,7 @@ class RootTracker:
     def report(self, upkeep: Upkeep) -> None:
         """Send the master this process's maintenance report, `upkeep`."""
         self._upkeep = upkeep
-        tell_upkeep(self._connection, upkeep)
+        send_maintenance_report(self._connection, upkeep)
 
     async def run(self) -> None:
         """Stay connected to the leading master until the task is cancelled."""
@@ -260,14 +260,14 @@ class RootTracker:
 
         Raises the master's error, or Unavailable if no master leads for too long.
         """
-        deadline_ms = awake_or_asleep_ms() + MASTER_RESTART_MS
+        deadline_ms = boot_time_ms() + MASTER_RESTART_MS
         while True:
             master = await self._leader_connection()
             try:
                 return await master.request(query)
             except Unavailable:
                 still_leads = self._lease.holds() and not master.lost.is_set()
-                if still_leads or awake_or_asleep_ms() > deadline_ms:
+                if still_leads or boot_time_ms() > deadline_ms:
                     raise
             await asyncio.sleep(SUCCESSOR_POLL_MS / 1000)
 
@@ -374,7 +374,7 @@ class RootTracker:
         """
         with contextlib.suppress(Unavailable):
             await master.request(Follow())
-        await self._lease.keep_asking(master)
+        await self._lease.poll_lease(master)
 
     def _new_head(self, encoded: bytes) -> RootBlock:
         return RootBlock.decode(encoded)

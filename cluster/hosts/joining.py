@@ -28,7 +28,7 @@ from cluster.configuration.cluster_file import (
 from cluster.disk.durable import delete_file, write_file
 from cluster.etcd.certificates import certified_name
 from cluster.hosts.presence import (
-    check_master_is_heard,
+    check_master_reports,
     check_runs,
     host_of,
 )
@@ -101,7 +101,7 @@ async def add_slaves(directory: DataDirectory) -> bool:
 def _record(directory: DataDirectory, follower: RosterFollower, new: NewHost) -> None:
     """Write this host's processes and its request to join into the roster, and update cluster.json."""
     config, view = follower.config, ask_status(directory.path)
-    check_master_is_heard(view)
+    check_master_reports(view)
     own = own_address(config, new.address)
     if there := [process.name for process in view.processes if host_of(view, process) == own]:
         raise Rejected(f"{own} has {there[0]} already; run quarkparsec retire-host {own} first")

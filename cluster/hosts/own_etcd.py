@@ -83,7 +83,7 @@ def remembered(directory: DataDirectory) -> bool | None:
     return False if (directory.path / UNSUPERVISED).exists() else None
 
 
-def take_charge(
+def start_supervising(
     directory: DataDirectory, members: Sequence[EtcdMember], rollback: Rollback, *, etcd_runs: bool
 ) -> None:
     """Record that `run-host` runs these etcd members from now on. Raises Unavailable, OSError.

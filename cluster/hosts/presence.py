@@ -37,7 +37,7 @@ def check_runs(config: ClusterConfig) -> None:
         )
 
 
-def check_master_is_heard(status: AdminStatus) -> None:
+def check_master_reports(status: AdminStatus) -> None:
     """Raise Unavailable if `status` has no report from a leading master."""
     if not status.processes:
         raise Unavailable(status.trouble or "no master leads")
@@ -57,7 +57,7 @@ def supports_desired_state(view: AdminStatus) -> bool:
     return not next(releases, "").startswith(_RELEASE_WITHOUT_DESIRED_STATE)
 
 
-def check_grants_wishes(view: AdminStatus) -> None:
+def check_supports_desired_state(view: AdminStatus) -> None:
     """Raise Rejected if the leading master's release doesn't support desired state."""
     if not supports_desired_state(view):
         raise Rejected(

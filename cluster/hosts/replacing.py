@@ -31,8 +31,8 @@ from cluster.configuration.cluster_file import (
     load_config,
 )
 from cluster.disk.faults import free_bytes
+from cluster.hosts.forecast import cluster_of, warnings
 from cluster.hosts.joining import NewHost, own_address, processes_here
-from cluster.hosts.outlook import cluster_of, warnings
 from cluster.hosts.roster_follower import RosterFollower
 from cluster.limits import HOST_CHANGE_MS, REPORT_MS, SILENCE_MS
 from cluster.local.directory.admin_port import ask_admin, ask_status
@@ -44,7 +44,7 @@ from cluster.runtime.driver import now_ms
 from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected, Unavailable
 from quarkparsec.jsonrpc.answers.admin import ShardUsage
 from quarkparsec.jsonrpc.answers.cluster import ClusterState
-from quarkparsec.replication.placement.forecast import of_replacement
+from quarkparsec.replication.placement.forecast import forecast_replacement
 
 NOTICED_MS: Final = 20_000
 """The time within which the masters detect a failed host, even if another master has to take over first."""
@@ -131,7 +131,7 @@ def _warnings(folder: Path, follower: RosterFollower, lost: str, zone: str | Non
         view = ask_status(folder)
         loads = [*map(ShardUsage.read, ask_admin(folder, "admin_getLoad"))]
         cluster = cluster_of(follower.config, follower.roster, view, loads)
-        forecast = of_replacement(cluster, lost, zone, free_bytes(folder))
+        forecast = forecast_replacement(cluster, lost, zone, free_bytes(folder))
         return [line.replace(lost, "this machine") for line in warnings(forecast)]
     return []
 

@@ -23,10 +23,10 @@ from cluster.disk.watched import version_of
 from cluster.etcd.member import HOST_FOLDER, EtcdMember, members_here
 from cluster.hosts import own_etcd
 from cluster.hosts.bundle import repack
+from cluster.hosts.fallback_planner import run_fallback_planner
 from cluster.hosts.joining import add_slaves
 from cluster.hosts.progress import Progress
 from cluster.hosts.roster_follower import RosterFollower
-from cluster.hosts.stand_in import run_fallback_planner
 from cluster.limits import REPORT_MS
 from cluster.local.console.banner import banner
 from cluster.local.directory.admin_port import admin_client, read_status

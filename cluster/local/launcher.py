@@ -39,7 +39,7 @@ from cluster.disk.own_files import delete_all, process_paths
 from cluster.limits import REQUEST_TIMEOUT_MS
 from cluster.local.console.banner import banner, known_keys
 from cluster.local.console.block_lines import follow_blocks
-from cluster.local.console.troubles import ProblemReporter
+from cluster.local.console.problems import ProblemReporter
 from cluster.local.directory.admin_port import admin_client, read_status
 from cluster.local.directory.etcd_member import check_installed, etcd_member_names
 from cluster.local.directory.layout import DataDirectory, Options, Plan, check_options
@@ -118,7 +118,7 @@ def main(data_dir: Path, clean: bool, in_memory: bool, **options: Any) -> None:
     directory = DataDirectory(data_dir)
     directory.check_is_ours(is_cleared=clean)
     with PortReservations() as ports, ExitStack() as locks, Rollback() as rollback:
-        lock = directory.lock_alone(locks, rollback)
+        lock = directory.lock_exclusively(locks, rollback)
         plan, config = _plan(console, directory, wanted, ports, clean=clean)
         check_followers(plan, wanted, count - 1, ports)
         _write(console, directory, lock, plan, wanted, logs, rollback, clean=clean)
@@ -228,7 +228,7 @@ def _write(
     if has_left_log := leaves_log(directory, wanted):
         lock.share()
         asyncio.run(leave_log(console, directory, logs))
-        lock.take_alone()
+        lock.take_exclusive()
     directory.write(plan, wanted.joining, rollback)
     if has_left_log:  # the old configuration can't run any more
         rollback.commit()

@@ -19,7 +19,7 @@ from cluster.configuration.cluster_file import ClusterConfig, Endpoint
 from cluster.limits import SCRAPE_RELAY_MS
 from cluster.master.consensus.etcd_client import Access
 from cluster.master.consensus.etcd_health import EtcdHealth
-from cluster.master.loss_watch import PacketLossMonitor
+from cluster.master.loss_monitor import PacketLossMonitor
 from cluster.metrics.measuring import measure_peer
 from cluster.runtime.driver import now_ms
 from quarkparsec.root.failover.leader_transfer import hosts_to_avoid
@@ -67,8 +67,8 @@ class HealthMonitor:
         """The process that has reported over each connection. A replaced host that reconnects uses its successor's
         names.
         """
-        self.hear_of_links: Final = self._tracker.hear_of_links
-        self.hear_of_upkeep: Final = self._tracker.hear_of_upkeep
+        self.record_links: Final = self._tracker.record_links
+        self.record_maintenance_report: Final = self._tracker.record_maintenance_report
         self._loss_monitor: Final = watch or PacketLossMonitor()
         host = config.master(master).host
         self._etcd: Final = access and EtcdHealth(self._tracker, access, host, etcd_prefix)
@@ -112,7 +112,7 @@ class HealthMonitor:
         process = ProcessId("gateway", name)
         if isinstance(message, SlaveReport) and role is Role.SLAVE:
             process = ProcessId("slave", name)
-            self._tracker.hear_of_replicas(name, head, message.replicas, connection.release)
+            self._tracker.record_replicas(name, head, message.replicas, connection.release)
         elif isinstance(message, StandbyReport) and role is Role.MASTER:
             process = ProcessId("master", name)
             lag = max(0, head - message.epoch)

@@ -22,13 +22,13 @@ from typing import Any, Final
 from cluster.bus.connection import Connection, Credentials
 from cluster.bus.identity import Identity
 from cluster.disk.monitor import disk_monitor
-from cluster.limits import DISK_LOOK_MS, REPORT_MS
+from cluster.limits import DISK_CHECK_MS, REPORT_MS
 from cluster.master.addresses import SlaveAddresses
 from cluster.master.autopilot import MasterAutopilot
 from cluster.master.backup_supervisor import BackupSupervisor
 from cluster.master.consensus.etcd_log import Deposed
+from cluster.master.contract_filter_cache import ContractFilterCache
 from cluster.master.copy_stamp import copied_term
-from cluster.master.filter_keeper import ContractFilterCache
 from cluster.master.health import HealthMonitor
 from cluster.master.moves import MasterMoves
 from cluster.master.root_reads import read_root
@@ -55,6 +55,7 @@ from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.members.attester import MaySign
 from quarkparsec.root.members.certifier import Equivocated
 from quarkparsec.root.states import (
+    DiskSpaceRead,
     EpochCommitted,
     Excluded,
     Held,
@@ -63,7 +64,6 @@ from quarkparsec.root.states import (
     LinkUp,
     Rearranged,
     Refuted,
-    RoomRead,
     Starting,
 )
 from quarkparsec.root.store import RootStore
@@ -117,7 +117,7 @@ from quarkparsec.wire.root_queries import (
 )
 from quarkparsec.wire.session import Peer, Role
 
-STRANGE_SLAVES_MAX: Final = 16
+UNKNOWN_SLAVES_MAX: Final = 16
 """The most slaves that may be connected without being in the topology. Operators add one at a time."""
 
 CLOCK_READ_MS: Final = 500
@@ -160,7 +160,7 @@ class Master:
         self._filter: Final = ContractFilterCache(self._directory)
         self._slaves: Final[dict[str, Connection]] = {}
         self._unknown_slaves: Final[dict[str, Connection]] = {}
-        """Slaves that are connected but not added, at most STRANGE_SLAVES_MAX."""
+        """Slaves that are connected but not added, at most UNKNOWN_SLAVES_MAX."""
         self._clearings: Final = Clearings()
         self._gateways: Final[set[Connection]] = set()
         self._next_tick: asyncio.TimerHandle | None = None
@@ -203,7 +203,7 @@ class Master:
     def start(self, time_offset: int | None = None) -> None:
         """Bring the directory up to the root chain's head, then start the machine.
 
-        `time_offset`: the time of the master that led before, minus `awake_or_asleep_ms`.
+        `time_offset`: the time of the master that led before, minus `boot_time_ms`.
         """
         self._time.inherited = time_offset
         self._hide_secrets(self.machine.role.sources)
@@ -223,7 +223,7 @@ class Master:
         self._trouble = reason
         self._publish_trouble()
         # closing drops messages that are still to be sent
-        await asyncio.sleep(DISK_LOOK_MS / 1000)
+        await asyncio.sleep(DISK_CHECK_MS / 1000)
 
     def close(self) -> None:
         """Stop, and close every connection. The store isn't used any more."""
@@ -259,7 +259,7 @@ class Master:
             self._health.hear(connection, message, self.machine.head.number, time_ms)
             return
         if isinstance(message, Upkeep):
-            self._health.hear_of_upkeep(peer.name, message)
+            self._health.record_maintenance_report(peer.name, message)
             return
         if peer.role is Role.GATEWAY and isinstance(message, Hurry):
             if self._left_ms():
@@ -392,7 +392,7 @@ class Master:
         lossy = {*report.condition.lossy, *([me] if is_lossy else [])}
         eligibility.hear(now_ms(), name, report.condition, is_lossy=me in lossy)
         self._health.hear(connection, report, self.machine.head.number)
-        self._health.hear_of_links(name, eligibility.unreachable(name), tuple(sorted(lossy)))
+        self._health.record_links(name, eligibility.unreachable(name), tuple(sorted(lossy)))
         self._autopilot.hear(name, report)
         if report.address is not None:
             self._addresses.handle_report(name, *report.address, report.zone)
@@ -417,7 +417,9 @@ class Master:
         self._rule_orders.tick()
         self._signing.tick()
         self._poller.tick()
-        self._health.hear_of_upkeep(self._folder.name, master_upkeep(self._folder, self.backup))
+        self._health.record_maintenance_report(
+            self._folder.name, master_upkeep(self._folder, self.backup)
+        )
         self._health.avoid(self._topology, self._eligibility.lossy)
         self._publish_health()
         self._autopilot.tick(self._health.latest, self._eligibility)
@@ -437,7 +439,7 @@ class Master:
             log.warning("%s; free some space or repair the disk, and the chain resumes", reason)
         else:
             log.info("the disk is usable again, and the chain resumes")
-        self.driver.step(RoomRead(has_room=not reason))
+        self.driver.step(DiskSpaceRead(has_room=not reason))
         self._publish_trouble()
 
     def _publish_trouble(self) -> None:
@@ -488,7 +490,7 @@ class Master:
         before = self._unknown_slaves.pop(name, None)
         if before is not None:
             before.close()
-        if len(self._unknown_slaves) >= STRANGE_SLAVES_MAX:
+        if len(self._unknown_slaves) >= UNKNOWN_SLAVES_MAX:
             raise Rejected(
                 f"{name} is not part of this cluster, and too many others are waiting to be added"
             )

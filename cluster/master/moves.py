@@ -151,7 +151,7 @@ class MasterMoves:
         excess = [shard_id for shard_id, group in enumerate(groups) if len(group.replicas) > 1]
         if replicas == 1 and excess:
             shard_id = ShardId(excess[0])
-            self._driver.run(lambda: self._machine.leave_alone(now_ms(), shard_id))
+            self._driver.run(lambda: self._machine.remove_secondaries(now_ms(), shard_id))
             return True
         move = next_to_grow(self.movers.fleet, replicas)
         if move is None or self.movers.under_way:

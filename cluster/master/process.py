@@ -17,7 +17,7 @@ from cluster.bus.identity import Identity
 from cluster.bus.links import SlaveLinks
 from cluster.configuration.genesis_file import is_large
 from cluster.disk.durable import put_aside
-from cluster.disk.leveldb import LevelDBStore, Sharers
+from cluster.disk.leveldb import LevelDBStore, MemoryShare
 from cluster.disk.monitor import disk_monitor
 from cluster.disk.pruning import Pruning
 from cluster.gateway.process import serve
@@ -27,7 +27,7 @@ from cluster.master.consensus.leadership import Leadership
 from cluster.master.copy_stamp import CopyStamp
 from cluster.master.health import HealthMonitor
 from cluster.master.leading import Master
-from cluster.master.loss_watch import PacketLossMonitor
+from cluster.master.loss_monitor import PacketLossMonitor
 from cluster.master.standby import Standby
 from cluster.metrics.master_meter import MasterMeter
 from cluster.runtime.driver import now_ms
@@ -96,7 +96,7 @@ async def _run_masters(identity: Identity, name: str, begun: asyncio.Event) -> N
     await asyncio.to_thread(delete_draft, identity.folder, name)
     while True:
         try:
-            sharers = Sharers(1, identity.config.limits_in_force)
+            sharers = MemoryShare(1, identity.config.limits_in_force)
             with closing(LevelDBStore(identity.folder / name, sharers)) as database:
                 is_new, config = not RootStore(database).is_begun(), identity.config
                 roots = await first_roots(identity, name) if is_new else {}

@@ -26,7 +26,7 @@ from quarkparsec.root.failover.promotions import (
     AskReplica,
     Effect,
     Event,
-    LookAround,
+    FailoverTick,
     Promotions,
     ReplicaAnswered,
     ReplicaPromoted,
@@ -73,7 +73,7 @@ class ShardFailover:
     def _tick(self) -> None:
         groups = self._machine.topology.groups
         if self._health.config.replicas > 1 or any(len(group.replicas) > 1 for group in groups):
-            self._step(LookAround(is_moving=bool(self._moves.movers.under_way)))
+            self._step(FailoverTick(is_moving=bool(self._moves.movers.under_way)))
 
     def _step(self, event: Event) -> None:
         """Take a step within the root machine's driver, so that a bug stops the master, which then starts again."""

@@ -29,8 +29,8 @@ from typing import Final, TypeVar
 from cluster.bus.connection import Connection, Credentials
 from cluster.bus.identity import Identity
 from cluster.bus.links import SlaveLinks
+from cluster.bus.maintenance_report import send_maintenance_report
 from cluster.bus.masters import LeadingMaster
-from cluster.bus.upkeep import tell_upkeep
 from cluster.disk.faults import shortage
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.monitor import disk_monitor
@@ -38,10 +38,10 @@ from cluster.limits import REPORT_MS
 from cluster.master.consensus.etcd_client import SLOWEST_ANSWER_S, Access, Etcd
 from cluster.master.consensus.etcd_log import EtcdLog
 from cluster.master.consensus.leadership import Leadership
-from cluster.master.loss_watch import PacketLossMonitor
+from cluster.master.loss_monitor import PacketLossMonitor
 from cluster.master.upkeep import master_upkeep
 from cluster.metrics.master_meter import MasterMeter
-from cluster.runtime.driver import awake_or_asleep_ms, now_ms
+from cluster.runtime.driver import boot_time_ms, now_ms
 from quarkparsec.errors import DiskFault, InvalidInput, Rejected, Unavailable, answer_of
 from quarkparsec.primitives.store import Store
 from quarkparsec.root.failover.leader_transfer import LeaderTransfer, Reach, Transferee, reach_of
@@ -234,7 +234,7 @@ class StandbyLink:
         self.last_health = NOBODY
         """The last status of the cluster that the leading master has sent."""
         self.time_offset: int | None = None
-        """The leading master's time minus `awake_or_asleep_ms`; None if it hasn't sent its time."""
+        """The leading master's time minus `boot_time_ms`; None if it hasn't sent its time."""
         self._reported_ms: int | None = None
         """When the first report without an answer was sent."""
         self._masters: Final = identity.masters(without=name)
@@ -276,7 +276,7 @@ class StandbyLink:
     def notice(self, connection: Connection, message: Message) -> None:
         if isinstance(message, ClusterHealth):
             self.last_health = message
-            reported_ms, self._reported_ms, here_ms = self._reported_ms, None, awake_or_asleep_ms()
+            reported_ms, self._reported_ms, here_ms = self._reported_ms, None, boot_time_ms()
             # A delayed answer, as after a pause of this process, has a stale time.
             if reported_ms is not None and here_ms - reported_ms <= REPORT_MS:
                 self.time_offset = message.time_ms - here_ms if message.time_ms else None
@@ -288,9 +288,9 @@ class StandbyLink:
 
     def _report(self) -> None:
         if self._master is not None:
-            self._reported_ms = self._reported_ms or awake_or_asleep_ms()
+            self._reported_ms = self._reported_ms or boot_time_ms()
             self._master.notify(StandbyReport(self._head()))
-            tell_upkeep(self._master, master_upkeep(self._folder))
+            send_maintenance_report(self._master, master_upkeep(self._folder))
 
 
 class SlaveProbe:
@@ -347,4 +347,4 @@ class SlaveProbe:
                     await asyncio.sleep(REPORT_MS / HEARTBEATS_PER_SAMPLE / 1000)
             else:
                 await asyncio.sleep(REPORT_MS / 1000)
-            self._links.look_for_losses()
+            self._links.detect_lossy_links()

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 from typing import Final
 
 from cluster.metrics.catalogue import Metric
-from cluster.runtime.driver import Driver, awake_or_asleep_ms, clock_ahead_ms, now_ms
+from cluster.runtime.driver import Driver, boot_time_ms, clock_ahead_ms, now_ms
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.states import ClockRead
 from quarkparsec.wire.health import Measurement
@@ -25,7 +25,7 @@ class Timekeeping:
     def __init__(self, machine: RootMachine, driver: Driver, changed: Callable[[], None]) -> None:
         """`changed` is called whenever `warning` changes."""
         self.inherited: int | None = None
-        """The time of the master that led before, minus `awake_or_asleep_ms`."""
+        """The time of the master that led before, minus `boot_time_ms`."""
         self.warning = ""
         self._machine: Final = machine
         self._driver: Final = driver
@@ -35,7 +35,7 @@ class Timekeeping:
 
     def tick(self) -> None:
         """Pass the clocks' readings to the root machine, and update `warning`. Call this a few times a second."""
-        asleep_ms = awake_or_asleep_ms() - now_ms()
+        asleep_ms = boot_time_ms() - now_ms()
         self._driver.step(ClockRead(clock_ahead_ms(), asleep_ms, self.inherited))
         before, self.warning = self.warning, self._status().warning
         if self.warning == before:

@@ -1,4 +1,5 @@
-"""A master's maintenance report (`cluster.bus.upkeep`), which also lists the producers whose keys it has."""
+"""A master's maintenance report (`cluster.bus.maintenance_report`), which also lists the producers whose keys it
+has."""
 
 from __future__ import annotations
 
@@ -7,7 +8,7 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from cluster.bus.upkeep import read_upkeep
+from cluster.bus.maintenance_report import collect_maintenance_report
 from cluster.disk.watched import version_of
 from cluster.master.backup_supervisor import BackupSupervisor
 from cluster.network.keys import KEY_FILE, read_keys
@@ -20,7 +21,7 @@ def master_upkeep(folder: Path, backup: BackupSupervisor | None = None) -> Upkee
     `backup`."""
     keys = folder.parent / KEY_FILE
     producers = _addresses(keys, *version_of([keys]))
-    upkeep = read_upkeep(folder.parent, folder.name, producers=producers)
+    upkeep = collect_maintenance_report(folder.parent, folder.name, producers=producers)
     return upkeep if backup is None else replace(upkeep, backup=backup.status())
 
 

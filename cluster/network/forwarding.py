@@ -24,7 +24,7 @@ from quarkparsec.errors import QuarkparsecError, Unavailable
 from quarkparsec.jsonrpc.limits import RPC_BATCH_RESPONSE_BYTES_MAX
 from quarkparsec.jsonrpc.node import Acknowledged, NewArrivals, TransactionStatus
 from quarkparsec.jsonrpc.rpc_error import RpcError
-from quarkparsec.network.sources import UNHEARD, nearest
+from quarkparsec.network.sources import NO_RESPONSE_YET, nearest
 from quarkparsec.types import Epoch, Fingerprint, Hash32, Lane, Recipient, ShardId, ShardKey, Stage
 from quarkparsec.wire.network import NetworkStatus
 
@@ -206,7 +206,7 @@ class Forwarder:
         """After a start, wait until a source has answered the master, or all have failed."""
         for _ in range(int(START_WAIT_MS / 1000 / _POLL_S)):
             sources = self._root.network.sources
-            if nearest(sources) or all(source.trouble != UNHEARD for source in sources):
+            if nearest(sources) or all(source.trouble != NO_RESPONSE_YET for source in sources):
                 return
             await asyncio.sleep(_POLL_S)
 
@@ -243,7 +243,7 @@ def _is_being_handed_over(network: NetworkStatus) -> bool:
     if tenure is None or not tenure.handovers:
         return False
     return any(
-        source.trouble in ("", UNHEARD) and source.head < tenure.since
+        source.trouble in ("", NO_RESPONSE_YET) and source.head < tenure.since
         for source in network.sources
     )
 

@@ -15,7 +15,7 @@ from typing import Final
 import msgspec
 
 from cluster.command_line.keystore import is_keystore
-from cluster.command_line.private_keys import exposure_of, plain_key
+from cluster.command_line.private_keys import permissions_warning, plain_key
 from cluster.disk import bounded
 from cluster.disk.durable import write_file
 from cluster.disk.watched import version_of
@@ -117,7 +117,7 @@ class KeyFile:
         except InvalidInput as error:
             log.warning("%s; keeping the previous keys until the file is corrected", error)
             return False
-        if warning := exposure_of(self._path):
+        if warning := permissions_warning(self._path):
             log.warning("%s", warning)
         self.close()
         self.keys = keys

@@ -181,7 +181,7 @@ class SourcePoller:
     async def hear(self, packed: bytes) -> None:
         """Handle a signer change that another cluster has sent unasked. Raises InvalidInput, Unavailable."""
         succession = await self._signing.read_succession(packed)
-        if self._follower.hears_strangers:
+        if self._follower.accepts_unsolicited_successions:
             await self.show(succession)
 
     async def show(self, succession: SignedBlock) -> None:

@@ -32,7 +32,7 @@ from quarkparsec.network.block_proof import (
     first_authority,
     pack_headers,
 )
-from quarkparsec.network.block_range import whole_root
+from quarkparsec.network.block_range import decode_verified_root
 from quarkparsec.network.tenure_exchange import PAGES_MAX, highest_of, pack_succession
 from quarkparsec.root.signers.authority import Authority, Tenure
 from quarkparsec.types import Epoch, Hash32, Recipient
@@ -259,7 +259,7 @@ async def _block_by_hash(client: SourceClient, block_hash: Hash32) -> RootBlock 
     try:
         found = await client.find(_Numbered, "eth_getBlockByHash", data(block_hash), False)
         return (
-            whole_root(await client.call(bytes, "qp_getRootBlock", found.number))
+            decode_verified_root(await client.call(bytes, "qp_getRootBlock", found.number))
             if found
             else None
         )
@@ -336,7 +336,7 @@ async def _member_changes(client: SourceClient, authority: Authority) -> list[tu
     for seen in range(0, PAGES_MAX * SUCCESSIONS_AT_ONCE, SUCCESSIONS_AT_ONCE):
         page = await client.call(list[_Change], "qp_getMemberChanges", seen)
         for change in page:
-            if (block := whole_root(change.block)).number > known:
+            if (block := decode_verified_root(change.block)).number > known:
                 certificate = change.certificate.read().encode() if change.certificate else b""
                 authority = after_member_change(authority, block, certificate)
                 taken.append((change.block, certificate))

@@ -46,7 +46,7 @@ def now_ms() -> int:
     return time.monotonic_ns() // 1_000_000
 
 
-def awake_or_asleep_ms() -> int:
+def boot_time_ms() -> int:
     """Return a time like `now_ms` that also advances while the machine is suspended, because leases expire
     meanwhile."""
     return time.clock_gettime_ns(_UNINTERRUPTED) // 1_000_000

@@ -17,7 +17,7 @@ from typing import Final
 from cluster.bus.identity import Identity
 from cluster.configuration.genesis_file import is_large
 from cluster.disk.checkpoint import open_database
-from cluster.disk.leveldb import ALONE, LevelDBStore, Sharers
+from cluster.disk.leveldb import ALONE, LevelDBStore, MemoryShare
 from cluster.disk.shard_folders import ShardFolders
 from cluster.runtime.freed_memory import return_small_objects
 from quarkparsec.chain.genesis import Genesis
@@ -41,7 +41,7 @@ def takes_long(path: Path, identity: Identity) -> bool:
 
 
 def open_filled(
-    path: Path, genesis: Genesis, shard_id: ShardId, sharers: Sharers = ALONE
+    path: Path, genesis: Genesis, shard_id: ShardId, sharers: MemoryShare = ALONE
 ) -> LevelDBStore:
     """Open the database at `path`, and write the genesis state if it is new. Raises Unavailable, Corrupt."""
     if (is_free := _being_built.get(path)) is not None:
@@ -57,7 +57,7 @@ def open_filled(
 
 
 async def open_in_thread(
-    path: Path, genesis: Genesis, shard_id: ShardId, sharers: Sharers = ALONE
+    path: Path, genesis: Genesis, shard_id: ShardId, sharers: MemoryShare = ALONE
 ) -> LevelDBStore:
     """Run `open_filled` in a thread. If cancelled, wait until the database is closed, so that it can be reopened."""
     opening = asyncio.get_running_loop().run_in_executor(

@@ -57,9 +57,9 @@ class LaneLinks:
         """Return the names of the connected slaves."""
         return self._links.connected()
 
-    def look_for_losses(self) -> tuple[str, ...]:
+    def detect_lossy_links(self) -> tuple[str, ...]:
         """Return the other slaves whose links lose packets. Call this about once a second."""
-        return self._links.look_for_losses()
+        return self._links.detect_lossy_links()
 
     def send(self, message: LaneMessages) -> None:
         """Send a message. If its shard is on this slave, it arrives after the current step."""

@@ -22,9 +22,9 @@ from quarkparsec.limits import RESEND_MS
 from quarkparsec.replication.moves import arrival
 from quarkparsec.replication.moves.arrival import (
     Arrival,
-    HasCome,
-    HasFailed,
-    IsWhole,
+    CopyHasFailed,
+    CopyIsClose,
+    CopyIsComplete,
     MasterDown,
     MasterUp,
     SendReport,
@@ -135,14 +135,14 @@ class SlaveMoves:
         )
         self._copies[move] = copy
         await copy.make()
-        self._step(HasCome(move))
+        self._step(CopyIsClose(move))
         await copy.keep_up()
 
     async def _complete(self, effect: arrival.Complete) -> None:
         copy = self._copies[effect.move]
         await copy.complete(effect.block_hash)
         self._folders.complete(effect.shard_id, effect.move)
-        self._step(IsWhole(effect.move))
+        self._step(CopyIsComplete(effect.move))
 
     def _adopt(self, effect: arrival.Adopt) -> None:
         shard_id, move = effect
@@ -199,7 +199,7 @@ class SlaveMoves:
             log.warning(
                 "copying a shard failed: %s; it stays where it is, so move it again", error
             )
-            self._step(HasFailed(move, str(error) or "timed out"))
+            self._step(CopyHasFailed(move, str(error) or "timed out"))
 
     def _clean_up(self, work: Any) -> None:
         """Run the cleanup `work` as a background task."""

@@ -23,8 +23,8 @@ from typing import Any, Final
 
 from cluster.bus.connection import Connection, listen
 from cluster.bus.identity import Identity
+from cluster.bus.maintenance_report import collect_maintenance_report, send_maintenance_report
 from cluster.bus.masters import LeadingMaster
-from cluster.bus.upkeep import read_upkeep, tell_upkeep
 from cluster.disk.faults import shortage
 from cluster.disk.monitor import disk_monitor
 from cluster.limits import REPORT_MS
@@ -53,7 +53,7 @@ from quarkparsec.jsonrpc.gateway.pointers import PointerStore
 from quarkparsec.replication.txpools.store import admit
 from quarkparsec.root.failover.packet_loss import PacketLoss
 from quarkparsec.root.topology import Topology
-from quarkparsec.runners.dispatch import the_evm
+from quarkparsec.runners.dispatch import load_evm
 from quarkparsec.shard.calls.messages import PassedOn, SandboxQuery
 from quarkparsec.shard.candidate import candidates_of
 from quarkparsec.shard.queries.table import decode_query
@@ -148,7 +148,7 @@ class Slave:
     def start(self) -> None:
         """Open the shards of the saved topology, and prepare for transactions and calls."""
         self._calls.start()
-        the_evm()
+        load_evm()
         log.info("contracts run in the %s interpreter", start_engine().name)
         warn_of_fallbacks()
         if self._saved_topology is not None:
@@ -277,7 +277,7 @@ class Slave:
             self._step(message)
 
     def _report(self) -> None:
-        lossy = self.lanes.look_for_losses()
+        lossy = self.lanes.detect_lossy_links()
         if (master := self._master) is not None:
             self._loss.hear(now_ms(), master.peer.name, master.take_packets())
             lossy += tuple(self._loss.lossy & {master.peer.name})
@@ -293,7 +293,9 @@ class Slave:
             )
         self._shortage = condition.shortage
         replicas, cores = self.registry.report(), self._core_meter.read()
-        tell_upkeep(master, read_upkeep(self.registry.folders.path.parent, self._name))
+        send_maintenance_report(
+            master, collect_maintenance_report(self.registry.folders.path.parent, self._name)
+        )
         self.tell_master(SlaveReport(replicas, condition, self._address, cores, self._zone))
 
     def _check_belongs(self, peer: Peer) -> None:

@@ -17,10 +17,10 @@ from typing import Final, Protocol
 from msgspec.structs import replace
 
 from cluster.bus.identity import Identity
-from cluster.disk.leveldb import LevelDBStore, Sharers
+from cluster.disk.leveldb import LevelDBStore, MemoryShare
 from cluster.disk.monitor import disk_monitor
 from cluster.disk.shard_folders import ShardFolders
-from cluster.limits import DISK_LOOK_MS
+from cluster.limits import DISK_CHECK_MS
 from cluster.runtime.driver import now_ms
 from cluster.slave.first_state import open_filled, open_in_thread, takes_long
 from cluster.slave.leader_shard import LeaderShard
@@ -72,7 +72,7 @@ class Leaders(Protocol):
     """The part of a slave that serves the shards which it leads."""
 
     @property
-    def sharers(self) -> Sharers:
+    def sharers(self) -> MemoryShare:
         """How many databases share the memory for their buffers. Those of secondaries count, too."""
 
     def bring_up(self, shard_id: ShardId, store: LevelDBStore, group: ShardGroup) -> LeaderShard:
@@ -112,7 +112,7 @@ class Replicas:
         self._tasks: Final[dict[ShardId, asyncio.Task[None]]] = {}
         self._copies: Final[dict[ShardId, ShardCopy]] = {}
         self._is_closed = False
-        self._timer = asyncio.get_running_loop().call_later(DISK_LOOK_MS / 1000, self._tick)
+        self._timer = asyncio.get_running_loop().call_later(DISK_CHECK_MS / 1000, self._tick)
 
     def step(self, event: Event, *, may_block: bool = False) -> None:
         """Feed the machine an event. `may_block`: no quorum needs the event loop, so leaders open on it."""
@@ -187,7 +187,7 @@ class Replicas:
     # --- effects
 
     def _tick(self) -> None:
-        self._timer = asyncio.get_running_loop().call_later(DISK_LOOK_MS / 1000, self._tick)
+        self._timer = asyncio.get_running_loop().call_later(DISK_CHECK_MS / 1000, self._tick)
         self.step(Tick())
 
     def _carry_out(self, effect: Effect, *, may_block: bool) -> None:

@@ -35,12 +35,12 @@ import psutil
 
 from cluster import ROOT
 from cluster.limits import (
-    ASKING_TIMEOUT_MS,
     FORK_ORDER_BYTES,
     LONG_CALL_MS,
     LONG_COMPUTING_MS,
     QUICK_CALL_MS,
     QUICK_READS_MAX,
+    SANDBOX_READ_TIMEOUT_MS,
     SCANNED_BYTES_MAX,
     START_TIMEOUT_MS,
     STARVING_MS,
@@ -395,7 +395,7 @@ class ForkServerLink:
 async def pass_on(ask: AskCluster, query: PassedOn) -> Message:
     """Forward `query` with a timeout. Return the answer of the shard or the master, or its error as a message."""
     try:
-        async with asyncio.timeout(ASKING_TIMEOUT_MS / 1000):
+        async with asyncio.timeout(SANDBOX_READ_TIMEOUT_MS / 1000):
             return await ask(query)
     except TimeoutError:
         who = f"shard {query.shard_id}" if isinstance(query, QueryRequest) else "the master"

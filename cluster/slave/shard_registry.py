@@ -16,18 +16,18 @@ from typing import Final
 
 from cluster.bus.identity import Identity
 from cluster.disk.durable import make_folder
-from cluster.disk.leveldb import LevelDBStore, Sharers
+from cluster.disk.leveldb import LevelDBStore, MemoryShare
 from cluster.disk.shard_folders import ShardFolders
 from cluster.disk.topology_file import TOPOLOGY_FILE, load_topology, save_topology
 from cluster.metrics.slave_meter import SlaveMeter
 from cluster.slave.leader_shard import LeaderShard
 from cluster.slave.open_shard import OpenShard
-from cluster.slave.pool_keeper import TxpoolDriver
 from cluster.slave.replicas import Peers, Replicas
 from cluster.slave.shard_copy import SendRequest
+from cluster.slave.txpool_driver import TxpoolDriver
 from quarkparsec.errors import Corrupt, Elsewhere, InvalidInput, Unavailable
 from quarkparsec.limits import CATCH_UP_TIMEOUT_MS
-from quarkparsec.replication.leader import ReplicaSaid
+from quarkparsec.replication.leader import SecondaryReported
 from quarkparsec.replication.lifecycle import HalfMade
 from quarkparsec.replication.stream import ToReplica
 from quarkparsec.root.topology import ShardGroup, Topology
@@ -263,7 +263,7 @@ class ShardRegistry:
         """Pass the `report` of the secondary on `slave` to the shard's leader, if that is open here."""
         shard = self.led.get(report.shard_id)
         if shard is not None and shard.leader is not None:
-            shard.driver.step(ReplicaSaid(slave, report))
+            shard.driver.step(SecondaryReported(slave, report))
 
     def split_pool(self, effect: SplitPool) -> None:
         self.pools.take(effect.waiting)
@@ -272,8 +272,8 @@ class ShardRegistry:
     # --- leaders come and go
 
     @property
-    def sharers(self) -> Sharers:
-        return Sharers(len(self._known.held_by(self._name)), self._limits)
+    def sharers(self) -> MemoryShare:
+        return MemoryShare(len(self._known.held_by(self._name)), self._limits)
 
     def _limit_caches(self, shard: LeaderShard) -> None:
         sharers = self._limits.cache_sharers(len(self.shards))  # secondaries have no such caches

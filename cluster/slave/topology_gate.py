@@ -16,7 +16,7 @@ from collections.abc import Callable
 from typing import Final
 
 from cluster.disk.monitor import disk_monitor
-from cluster.limits import DISK_LOOK_MS
+from cluster.limits import DISK_CHECK_MS
 from quarkparsec.root.topology import Topology
 
 HELD_MESSAGES_MAX: Final = 10_000
@@ -70,7 +70,7 @@ class TopologyGate:
         self.drop_held()
         await self.until_saved()
         while True:
-            await asyncio.sleep(DISK_LOOK_MS / 1000)
+            await asyncio.sleep(DISK_CHECK_MS / 1000)
             if not disk_monitor.state.fault:
                 break
         self._saving = None
@@ -83,7 +83,7 @@ class TopologyGate:
 
     async def _save_and_follow(self, topology: Topology) -> None:
         while not await self._try_saving(topology):  # noqa: ASYNC110 - a disk sends no events
-            await asyncio.sleep(DISK_LOOK_MS / 1000)
+            await asyncio.sleep(DISK_CHECK_MS / 1000)
         self._saving = None
         self._follow(topology)
         while self._held and self._saving is None:
@@ -98,7 +98,7 @@ class TopologyGate:
     async def _try_saving(self, topology: Topology) -> bool:
         write = asyncio.get_running_loop().run_in_executor(None, self._save, topology)
         while not write.done():
-            await asyncio.wait([write], timeout=DISK_LOOK_MS / 1000)
+            await asyncio.wait([write], timeout=DISK_CHECK_MS / 1000)
             if not write.done() and (fault := disk_monitor.state.fault):
                 self._go_offline(fault)
         try:

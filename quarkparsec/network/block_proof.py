@@ -26,7 +26,13 @@ from quarkparsec.codec import rlp
 from quarkparsec.codec.plurals import counted
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import InvalidInput, Unavailable
-from quarkparsec.network.block_range import BlockRange, inflate, read_root, vouch, whole_root
+from quarkparsec.network.block_range import (
+    BlockRange,
+    decode_verified_root,
+    inflate,
+    read_root,
+    vouch,
+)
 from quarkparsec.network.tenure_exchange import read_succession
 from quarkparsec.root.signers.authority import Authority
 from quarkparsec.types import Hash32, Recipient
@@ -99,7 +105,7 @@ class BlockProof(msgspec.Struct, frozen=True, omit_defaults=True):
 
         Raises InvalidInput, and Unavailable if the proof begins with something else than the caller trusts.
         """
-        first = whole_root(self.anchor) if self.anchor else None
+        first = decode_verified_root(self.anchor) if self.anchor else None
         if (first and first.hash) != anchor:
             begins = f"block {first.number}, {data(first.hash)}" if first else "the genesis file"
             raise Unavailable(
@@ -107,7 +113,7 @@ class BlockProof(msgspec.Struct, frozen=True, omit_defaults=True):
             )
         authority = first_authority(genesis, trusted, first)
         if first and not (self.signed or self.certificate):
-            check_leads(block := whole_root(self.root), self.headers, first.hash)
+            check_leads(block := decode_verified_root(self.root), self.headers, first.hash)
             return Proven(block, authority, f"the trusted block {first.number} vouches for")
         for packed in self.successions:
             authority = after_succession(authority, read_succession(genesis, packed))
@@ -129,8 +135,8 @@ class BlockProof(msgspec.Struct, frozen=True, omit_defaults=True):
     def _verify_certified(self, authority: Authority) -> Proven:
         """Verify the changes of the members, and then the block by their certificate."""
         for encoded, proof in self.member_changes:
-            authority = after_member_change(authority, whole_root(encoded), proof)
-        certificate, block = Certificate.decode(self.certificate), whole_root(self.root)
+            authority = after_member_change(authority, decode_verified_root(encoded), proof)
+        certificate, block = Certificate.decode(self.certificate), decode_verified_root(self.root)
         authority.check_certificate(certificate)
         check_leads(block, self.headers, certificate.statement.block_hash)
         members = authority.quorum_of(certificate.number).members

@@ -133,7 +133,7 @@ def read_root(encoded: bytes, header: Header) -> RootBlock:
     return block
 
 
-def whole_root(encoded: bytes) -> RootBlock:
+def decode_verified_root(encoded: bytes) -> RootBlock:
     """Decode a root block, and check it against the state root of its own header. Raises InvalidInput."""
     if encoded[:1] < b"\xc0":
         raise InvalidInput("a root block must be an RLP list")
@@ -171,7 +171,7 @@ def authenticate(
             raise InvalidInput(
                 f"the batch continues after block {parent.number}, which needs a signature of its own"
             )
-        check_uncovered(block, parent)
+        check_unhashed_fields(block, parent)
         bodies = tuple(block_range.bodies[index]) if index < len(block_range.bodies) else ()
         if index < len(block_range.bodies):
             check_bodies(block, bodies)
@@ -198,7 +198,7 @@ def _check_signer(authority: Authority, first: int, last: RootBlock, signer: Rec
         raise InvalidInput(f"{who} appointed {data(signer)}, who signed block {last.number}")
 
 
-def check_uncovered(block: RootBlock, parent: RootBlock) -> None:
+def check_unhashed_fields(block: RootBlock, parent: RootBlock) -> None:
     """Check the participants and the demand, which a root block's hash doesn't cover, against the fields that it
     does. Raises InvalidInput."""
     is_new = [

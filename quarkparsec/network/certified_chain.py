@@ -18,7 +18,7 @@ from quarkparsec.chain.members.quorum import Quorum
 from quarkparsec.chain.revisions import CERTIFIED_LANDMARKS
 from quarkparsec.chain.signed import is_appointed, rules_after
 from quarkparsec.errors import InvalidInput
-from quarkparsec.network.block_range import check_uncovered, whole_root
+from quarkparsec.network.block_range import check_unhashed_fields, decode_verified_root
 from quarkparsec.primitives.store import Reader
 from quarkparsec.root.block_rows import is_landmark
 from quarkparsec.root.importing.successor import check_rules
@@ -111,13 +111,13 @@ def check_landmarks(authority: Authority, chain: RootStore) -> None:
             scan = scan.towards(chain, first)
         if scan.digest(chain) != certificate.statement.block_hash:
             raise InvalidInput(f"the members have certified other landmarks up to block {first}")
-    parent = whole_root(chain.require(first).encode())
+    parent = decode_verified_root(chain.require(first).encode())
     if not first and (parent.participants or parent.demand):
         raise InvalidInput("block 0 has participants, or a demand")
     for number in range(first + 1, chain.oldest() + 1):
-        block = whole_root(chain.require(number).encode())
+        block = decode_verified_root(chain.require(number).encode())
         if block.header.parent_hash != parent.hash:
             raise InvalidInput(f"block {number} doesn't follow the one before it")
-        check_uncovered(block, parent)
+        check_unhashed_fields(block, parent)
         chain.check_kind(block)
         parent = block

@@ -25,8 +25,8 @@ from quarkparsec.network.block_range import BlockRange, vouch
 from quarkparsec.network.evidence import Evidence, invalid_block
 from quarkparsec.network.signed_chain import SignedChain
 from quarkparsec.network.sources import (
+    NO_RESPONSE_YET,
     PAUSE_MS_MAX,
-    UNHEARD,
     Answer,
     Pauses,
     Request,
@@ -177,7 +177,7 @@ class Follower:
             and not role.disproved
         ):
             has_failed = any(
-                status.url == url and status.trouble not in ("", UNHEARD)
+                status.url == url and status.trouble not in ("", NO_RESPONSE_YET)
                 for status in self._sources.statuses()
             )
             wanted += [head] if has_failed else []
@@ -224,7 +224,7 @@ class Follower:
         return self._machine.request(now_ms, self._importer.keep_signature, signature)
 
     @property
-    def hears_strangers(self) -> bool:
+    def accepts_unsolicited_successions(self) -> bool:
         """Whether to accept signer changes from clusters other than the sources.
 
         Not while it catches up: it would still take former producers and owners for the present ones.
@@ -251,7 +251,7 @@ class Follower:
         if blocks and is_appointed(blocks[-1].root) and tenures.authority.has_members:
             effects = machine.learn(now_ms, blocks[-1]._replace(bodies=()))
         is_next = bool(blocks) and blocks[0].root.header.parent_hash == self.tip.hash
-        if is_next and not machine.leads_on(blocks):
+        if is_next and not machine.is_valid_continuation(blocks):
             is_allowed = self._role.allows([*self._importer.waiting, *blocks])
             earlier = f"its blocks are of an earlier tenure: {tenures.highest}"
             lacked = "the block of --anchor" if self._role.lacks_anchor else "a certified block"

@@ -30,7 +30,7 @@ from quarkparsec.crypto.signatures import SIGNATURE_BYTES, signer_of_text
 from quarkparsec.errors import Corrupt, InvalidInput, PrunedHistory, Unavailable, malformed_as
 from quarkparsec.limits import FRAME_BYTES_MAX, HISTORY_WINDOW
 from quarkparsec.network.block_proof import BlockProof, Proven
-from quarkparsec.network.block_range import inflate, whole_root
+from quarkparsec.network.block_range import decode_verified_root, inflate
 from quarkparsec.network.certified_chain import (
     check_landmarks,
     check_members,
@@ -187,7 +187,7 @@ class RootDownload:
             signature, encoded = inflated[:SIGNATURE_BYTES], inflated[SIGNATURE_BYTES:]
             signer = signer_of_text(_page_text(self._genesis, encoded), signature)
             named = (pivot.producer, rules_after(self._genesis, pivot).producer) if pivot else ()
-            if not (signer in named if pivot else authority.has_had(signer)):
+            if not (signer in named if pivot else authority.was_ever_producer(signer)):
                 raise InvalidInput(
                     f"the landmarks are signed by {data(signer)}, who is no producer"
                 )
@@ -230,7 +230,7 @@ class RootDownload:
         and certificates."""
         reader: Reader = Overlay(self._store, batch)
         chain, certificates = RootStore(reader), Certificates(self._genesis, reader)
-        head = whole_root(chain.head().encode())
+        head = decode_verified_root(chain.head().encode())
         is_proven = proven is None or head.hash in (proven.hash, proven.header.parent_hash)
         if head.number != chain.oldest() or not is_proven:
             raise InvalidInput("its landmarks don't end with the pivot")

@@ -48,7 +48,7 @@ IN_SYNC_MS: Final = 3_000
 NEAR_BLOCKS_MAX: Final = 512
 """A follower that lacks more blocks is behind at once. A busy chain makes fewer within IN_SYNC_MS."""
 
-UNHEARD: Final = "it hasn't answered yet"
+NO_RESPONSE_YET: Final = "it hasn't answered yet"
 """A source's status text until its first request has ended."""
 
 NAME_BYTES: Final = 8
@@ -118,7 +118,7 @@ class _Source:
 
     head: int = 0
     hops: int | None = None
-    trouble: str = UNHEARD
+    trouble: str = NO_RESPONSE_YET
     """Why the last request has failed; "" if it succeeded."""
     pause_ms: int = 0
     """The current back-off. Invariant: pause_ms == 0 or PAUSE_MS_MIN <= pause_ms <= PAUSE_MS_MAX."""

@@ -43,7 +43,7 @@ MAJORITY_TIMEOUT_MS: Final = 2_000
 _NO_QUORUM: Final = "it can't reach a majority of its replicas"
 
 
-class ReplicaSaid(NamedTuple):
+class SecondaryReported(NamedTuple):
     """Event: the secondary on `slave` has reported its progress."""
 
     slave: str
@@ -130,7 +130,7 @@ class Leader:
     def step(self, now_ms: int, event: Any) -> list[Any]:
         """Handle an event of the machine, of a secondary, or of the topology. Raises Unavailable (rule 2)."""
         match event:
-            case ReplicaSaid():
+            case SecondaryReported():
                 if event.slave in self._replicas:
                     self._handle_report(now_ms, *event)
                 return self._complete_writes(now_ms)

@@ -167,7 +167,7 @@ class ChainClock:
         self._take_step(now_ms)
         if follows and is_fresh and abs(self._head_ms - self._wall_ms(now_ms)) <= STEP_MS_MAX:
             self._trust(self._wall)
-        self._keep_going(now_ms)
+        self._advance_from_head(now_ms)
         self._note_lead(now_ms, is_first=is_first, may_end=is_fresh or is_set)
         self._note_jump()
 
@@ -177,7 +177,7 @@ class ChainClock:
         if seen_ms is not None and abs(seen_ms - wall_ms) > CONFIRMED_MS_MAX:
             raise Rejected(other_time(wall_ms - seen_ms))
         self._trust(self._wall)
-        self._keep_going(now_ms)
+        self._advance_from_head(now_ms)
         lead_ms = self._head_ms - wall_ms
         if (early := self._importer.early) is not None:
             # The block may be old. When it was made, it was ahead by at most its distance from its parent.
@@ -233,7 +233,7 @@ class ChainClock:
                 self._slow_since = self.time_ms(now_ms), monotonic_ms
             self._trusted = self._wall
 
-    def _keep_going(self, now_ms: int) -> None:
+    def _advance_from_head(self, now_ms: int) -> None:
         """Let the chain's time advance slowly from a head that is ahead of it."""
         if self._is_dated and self._head_ms > self.time_ms(now_ms):
             self._slow_since = self._head_ms, now_ms + self._asleep_ms

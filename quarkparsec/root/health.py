@@ -109,7 +109,7 @@ class HealthTracker:
         self._awaited.discard(process)
         self._present[process] = _Present(leads, lag, release, behind_at=behind_at)
 
-    def hear_of_replicas(
+    def record_replicas(
         self, slave: str, head: Epoch, replicas: Sequence[ReplicaReport], release: str = ""
     ) -> None:
         """Record the `replicas` that `slave` reports, while the root chain's last block is `head`."""
@@ -132,7 +132,7 @@ class HealthTracker:
             for report in replicas
         }
 
-    def hear_of_links(
+    def record_links(
         self,
         name: str,
         unreachable: tuple[str, ...],
@@ -143,7 +143,7 @@ class HealthTracker:
         present = self._present[ProcessId(kind, name)]
         present.unreachable, present.lossy = unreachable, lossy
 
-    def hear_of_upkeep(self, name: str, upkeep: Upkeep) -> None:
+    def record_maintenance_report(self, name: str, upkeep: Upkeep) -> None:
         """Record the maintenance report of the process `name`."""
         if upkeep.disk_fault and upkeep.free_bytes is None:  # the rest is on that disk
             upkeep = replace(self._upkeep.get(name, upkeep), disk_fault=upkeep.disk_fault)

@@ -42,7 +42,12 @@ from quarkparsec.root.blocks import read_summary
 from quarkparsec.root.clock import ChainClock
 from quarkparsec.root.epoch_plan import missing_participants, next_lane
 from quarkparsec.root.failover.shard_failover import has_block
-from quarkparsec.root.importing.importer import Importer, lane_fault, named_fault, result_fault
+from quarkparsec.root.importing.importer import (
+    Importer,
+    find_lane_error,
+    find_reported_violation,
+    find_result_error,
+)
 from quarkparsec.root.live_spreading import Spreader
 from quarkparsec.root.orders import Orders, seal_order
 from quarkparsec.root.rearrangement import Rearrangement
@@ -58,13 +63,13 @@ from quarkparsec.root.states import (
     AwaitingSeals,
     Between,
     ClockRead,
+    DiskSpaceRead,
     Effect,
     EpochCommitted,
     Event,
     InRound,
     LinkDown,
     LinkUp,
-    RoomRead,
     Starting,
     State,
     Transition,
@@ -225,17 +230,17 @@ class RootMachine:
         """Like `request`. If `act` returns True, it has found a block that the chain must reach: drop all work
         that can't lead there."""
         self._now_ms, has_produced = now_ms, not self.role.follows
-        if act(*arguments) and (has_produced or not self.leads_on(())):
+        if act(*arguments) and (has_produced or not self.is_valid_continuation(())):
             self._rule_changes.wanted = self.spreader.wanted = None
             self.importer.clear()
             if isinstance(self._state, InRound):
                 self._state = self._abort(self._state)
         return self._end_step()
 
-    def leads_on(self, blocks: Sequence[SignedBlock]) -> bool:
+    def is_valid_continuation(self, blocks: Sequence[SignedBlock]) -> bool:
         """Return whether the queued blocks, followed by `blocks`, are consistent with the highest tenure and all
         certified blocks."""
-        return self.role.leads_on(self.last_block, [*self.importer.waiting, *blocks])
+        return self.role.is_valid_continuation(self.last_block, [*self.importer.waiting, *blocks])
 
     def reshard(self, now_ms: int, shard_count: int) -> list[Effect]:
         """Split every shard in two with the next root block. Raises Rejected."""
@@ -312,13 +317,13 @@ class RootMachine:
         """Choose the replica that should lead a shard. Raises Rejected."""
         return self.request(now_ms, self._rearrangement.prefer, shard_id, slave)
 
-    def leave_alone(self, now_ms: int, shard_id: ShardId) -> list[Effect]:
+    def remove_secondaries(self, now_ms: int, shard_id: ShardId) -> list[Effect]:
         """Remove all replicas of a shard except the leader's. Raises Rejected."""
-        return self.request(now_ms, self._rearrangement.leave_alone, shard_id)
+        return self.request(now_ms, self._rearrangement.remove_secondaries, shard_id)
 
     # --- the machine's environment
 
-    def _on_room_read(self, now: State, event: RoomRead) -> State:
+    def _on_room_read(self, now: State, event: DiskSpaceRead) -> State:
         self._schedule.has_room = event.has_room
         return now
 
@@ -466,7 +471,7 @@ class RootMachine:
         """Once all participants have ended the lane: enlist missing ones, open the next lane, or seal."""
         if len(now.ended) < len(now.plan.participants):
             return now
-        if (fault := named_fault(now)) or now.plan.lacks_participants:
+        if (fault := find_reported_violation(now)) or now.plan.lacks_participants:
             return self._refute(now, fault) if fault else self._abort(now)
         ended = tuple(now.ended.values())
         missing = missing_participants(now.plan, ended) if now.lane == Lane.IN_SHARD else ()
@@ -485,7 +490,7 @@ class RootMachine:
     def _seal(self, now: AwaitingLane) -> State:
         self._schedule.lanes_ended(self._now_ms, now.ended.values())
         awaiting = awaiting_seals(self._head, now)
-        if now.plan.given and (fault := lane_fault(now, awaiting)):
+        if now.plan.given and (fault := find_lane_error(now, awaiting)):
             return self._refute(now, fault)
         for shard_id in now.plan.participants:
             self._shards.request(self._now_ms, seal_order(awaiting, shard_id))
@@ -515,7 +520,7 @@ class RootMachine:
         if (block := now.plan.given) is None:
             upcoming = self._rule_changes.record(self._head, now.plan)
             block = now.block(self._head, roots, upcoming, splits=splits)
-        elif fault := result_fault(block, self._head, now.summaries, now.credited, roots):
+        elif fault := find_result_error(block, self._head, now.summaries, now.credited, roots):
             return self._refute(now, fault)
         return WritingRootBlock(block, self._write(block, splits=splits))
 
@@ -597,7 +602,7 @@ TRANSITIONS: Final[Mapping[type, Mapping[type, Transition]]] = {
     LinkUp: once_started(RootMachine._link_up),
     LinkDown: once_started(RootMachine._link_down),
     Down: once_started(RootMachine._shard_down),
-    RoomRead: always(RootMachine._on_room_read),
+    DiskSpaceRead: always(RootMachine._on_room_read),
     AllUpgraded: always(RootMachine._upgrade),
     ClockRead: always(RootMachine._on_clock_read),
     Persisted: {

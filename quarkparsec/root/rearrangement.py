@@ -143,7 +143,7 @@ class Rearrangement:
         held = (shard.shard_id for shard in self._shards if shard.hold is not Hold.NONE)
         return next((f"shard {shard_id} is being moved" for shard_id in held), "")
 
-    def leave_alone(self, shard_id: ShardId) -> None:
+    def remove_secondaries(self, shard_id: ShardId) -> None:
         """Remove all replicas of a shard except the leader's. Raises Rejected."""
         self._check_nothing_is_under_way()
         if not self._shard(shard_id).has_all_blocks:

@@ -237,7 +237,7 @@ class ClockRead(NamedTuple):
     """The time of the master that led before, minus the machine's own time and `asleep_ms`."""
 
 
-class RoomRead(NamedTuple):
+class DiskSpaceRead(NamedTuple):
     """Whether the master's disk has free space for more than the necessary writes."""
 
     has_room: bool
@@ -261,7 +261,7 @@ Event = Union[
     LinkDown,
     Down,
     ClockRead,
-    RoomRead,
+    DiskSpaceRead,
     AllUpgraded,
     Persisted,
     Tick,

@@ -154,7 +154,7 @@ class Batches:
         journal, block, calls = self._state.journal, self.block, self._calls
         results, version = list[BatchResult](), journal.version
         if calls:
-            results, version = dispatch.the_batch_runner()(
+            results, version = dispatch.load_batch_runner()(
                 journal, block, calls, self._word, False
             )
             self._aborts.note(

@@ -3,7 +3,7 @@
 `execute` runs a transaction in lane 1, where nothing of other shards is known. `execute_ticketed` runs it under a
 ticket, in lane 2, with copies of the entries that the ticket has locked elsewhere. It may have to be undone later.
 
-Masters and gateways know this module, too, but execute nothing. So the EVM is only loaded by `the_evm`, which takes
+Masters and gateways know this module, too, but execute nothing. So the EVM is only loaded by `load_evm`, which takes
 half a second.
 """
 
@@ -31,7 +31,7 @@ from quarkparsec.wire.borrowing import EntryCopy
 
 
 @cache
-def the_evm() -> Callable[[Journal, Transaction, BlockContext, GasTerms, Trial], Outcome]:
+def load_evm() -> Callable[[Journal, Transaction, BlockContext, GasTerms, Trial], Outcome]:
     """Import and return the runner for contracts. A process that will execute transactions should call this at
     startup.
     """
@@ -41,10 +41,10 @@ def the_evm() -> Callable[[Journal, Transaction, BlockContext, GasTerms, Trial],
 
 
 @cache
-def the_batch_runner() -> Callable[
+def load_batch_runner() -> Callable[
     [Journal, BlockContext, Sequence[BatchCall], ReadWord, bool], tuple[list[BatchResult], object]
 ]:
-    """Return the runner for the calls of a `batch`. Like `the_evm`, it loads the EVM."""
+    """Return the runner for the calls of a `batch`. Like `load_evm`, it loads the EVM."""
     from quarkparsec.runners.evm.runner import run_batch
 
     return run_batch
@@ -80,7 +80,7 @@ def execute(
             return transfer(journal, transaction, recipient, terms)
     except KeysNeeded:
         pass  # the EVM finds out at once what else is missing, such as the code
-    return the_evm()(journal, transaction, block, terms, trial)
+    return load_evm()(journal, transaction, block, terms, trial)
 
 
 def execute_ticketed(
@@ -106,7 +106,7 @@ def execute_ticketed(
     except (Rejected, KeysNeeded) as obstacle:
         return _not_run(obstacle)
     else:
-        return the_evm()(state.journal, transaction, block, terms, trial)
+        return load_evm()(state.journal, transaction, block, terms, trial)
     finally:
         state.borrowed.end_loan()
 

@@ -43,7 +43,7 @@ def is_given_up(transaction: Transaction, abandoned_gas: int) -> bool:
     return abandoned_gas >= ABANDONED_RUNS_MAX * transaction.gas_limit
 
 
-def abandonment_fault(abandoned_gas: int, rules: ChainRules | None) -> str | None:
+def find_abandoned_gas_error(abandoned_gas: int, rules: ChainRules | None) -> str | None:
     """Return why a block with `rules` can't have an entry with `abandoned_gas`, or None if it can."""
     if abandoned_gas and revision_of(rules) >= ONLY_GAS_DECIDES:
         return f"was given up or has abandoned gas, which revision {ONLY_GAS_DECIDES} of the rules forbids"

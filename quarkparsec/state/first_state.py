@@ -194,7 +194,7 @@ def _rows(reader: Reader, table: bytes) -> Iterator[tuple[bytes, bytes]]:
     return ((key[len(prefix) :], value) for key, value in reader.scan(prefix, prefix_stop(prefix)))
 
 
-def put_first_rows(
+def put_genesis_rows(
     accounts: Mapping[Recipient, GenesisEntry], put: Put, stage: str, track: Track
 ) -> Hash32:
     """Pass every row of a state that has only the genesis `accounts` to `put`, and return the state root.

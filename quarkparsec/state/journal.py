@@ -93,7 +93,7 @@ class Journal:
         """Everything that this transaction made warm, even if it was rolled back: locks must cover that, too."""
         self.newborn: Final[list[Entry]] = []
         """Entries where this transaction created contracts, even if it was rolled back."""
-        self.has_given_key = False
+        self.has_assigned_frame_key = False
         """Whether one of those contracts got the frames' key."""
         self._has_deleted = False
         self._new_codes: Final[list[Hash32]] = []
@@ -101,7 +101,7 @@ class Journal:
         self._warmth_queries: dict[bytes, None] | None = None
         """The keys whose warmth was queried, in order; None unless `record_accesses` was called."""
 
-    def note_only_next_uses(self) -> None:
+    def allow_caching_spread_slots(self) -> None:
         """Let interpreters cache the slots of spread contracts: from now on, only the next use of each is
         recorded.
         """
@@ -125,7 +125,7 @@ class Journal:
         self.touched.clear()
         self.accessed.clear()
         self.frame_key, self._warmth_queries = frame_key, None
-        self.has_given_key = self._has_deleted = False
+        self.has_assigned_frame_key = self._has_deleted = False
 
     def end_transaction(self) -> None:
         """Delete the accounts that the transaction left empty (EIP-161)."""
@@ -161,7 +161,7 @@ class Journal:
         """
         self.accessed.intersection_update(accessed)
         self.newborn.clear()
-        self.has_given_key = False
+        self.has_assigned_frame_key = False
 
     @property
     def has_created_or_deleted(self) -> bool:
@@ -376,7 +376,7 @@ class Journal:
             self._set(hidden, "exists", not hidden.is_empty)
         self._set(entry, "shard_key", self.frame_key)
         self._set(entry, "is_new_contract", True)
-        self.has_given_key = True
+        self.has_assigned_frame_key = True
 
     def destroy(self, recipient: Recipient) -> None:
         """Delete a contract that was created in this transaction (EIP-6780); its balance burns."""
@@ -420,7 +420,7 @@ class Journal:
         self.originals.setdefault(holder + slot, old)
         # A partition that is missing here most likely exists. A lock to create it would stop all who use other slots
         # of it.
-        if not entry.exists and (holder == recipient or not self.accounts.is_stand_in(holder)):
+        if not entry.exists and (holder == recipient or not self.accounts.is_placeholder(holder)):
             self._written(holder)
         self.dirty.add(holder)
         self._set_word(entry, slot, old, value)

@@ -55,7 +55,7 @@ class Missing:
     """The entries of other shards that one transaction has needed and not found."""
 
     def __init__(self) -> None:
-        self.is_scouting = False
+        self.is_reconnaissance = False
         self.is_limited = True
         """Whether a run stops at MISSING_MAX. Otherwise only its gas limits it."""
         self._needs: Final[dict[bytes, Need]] = {}
@@ -65,9 +65,9 @@ class Missing:
     def __bool__(self) -> bool:
         return bool(self._needs)
 
-    def begin(self, *, is_scouting: bool) -> None:
+    def begin(self, *, is_reconnaissance: bool) -> None:
         """Reset for a new run. Unless it is a reconnaissance run, the first missing entry stops the transaction."""
-        self.is_scouting = is_scouting
+        self.is_reconnaissance = is_reconnaissance
         if self._needs:
             self._needs.clear()
             self._codes = 0
@@ -75,7 +75,9 @@ class Missing:
     def note(self, *needs: Need) -> None:
         """Record `needs` as missing. Raises KeysNeeded unless the run may continue with placeholders."""
         known = self._needs
-        if not self.is_scouting or (self.is_limited and len(known) - self._codes >= MISSING_MAX):
+        if not self.is_reconnaissance or (
+            self.is_limited and len(known) - self._codes >= MISSING_MAX
+        ):
             raise KeysNeeded(*needs)
         for need in needs:
             self._codes += is_code(need.key) and need.key not in known

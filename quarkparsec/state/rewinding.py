@@ -22,7 +22,7 @@ from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
 from quarkparsec.errors import Corrupt, PrunedHistory
 from quarkparsec.primitives.store import Reader, WriteBatch
 from quarkparsec.state.history import changed_lists, value_as_of
-from quarkparsec.state.saved_tries import copying_epochs, forgetting_batch
+from quarkparsec.state.saved_tries import epochs_with_saved_nodes, saved_trie_deletions
 from quarkparsec.state.stored import StateHead, decode_account, decode_flat_keys, read_oldest
 from quarkparsec.state.tables import (
     ACCOUNT,
@@ -56,8 +56,8 @@ def rewind_state(reader: Reader, nodes: NodeCache, now: Hash32, then: StateHead)
     for recipient, leaves in _storage_leaves(values).items():
         present = reader.get(account_key(recipient))
         batch |= _rewind_storage(reader, nodes, recipient, present, leaves, values)
-    for later in copying_epochs(reader, then.epoch + 1):
-        batch |= forgetting_batch(*later)
+    for later in epochs_with_saved_nodes(reader, then.epoch + 1):
+        batch |= saved_trie_deletions(*later)
     batch |= _rewind_accounts(reader, nodes, now, then, values)
     return batch | values | {HEAD_KEY: then.encode()}
 

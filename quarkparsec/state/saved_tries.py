@@ -162,13 +162,13 @@ def saved_roots(reader: Reader, first: Epoch) -> Iterator[StateHead]:
         yield StateHead(decode_epoch(key[len(SAVED_ROOT) :]), Hash32(root))
 
 
-def copying_epochs(reader: Reader, first: int) -> Iterator[tuple[Epoch, bytes]]:
+def epochs_with_saved_nodes(reader: Reader, first: int) -> Iterator[tuple[Epoch, bytes]]:
     """Yield each epoch from `first` on that has copied nodes, with the concatenated names of those nodes."""
     for key, listed in reader.scan(OLD_NODES + encode_epoch(first), prefix_stop(OLD_NODES)):
         yield decode_epoch(key[-EPOCH_BYTES:]), listed
 
 
-def forgetting_batch(epoch: Epoch, listed: bytes) -> WriteBatch:
+def saved_trie_deletions(epoch: Epoch, listed: bytes) -> WriteBatch:
     """Return the deletions of the `listed` nodes that `epoch` has copied, and of the root that it has saved."""
     suffix, starts = encode_epoch(epoch), range(0, len(listed), NAME_BYTES)
     nodes = [OLD_NODE + listed[start : start + NAME_BYTES] + suffix for start in starts]

@@ -187,7 +187,7 @@ class WordTable:
         return not (home_key(one) - home_key(other)) % self.shard.shard_count
 
     # Only explicit keys, creations and earlier revisions of the rules lead to these.
-    has_word = is_stand_in = is_vacant = hidden_by = holder = load_word = bar
+    has_word = is_placeholder = is_vacant = hidden_by = holder = load_word = bar
 
 
 class WordJournal(Journal):

@@ -16,7 +16,7 @@ from benchmarks.cpu_time import cpu_times_s
 from benchmarks.local_cluster import Node
 from benchmarks.results import describe_flaws
 from cluster.access.rpc_client import CALLS_PER_BATCH
-from cluster.commands.loadtest.preparation import LoadPlan, ask_chain, prepare
+from cluster.commands.loadtest.preparation import LoadPlan, fetch_chain_info, prepare
 from cluster.commands.loadtest.report import LoadReport
 from cluster.commands.loadtest.session import send_load
 from cluster.commands.loadtest.workload import Stream, Workload
@@ -35,7 +35,7 @@ class Bursts:
         cpu = partial(cpu_times_s, node.processes)
         self._node: Final = node
         self._plan: Final = LoadPlan(node.url, total, workload, cpu_times_s=cpu, **plan)
-        self._chain: Final = node.run(ask_chain, node.payers)
+        self._chain: Final = node.run(fetch_chain_info, node.payers)
         self._load: Final = node.run(prepare, self._plan, self._chain, Progress(disable=True))
         # By nonce and then by address, so that even a small burst has senders of all shards.
         self._unsent: Final = iter(

@@ -20,11 +20,11 @@ from cluster.access.rpc_client import Call, RpcClient
 from cluster.commands.loadtest import token
 from cluster.commands.loadtest.funding import contract_gas, fund, set_up
 from cluster.commands.loadtest.payments import issue
-from cluster.commands.loadtest.preparation import BALANCE_SHARE, ask_chain
+from cluster.commands.loadtest.preparation import BALANCE_SHARE, fetch_chain_info
 from cluster.commands.loadtest.report import Latency, measure_latency
 from cluster.commands.loadtest.signing import wallets
 from cluster.commands.loadtest.workload import TRANSFER_GAS, CommonFields, choose_fees
-from cluster.commands.sending.asking import ask_base_fee
+from cluster.commands.sending.node_queries import fetch_base_fee
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected
 from quarkparsec.types import Recipient
@@ -71,11 +71,13 @@ async def create_holders(node: Node) -> Holders:
     recipients = [wallet.recipient for wallet in islice(wallets(b"holders"), HOLDERS)]
     contract = issue(recipients)
     async with connect(node.url) as client:
-        found = await ask_chain(client, node.payers)
+        found = await fetch_chain_info(client, node.payers)
         funder = next(iter(found.funders.values()))
         gas = contract_gas(contract) + HOLDERS * TRANSFER_GAS
         budget = int(funder.balance * BALANCE_SHARE)
-        common = CommonFields(found.chain_id, choose_fees(await ask_base_fee(client), gas, budget))
+        common = CommonFields(
+            found.chain_id, choose_fees(await fetch_base_fee(client), gas, budget)
+        )
         address = await set_up(client, funder.wallet, contract, common)
         await fund(client, funder.wallet, dict.fromkeys(recipients, 1), common)
     return Holders(address, recipients)

@@ -33,7 +33,7 @@ from cluster.access.rpc_client import Call, RpcClient
 from cluster.commands.loadtest.funding import POLL_S, RECEIPT_TIMEOUT_S
 from cluster.commands.loadtest.token import balance_call, transfer_call
 from cluster.commands.loadtest.workload import Action
-from cluster.commands.sending.asking import wait_for_receipt
+from cluster.commands.sending.node_queries import wait_for_receipt
 from quarkparsec.chain.creation import create_address
 from quarkparsec.codec.quantities import data
 from quarkparsec.types import RECIPIENT_BYTES, Recipient

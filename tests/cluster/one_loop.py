@@ -117,7 +117,7 @@ def unhurried() -> Iterator[None]:
         for limit in (
             "cluster.bus.connection.SILENCE_MS",
             "cluster.gateway.router.MENTIONED_CODE_TIMEOUT_MS",
-            "cluster.slave.sandbox.ASKING_TIMEOUT_MS",
+            "cluster.slave.sandbox.SANDBOX_READ_TIMEOUT_MS",
         ):
             patch.setattr(limit, int(1_000 * PATIENCE_S))
         yield

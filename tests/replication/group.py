@@ -9,7 +9,7 @@ from typing import Any, Final
 from quarkparsec.errors import Unavailable
 from quarkparsec.primitives.effects import Persist, Persisted, Send, Tick, WakeAt
 from quarkparsec.primitives.store import MemoryStore
-from quarkparsec.replication.leader import Leader, ReplicaSaid
+from quarkparsec.replication.leader import Leader, SecondaryReported
 from quarkparsec.replication.secondary import FellBehind, Secondary
 from quarkparsec.replication.stream import ToReplica, read_applied_position
 from quarkparsec.shard.blocks import rows
@@ -277,7 +277,7 @@ class Group:
         machine = self.replicas[receiver].machine
         if isinstance(message, StreamReport):
             if isinstance(machine, Leader):
-                self.feed(receiver, ReplicaSaid(sender, message))
+                self.feed(receiver, SecondaryReported(sender, message))
         elif isinstance(machine, Secondary):
             self.feed(receiver, message)
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from quarkparsec.primitives.effects import Effects, Tick
-from quarkparsec.replication.leader import Leader, ReplicaSaid
+from quarkparsec.replication.leader import Leader, SecondaryReported
 from quarkparsec.replication.stream import read_applied_position
 from quarkparsec.shard.blocks.rows import SEALED
 from quarkparsec.shard.events import DatabaseSplit, SplitDatabase
@@ -36,9 +36,9 @@ class Splitting:
         return self._effects.take()
 
 
-def report(number: int) -> ReplicaSaid:
+def report(number: int) -> SecondaryReported:
     """A secondary has written everything below this number."""
-    return ReplicaSaid(
+    return SecondaryReported(
         "bob", StreamReport(SHARD, Reached(STREAM, number), read_applied_position(STORE))
     )
 

@@ -3,7 +3,7 @@
 import pytest
 
 from quarkparsec.primitives.effects import Persisted
-from quarkparsec.replication.leader import Leader, ReplicaSaid
+from quarkparsec.replication.leader import Leader, SecondaryReported
 from quarkparsec.replication.stream import read_applied_position
 from quarkparsec.shard.blocks.rows import INCARNATION, SEALED
 from quarkparsec.wire.replication import Reached, StreamId, StreamReport, unpack_batch
@@ -14,7 +14,7 @@ STREAM, POSITION = StreamId(1, 2), read_applied_position(STORE)
 
 
 def report(stream, number):
-    return ReplicaSaid("bob", StreamReport(SHARD, Reached(stream, number), POSITION))
+    return SecondaryReported("bob", StreamReport(SHARD, Reached(stream, number), POSITION))
 
 
 @pytest.mark.parametrize("record", [sealed_batch(1, 2), {SEALED: None}], ids=["a block", "none"])

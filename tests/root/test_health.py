@@ -37,7 +37,7 @@ class Scene:
             ReplicaReport(ShardId(shard_id), stage, Epoch(epoch))
             for shard_id, stage in enumerate(stages)
         ]
-        self.calls.hear_of_replicas(slave.name, HEAD, reports)
+        self.calls.record_replicas(slave.name, HEAD, reports)
 
     def look(self, after_ms: int = 0) -> ClusterHealth:
         self.now_ms += after_ms
@@ -120,7 +120,7 @@ def test_a_process_that_nobody_has_seen_yet_is_away_since_the_first_look() -> No
 
 @pytest.mark.parametrize(("attached", "works"), [(("two",), True), ((), False), (None, True)])
 def test_a_replica_follows_only_while_its_leader_counts_it(scene, attached, works) -> None:
-    scene.calls.hear_of_replicas(
+    scene.calls.record_replicas(
         "one", HEAD, [ReplicaReport(0, ReplicaStage.LEADING, HEAD, attached=attached)]
     )
     scene.look()
@@ -128,8 +128,8 @@ def test_a_replica_follows_only_while_its_leader_counts_it(scene, attached, work
 
 
 def test_a_faulty_disk_stops_the_replicas_and_is_named_even_if_its_slave_is_away(scene):
-    scene.calls.hear_of_upkeep("two", Upkeep(5, backed_up_s=7))
-    scene.calls.hear_of_upkeep("two", Upkeep(disk_fault="it hangs"))
+    scene.calls.record_maintenance_report("two", Upkeep(5, backed_up_s=7))
+    scene.calls.record_maintenance_report("two", Upkeep(disk_fault="it hangs"))
     assert scene.look().backed_up_s == 7
     assert scene.replica(0, TWO) == ReplicaView(
         "two", ReplicaStage.STOPPED, 0, START_S, "it hangs"

@@ -75,7 +75,7 @@ def random_scene(dice):
     for user in USERS:
         scene.state.put(user, dice.choice((ETHER, ETHER, 30_000_000)))
     if dice.random() < 0.3:
-        scene.journal.note_only_next_uses()
+        scene.journal.allow_caching_spread_slots()
     return scene
 
 

@@ -157,7 +157,7 @@ def _knows_contracts_too_early(self: WorkingState, copy: EntryCopy) -> None:
 def _gives_stand_ins_the_home_key(self: BorrowedReader, recipient: Recipient, *slot: Any) -> Entry:
     """Gives a stand-in the home key, although a borrowed reference says where the contract lives."""
     entry = _FIND(self, recipient, *slot)
-    if self.is_stand_in(recipient) and recipient in self._references:
+    if self.is_placeholder(recipient) and recipient in self._references:
         entry.shard_key = home_key(recipient)
     return entry
 

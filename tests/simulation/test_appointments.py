@@ -34,7 +34,7 @@ PLANTED = {
         "nobody tells",
     ),
     "imports from a deposed producer": (
-        [(Tenures, "leads_on", lambda *_: True)],
+        [(Tenures, "is_valid_continuation", lambda *_: True)],
         "lower tenure is committed",
     ),
     "goes on producing": (

@@ -103,7 +103,7 @@ def an_earlier_change_ends_the_hold(patch):
 
 def a_group_shrinks_to_any_leader(patch):
     patch.setattr(
-        Rearrangement, "leave_alone", lambda self, it: self._write(self._latest.alone(it))
+        Rearrangement, "remove_secondaries", lambda self, it: self._write(self._latest.alone(it))
     )
 
 

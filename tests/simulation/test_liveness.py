@@ -83,7 +83,7 @@ def test_the_cases_that_show_the_planted_bugs_pass_without_them(breaks):
 
 
 PLANTED = {
-    "a master never gives way": (LeaderTransfer, "gives_way", False, LEADER_WITHOUT_BUS),
+    "a master never gives way": (LeaderTransfer, "yields_leadership", False, LEADER_WITHOUT_BUS),
     "a master is content with a majority": (LeaderTransfer, "asks", False, LEADER_AT_AN_END),
     "an unable leader stays": (promotions, "with_unable_leaders", [], BETWEEN_STANDBYS),
     "broken links are ignored": (Eligibility, "unreachable", (), BETWEEN_STANDBYS),

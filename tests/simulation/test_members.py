@@ -179,7 +179,7 @@ PLANTED = {
     ),
     "a restored member signs at once": (
         Attester,
-        "_obstacle_to_all",
+        "_refusal_of_all_blocks",
         _takes_any_key,
         a_member_is_restored,
         TWO_SIGNED,
@@ -193,7 +193,7 @@ PLANTED = {
     ),
     "nobody looks for lies": (
         Certifier,
-        "_look_for_lie",
+        "_detect_equivocation",
         lambda *_: None,
         the_members_are_split,
         "nobody accuses",

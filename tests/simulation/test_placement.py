@@ -3,7 +3,7 @@
 import pytest
 
 from quarkparsec.replication.placement import autopilot, backlog, planner
-from quarkparsec.replication.placement.survey import Survey
+from quarkparsec.replication.placement.cluster_snapshot import ClusterSnapshot
 from quarkparsec.root.topology import Sharing
 from tests.settings import amount
 from tests.simulation.checker import Violation
@@ -26,7 +26,7 @@ PLANTED = {
     "a shard moves back and forth": (autopilot, "RETURN_S", 0),
     "a split doesn't help": (backlog, "find_bottleneck", lambda *_, **__: None),
     "slaves stay idle under a backlog": (backlog, "LASTING_SHARE", 2),
-    "a shard lacks a replica": (Survey, "to_replace", []),
+    "a shard lacks a replica": (ClusterSnapshot, "to_replace", []),
     "a slave stays empty": (autopilot, "RULES", planner.REPAIRS),
 }
 

@@ -62,7 +62,7 @@ def _asks_the_last_members(authority, rules, parent_hash, **_):
 
 
 def _needs_a_signature(it, head, quorum=None, appointment=Role.appointment):
-    it._check_is_vouched_for(head)
+    it._check_head_is_signed(head)
     return appointment(it, head, quorum)
 
 

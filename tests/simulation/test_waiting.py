@@ -8,9 +8,9 @@ import textwrap
 
 import pytest
 
-from quarkparsec.replication.txpools import store, replicator
+from quarkparsec.replication.txpools import replicator, store
 from quarkparsec.replication.txpools.crash_guard import CRASHES_MAX
-from quarkparsec.replication.txpools.replicator import WaitingMachine
+from quarkparsec.replication.txpools.replicator import TxpoolReplicator
 from quarkparsec.replication.txpools.session import SyncSession
 from tests import plants
 from tests.settings import amount
@@ -22,14 +22,14 @@ ONE_COPY = "the second copy isn't made again"
 
 BUGS = {
     "answers before the copy": (
-        WaitingMachine,
+        TxpoolReplicator,
         "_is_copied",
         "session.match_version >= version",
         "True",
         EARLY,
     ),
     "counts its own host": (
-        WaitingMachine,
+        TxpoolReplicator,
         "_in_other_failure_domain",
         "self._places[name].host != own.host",
         "name != self._name",
@@ -37,36 +37,42 @@ BUGS = {
     ),
     "confirms a part": (SyncSession, "request", "not any(self._unsent.values())", "True", EARLY),
     "serves a former leader": (
-        WaitingMachine,
+        TxpoolReplicator,
         "_begin_serving",
         "self.follow(topology)\n    if not _leads_the_same(leader, topology, self.topology):",
         "if topology.shard_count != self.topology.shard_count:",
         LOST,
     ),
     "collects from a majority only": (
-        WaitingMachine,
+        TxpoolReplicator,
         "_has_collected",
         "collected.issuperset(self._reachable)",
         "True",
         LOST,
     ),
     "shows its pool before it has joined": (
-        WaitingMachine,
+        TxpoolReplicator,
         "_has_collected",
         "shard.has_joined",
         "True",
         "a pending nonce goes back",
     ),
     "hides its restart": (
-        WaitingMachine,
+        TxpoolReplicator,
         "sync_wanted",
         "must_poll = True",
         "must_poll |= False",
         "a copy stays for ever",
     ),
-    "copies only new transactions": (SyncSession, "__init__", "store.of(shard_id)", "{}", ONE_COPY),
+    "copies only new transactions": (
+        SyncSession,
+        "__init__",
+        "store.of(shard_id)",
+        "{}",
+        ONE_COPY,
+    ),
     "clears only its own pool": (
-        WaitingMachine,
+        TxpoolReplicator,
         "clear",
         "session.is_reconciled = False",
         "pass",
@@ -109,9 +115,9 @@ GUARD_BUGS = {
         "< 0",
         "a transaction goes on crashing slaves",
     ),
-    "ignores the bans of a secondary": (WaitingMachine, "answered", "answer.bans", "()", BACK),
+    "ignores the bans of a secondary": (TxpoolReplicator, "answered", "answer.bans", "()", BACK),
     "leaves a banned call in its pool": (
-        WaitingMachine,
+        TxpoolReplicator,
         "ban",
         "shard.pool.drop(item.hash)",
         "pass",

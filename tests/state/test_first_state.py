@@ -13,7 +13,7 @@ from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.state import shard_state
 from quarkparsec.state.account import Account
 from quarkparsec.state.entry import EntryChange, GenesisEntry
-from quarkparsec.state.first_state import put_first_rows
+from quarkparsec.state.first_state import put_genesis_rows
 from quarkparsec.state.sealing import Sealing
 from quarkparsec.state.shard_state import create_state, is_created
 from quarkparsec.state.tables import code_key
@@ -46,7 +46,7 @@ def test_the_rows_are_those_of_an_epoch_that_creates_the_accounts(
         codes[code_key(keccak(code))] = code
     sealing, rows = Sealing(MemoryStore(), NodeCache()), {}
     root, _ = sealing.run(EMPTY_TRIE_ROOT, changes)
-    assert put_first_rows(accounts, rows.__setitem__, "", untracked) == root
+    assert put_genesis_rows(accounts, rows.__setitem__, "", untracked) == root
     assert rows == {key: value for key, value in (sealing.batch | codes).items() if value}
 
 

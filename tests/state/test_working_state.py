@@ -154,7 +154,7 @@ def test_a_run_that_goes_on_needs_everything_from_where_the_contract_lives(
 ) -> None:
     """The agent locks all keys of an account in one place, so a single wrong need would send it back to the home."""
     begin(working, borrowed=[lent(shards, MOVED, with_code=with_code)])
-    working.borrowed.missing.begin(is_scouting=True)
+    working.borrowed.missing.begin(is_reconnaissance=True)
     assert [journal.storage(MOVED, slot(number)) for number in (1, 2)] == [0, 0]
     assert journal.code(MOVED) == (OTHER_CODE if with_code else b"")
     keys = [MOVED, MOVED + slot(1), MOVED + slot(2), *([] if with_code else [code_key_of(MOVED)])]

@@ -14,7 +14,7 @@ from quarkparsec.chain.signer import Unsigned, sign_native
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT, keccak
 from quarkparsec.crypto.signatures import sign_text, signer_of_text
-from quarkparsec.root.importing.importer import root_fault
+from quarkparsec.root.importing.importer import find_root_block_error
 from quarkparsec.runners.lua import library
 from quarkparsec.state.account import Account
 from quarkparsec.state.spreading import part_of
@@ -64,7 +64,9 @@ def _example_chain():
     signed = CHANGE._replace(signatures=_by_members(str(Proposal.after(chain, rules, CHANGE))))
     (change,) = recorded(chain, 1, rules, (), signed)
     made = IdleChain(2, [(2, change.values | {"approval": change.approval})], revision=4, **fields)
-    assert not any(root_fault(made.genesis, made.blocks[n], made.blocks[n - 1]) for n in (1, 2))
+    assert not any(
+        find_root_block_error(made.genesis, made.blocks[n], made.blocks[n - 1]) for n in (1, 2)
+    )
     return made
 
 

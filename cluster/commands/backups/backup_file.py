@@ -34,7 +34,7 @@ import msgspec
 
 from cluster.configuration.genesis_file import Summary
 from cluster.disk.durable import write_file
-from cluster.disk.workspace import leave_room
+from cluster.disk.workspace import check_backup_reserve
 from cluster.limits import COPIED_ROWS_BYTES
 from quarkparsec.codec.json_text import GENESIS_LIMITS, read_typed_json
 from quarkparsec.errors import MALFORMED, Corrupt, Incompatible, InvalidInput
@@ -96,7 +96,7 @@ def _with_checksum(parts: Iterable[bytes], folder: Path) -> Iterator[bytes]:
     """Yield `parts`, then their SHA-256. Raises DiskFull if `folder` runs low on space."""
     checksum = hashlib.sha256()
     for part in parts:
-        leave_room(folder)
+        check_backup_reserve(folder)
         checksum.update(part)
         yield part
     yield checksum.digest()

@@ -346,7 +346,7 @@ def _staging_directory(directory: DataDirectory) -> Iterator[DataDirectory]:
     """Yield an empty staging folder, whose contents move into `directory` if the context ends without an error."""
     draft = directory.unfinished_restore
     with ExitStack() as locks, Rollback() as rollback:
-        directory.lock_alone(locks, rollback)
+        directory.lock_exclusively(locks, rollback)
         _check_is_unused(directory)  # another restore may have been faster
         shutil.rmtree(draft, ignore_errors=True)
         rollback.created(draft)

@@ -14,9 +14,9 @@ from tempfile import TemporaryDirectory
 from msgspec.structs import replace
 
 from cluster.commands.backups.backup_file import BackupReader, Description, open_backup
-from cluster.disk.leveldb import LevelDBStore, Sharers
+from cluster.disk.leveldb import LevelDBStore, MemoryShare
 from cluster.disk.shard_folders import shard_folder
-from cluster.disk.workspace import leave_room, new_databases, put
+from cluster.disk.workspace import check_backup_reserve, new_databases, put
 from cluster.runtime.engine import start_engine
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Alloc, Genesis, parse_accounts, parse_genesis
@@ -83,15 +83,17 @@ def unpack(
     with new_databases(folder, description.shards) as (root, shards), ExitStack() as exit_stack:
 
         def empty_store(shard_id: ShardId) -> Store:
-            leave_room(folder)
+            check_backup_reserve(folder)
             path = Path(exit_stack.enter_context(TemporaryDirectory(prefix="replay-", dir=folder)))
             return exit_stack.enter_context(
-                closing(LevelDBStore(path / shard_folder(shard_id), Sharers(description.shards)))
+                closing(
+                    LevelDBStore(path / shard_folder(shard_id), MemoryShare(description.shards))
+                )
             )
 
         def new_shard(shard_id: ShardId) -> Store:
-            leave_room(folder)
-            store = LevelDBStore(folder / shard_folder(shard_id), Sharers(2 * len(shards)))
+            check_backup_reserve(folder)
+            store = LevelDBStore(folder / shard_folder(shard_id), MemoryShare(2 * len(shards)))
             shards[shard_id] = exit_stack.enter_context(closing(store))
             return store
 

@@ -20,7 +20,7 @@ from cluster.commands.loadtest.workload import (
     chunks,
     unsigned,
 )
-from cluster.commands.sending.asking import wait_for_receipt
+from cluster.commands.sending.node_queries import wait_for_receipt
 from quarkparsec.chain.creation import create_address
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected

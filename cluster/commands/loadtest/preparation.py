@@ -32,7 +32,7 @@ from cluster.commands.loadtest.workload import (
     choose_fees,
     sign_streams,
 )
-from cluster.commands.sending.asking import ask_base_fee
+from cluster.commands.sending.node_queries import fetch_base_fee
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected
 from quarkparsec.types import Recipient, ShardId
@@ -127,7 +127,7 @@ class Load(NamedTuple):
     """The probes that are sent under load: one stream for each shard, side by side."""
 
 
-async def ask_chain(client: RpcClient, funded: Sequence[Wallet]) -> ChainInfo:
+async def fetch_chain_info(client: RpcClient, funded: Sequence[Wallet]) -> ChainInfo:
     """Query the node for its chain, and choose a funder for each shard from `funded`.
 
     Raises Rejected if none has money.
@@ -156,7 +156,7 @@ async def prepare(
     groups = _create_senders(plan, list(chain_info.funders), chain_info.shard_count)
     recipients = {group.shard_id: group.recipients for group in groups}
     contracts = {shard_id: workload.contract(shard_id, recipients) for shard_id in recipients}
-    base_fee = await ask_base_fee(client)
+    base_fee = await fetch_base_fee(client)
     common = CommonFields(
         chain_info.chain_id, _affordable_fees(base_fee, workload, groups, contracts, chain_info)
     )

@@ -15,11 +15,17 @@ import aiohttp
 from rich.progress import Progress
 
 from cluster.access.rpc_client import RpcClient
-from cluster.commands.loadtest.preparation import ChainInfo, Load, LoadPlan, ask_chain, prepare
+from cluster.commands.loadtest.preparation import (
+    ChainInfo,
+    Load,
+    LoadPlan,
+    fetch_chain_info,
+    prepare,
+)
 from cluster.commands.loadtest.report import LoadReport, measure_latency
 from cluster.commands.loadtest.signing import Signed, Wallet
 from cluster.commands.loadtest.workload import Stream
-from cluster.commands.sending.asking import wait_for_receipt
+from cluster.commands.sending.node_queries import wait_for_receipt
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
 from quarkparsec.network.urls import shown_url
@@ -56,7 +62,7 @@ async def run_load_test(
     timeout = aiohttp.ClientTimeout(total=REQUEST_TIMEOUT_S)
     async with aiohttp.ClientSession(connector=connector, timeout=timeout) as session:
         client = RpcClient(session, plan.url)
-        chain_info = await ask_chain(client, funded)
+        chain_info = await fetch_chain_info(client, funded)
         with _with_error_context("no load was sent, because its preparation failed"):
             load = await prepare(client, plan, chain_info, progress)
         return await send_load(client, plan, chain_info, load, progress)

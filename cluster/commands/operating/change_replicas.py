@@ -13,7 +13,7 @@ import click
 from cluster.access.rpc_client import RpcClient
 from cluster.command_line.command import Command
 from cluster.command_line.options import data_dir_option
-from cluster.commands.operating.wishing import (
+from cluster.commands.operating.requested_changes import (
     Proposal,
     dry_run_option,
     is_ready,
@@ -23,8 +23,8 @@ from cluster.commands.operating.wishing import (
     yes_option,
 )
 from cluster.configuration.cluster_file import ClusterConfig, load_config
-from cluster.hosts.outlook import ATTACHED, cluster_of
-from cluster.hosts.presence import check_all_upgraded, check_master_is_heard, check_runs
+from cluster.hosts.forecast import ATTACHED, cluster_of
+from cluster.hosts.presence import check_all_upgraded, check_master_reports, check_runs
 from cluster.hosts.roster_follower import RosterFollower
 from cluster.local.directory.admin_port import admin_client, read_loads
 from cluster.local.directory.layout import DataDirectory
@@ -32,7 +32,7 @@ from cluster.master.consensus.roster import Change, Roster, is_placed_by_planner
 from quarkparsec.codec.plurals import counted
 from quarkparsec.errors import Rejected
 from quarkparsec.jsonrpc.answers.admin import AdminStatus, ShardUsage
-from quarkparsec.replication.placement.forecast import of_growth
+from quarkparsec.replication.placement.forecast import forecast_growth
 
 FIVE: Final = 5
 
@@ -84,7 +84,7 @@ async def _grow(directory: DataDirectory, *, yes: bool, dry_run: bool) -> None:
 async def _make_proposal(admin: RpcClient, follower: RosterFollower) -> Proposal | None:
     """Read the cluster's state, and build the request for five replicas; None if it has five. Raises Rejected."""
     view = await read_cluster(admin, follower)
-    check_master_is_heard(view)
+    check_master_reports(view)
     if _has_five_replicas(follower.config, view):
         return None
     check_all_upgraded(view, follower.roster.launchers)
@@ -102,7 +102,7 @@ def proposal(
     """
     if not any(change.replicas == FIVE for change in roster.changes):
         roster = roster.changed(config, {}, Change(replicas=FIVE))
-    forecast = of_growth(cluster_of(roster.applied_to(config), roster, view, loads), FIVE)
+    forecast = forecast_growth(cluster_of(roster.applied_to(config), roster, view, loads), FIVE)
     headlines = [f"{counted(forecast.copies, 'replica')} will be copied."]
     if not is_placed_by_planner(config):
         headlines.append(

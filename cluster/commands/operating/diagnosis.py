@@ -12,13 +12,13 @@ from msgspec import field
 
 from cluster.commands.operating.backup_status import backup_warnings
 from cluster.disk.faults import DISK_RESERVE_BYTES
-from cluster.hosts.survey import topology_of
+from cluster.hosts.cluster_snapshot import topology_of
 from quarkparsec.jsonrpc.answers.answer import Answer
 from quarkparsec.jsonrpc.answers.cluster import ClusterState, Process, Replica
 from quarkparsec.jsonrpc.answers.qp import IndexStatus, Load
 from quarkparsec.network.urls import shown_url
+from quarkparsec.replication.placement.cluster_snapshot import ClusterSnapshot
 from quarkparsec.replication.placement.planner import separations
-from quarkparsec.replication.placement.survey import Survey
 from quarkparsec.root.survival import REOPENING_S, majority
 
 LAG_MIN: Final = 20
@@ -523,7 +523,7 @@ def _colocated_replicas(view: Findings) -> Iterator[str]:
     """Report shards with several replicas on one host or in one zone, if the replicas could be further apart."""
     if not view.hosts:
         return
-    survey = Survey(topology_of(view))
+    survey = ClusterSnapshot(topology_of(view))
     movable = {step.move.shard_id for step in separations(survey)}
     found: dict[tuple[str, str], list[int]] = {}
     for shard_id in survey.whole_shards:

@@ -9,9 +9,9 @@ from rich.console import Console
 from rich.progress import BarColumn, DownloadColumn, Progress, TextColumn, TimeElapsedColumn
 
 from cluster.access.rpc_client import RpcClient
-from cluster.commands.operating.surveying import ClusterSnapshot
+from cluster.commands.operating.cluster_snapshot import ClusterSnapshot
+from cluster.hosts.cluster_snapshot import topology_of
 from cluster.hosts.progress import OVER
-from cluster.hosts.survey import topology_of
 from cluster.local.directory.admin_port import read_status
 from quarkparsec.errors import Rejected
 from quarkparsec.jsonrpc.answers.admin import LastMoves, ShardMove

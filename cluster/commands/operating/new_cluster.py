@@ -37,7 +37,7 @@ from cluster.local.directory.hosts import config_of_hosts
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.rollback import Rollback
 from cluster.local.directory.shape import RpcPorts
-from cluster.local.joining.chain import begun_chain, check_followable
+from cluster.local.joining.chain import check_followable, load_existing_genesis
 from cluster.local.options.access_options import give_token_key
 from cluster.local.options.backup_options import check_recipients
 from cluster.local.options.changes import with_changes
@@ -46,9 +46,9 @@ from cluster.local.sizing.choice import SLAVES_MAX
 from cluster.master.consensus.roster import Roster
 from cluster.network.keys import KEY_FILE, add_key
 from quarkparsec.errors import InvalidInput
-from quarkparsec.replication.placement.control_planner import apart_first
+from quarkparsec.replication.placement.cluster_snapshot import ClusterSnapshot
+from quarkparsec.replication.placement.control_planner import order_by_zone_spread
 from quarkparsec.replication.placement.forecast import Cluster
-from quarkparsec.replication.placement.survey import Survey
 from quarkparsec.root.survival import survival_text
 from quarkparsec.root.topology import first_topology
 
@@ -126,7 +126,7 @@ def main(
     options |= {"max_shards": options["max_shards"] or None, "trust": trusted if urls else None}
     config = with_changes(_build_config(hosts, options), changes_of(options), directory.path)
     with progress_bars() as track:
-        text, chain = begun_chain(genesis, None, track)
+        text, chain = load_existing_genesis(genesis, None, track)
     if urls:
         check_followable(chain, trusted)
     elif options["anchor"]:
@@ -166,7 +166,7 @@ def _build_config(host_arguments: Sequence[str], options: dict[str, Any]) -> Clu
         zones = {host: zone_name(zone) for host, has_zone, zone in parts if has_zone}
     except ValueError as error:
         raise InvalidInput(str(error)) from error
-    hosts = apart_first([host for host, _, _ in parts], zones)
+    hosts = order_by_zone_spread([host for host, _, _ in parts], zones)
     rpc_ports = RpcPorts(options["rpc_port"], options["admin_port"])
     config = config_of_hosts(hosts, options["replicas"], rpc_ports, options["slaves"])
     return replace(config, zones=zones or UNSET, autopilot=True)
@@ -174,7 +174,7 @@ def _build_config(host_arguments: Sequence[str], options: dict[str, Any]) -> Clu
 
 def _survival_line(config: ClusterConfig, shards: int) -> str:
     """Describe how many host and zone failures `config` survives, and whether more replicas would help."""
-    survey = Survey(first_topology(config.places(), shards, config.replicas))
+    survey = ClusterSnapshot(first_topology(config.places(), shards, config.replicas))
     survives = Cluster(survey, Roster().control_plane(config)).survival
     most = max(count for count in get_args(ReplicaCount) if count <= len(config.hosts))
     advice = f" With --replicas {most}, these hosts would survive the loss of {most // 2}."

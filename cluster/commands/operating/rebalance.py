@@ -13,8 +13,8 @@ from rich.table import Table
 
 from cluster.command_line.command import Command
 from cluster.command_line.options import data_dir_option
+from cluster.commands.operating.cluster_snapshot import read_snapshot
 from cluster.commands.operating.moving import balance_shards, drain
-from cluster.commands.operating.surveying import read_snapshot
 from cluster.local.directory.admin_port import admin_client
 from cluster.local.directory.layout import DataDirectory
 from quarkparsec.errors import Rejected

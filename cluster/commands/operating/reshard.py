@@ -14,8 +14,8 @@ from rich.progress import BarColumn, Progress, TaskProgressColumn, TextColumn, T
 from cluster.access.rpc_client import RpcClient
 from cluster.command_line.command import Command
 from cluster.command_line.options import data_dir_option
+from cluster.commands.operating.cluster_snapshot import read_snapshot
 from cluster.commands.operating.moving import balance_shards
-from cluster.commands.operating.surveying import read_snapshot
 from cluster.local.directory.admin_port import admin_client, read_status
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.jsonrpc.answers.admin import AdminStatus, Resharded

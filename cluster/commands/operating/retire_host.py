@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from cluster.access.rpc_client import RpcClient
 from cluster.command_line.command import Command
 from cluster.command_line.options import data_dir_option
-from cluster.commands.operating.wishing import (
+from cluster.commands.operating.requested_changes import (
     Proposal,
     dry_run_option,
     is_ready,
@@ -25,16 +25,16 @@ from cluster.commands.operating.wishing import (
     yes_option,
 )
 from cluster.configuration.cluster_file import ClusterConfig, load_config
-from cluster.hosts.outlook import cluster_of
+from cluster.hosts.cluster_snapshot import addressed_topology
+from cluster.hosts.forecast import cluster_of
 from cluster.hosts.presence import (
-    check_grants_wishes,
-    check_master_is_heard,
+    check_master_reports,
     check_runs,
+    check_supports_desired_state,
     host_of,
     hosts_with,
 )
 from cluster.hosts.roster_follower import RosterFollower
-from cluster.hosts.survey import addressed_topology
 from cluster.limits import REPORT_MS
 from cluster.local.directory.admin_port import admin_client, read_loads
 from cluster.local.directory.hosts import is_ours
@@ -44,7 +44,7 @@ from cluster.runtime.driver import now_ms
 from quarkparsec.codec.plurals import counted
 from quarkparsec.errors import InvalidInput, Rejected
 from quarkparsec.jsonrpc.answers.admin import AdminStatus, ShardUsage
-from quarkparsec.replication.placement.forecast import of_retirement
+from quarkparsec.replication.placement.forecast import forecast_retirement
 
 STOPPING_MS: Final = 3 * REPORT_MS
 """The wait for a moved master to be stopped. Until then, its reports can be mistaken for its successor's."""
@@ -117,7 +117,7 @@ async def _make_proposal(admin: RpcClient, follower: RosterFollower, host: str) 
     """
     view = await read_cluster(admin, follower)
     config, roster = follower.config, follower.roster
-    check_master_is_heard(view)
+    check_master_reports(view)
     if host not in (known := _known_hosts(config, roster, view)):
         if any(change.retired == host for change in roster.changes):
             return None
@@ -144,7 +144,7 @@ def proposal(
     own = [slave.name for slave in topology.slaves if slave.host == host]
     own += [process.name for process in (*config.slaves, *config.gateways) if process.host == host]
     names = tuple(dict.fromkeys([*roster.desired.leaving.get(host, ()), *own]))
-    forecast = of_retirement(cluster, config.replicas, host, names)
+    forecast = forecast_retirement(cluster, config.replicas, host, names)
     replicas = counted(sum(len(topology.held_by(name)) for name in names), "replica")
     headlines = [f"{host} leaves with {', '.join(names)}; {replicas} will move."]
     headlines += [f"{other} is leaving, too." for other in roster.desired.leaving if other != host]
@@ -171,7 +171,7 @@ def _check_can_retire(config: ClusterConfig, roster: Roster, view: AdminStatus, 
         )
     if not {*hosts_with(view, "gateway")} - {host, *roster.desired.leaving}:
         raise Rejected(f"only the gateway on {host} runs; start another one first")
-    check_grants_wishes(view)
+    check_supports_desired_state(view)
 
 
 async def _wait_until_retired(

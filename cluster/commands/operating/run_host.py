@@ -116,7 +116,7 @@ def main(
             raise InvalidInput("a new host needs the cluster's bundle; add --bundle cluster.tgz")
         directory.check_is_there()
     with ExitStack() as locks, Rollback() as rollback:
-        lock = directory.lock_alone(locks, rollback)
+        lock = directory.lock_exclusively(locks, rollback)
         if bundle is not None:
             unpack(bundle, directory, rollback)
             directory.check_is_there()
@@ -145,7 +145,7 @@ def main(
         if is_new and not (runs_etcd or config.learner):
             own_etcd.enter(directory, config)
         if runs_etcd:
-            own_etcd.take_charge(
+            own_etcd.start_supervising(
                 directory, host.etcd_members(config), rollback, etcd_runs=etcd_runs
             )
         else:

@@ -75,9 +75,9 @@ def _open(
 ) -> tuple[LevelDBStore, dict[ShardId, LevelDBStore]]:
     """Lock the data directory against all processes, and open the root chain and all shards. Raises Rejected."""
     config = identity.config
-    exit_stack.enter_context(directory.lock()).take_alone()
+    exit_stack.enter_context(directory.lock()).take_exclusive()
     for slave in config.slaves:
-        exit_stack.enter_context(DataLock(directory.path, slave_lock(slave.name))).take_alone()
+        exit_stack.enter_context(DataLock(directory.path, slave_lock(slave.name))).take_exclusive()
 
     def database(path: Path) -> LevelDBStore:
         if config.replicas > 1 or len(config.masters) > 1 or not is_database(path):

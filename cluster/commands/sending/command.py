@@ -26,7 +26,7 @@ from cluster.command_line.private_keys import (
 )
 from cluster.command_line.tables import LabelledRows
 from cluster.commands.sending.arguments import AddressOrRecipient, Amount, Data, Destination, Key
-from cluster.commands.sending.asking import ask_base_fee, wait_for_receipt
+from cluster.commands.sending.node_queries import fetch_base_fee, wait_for_receipt
 from cluster.commands.url_options import url_options
 from cluster.runtime import exit_status
 from quarkparsec.chain.chain_ids import split_chain_id
@@ -36,7 +36,7 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.mnemonic import TEST_MNEMONIC, derive_keys, recipient_of
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.jsonrpc.answers.cluster import ClusterState
-from quarkparsec.jsonrpc.answers.qp import AddressPlace, Course
+from quarkparsec.jsonrpc.answers.qp import AddressPlace, TransactionProgress
 from quarkparsec.types import Address, Recipient, ShardKey, home_key, shard_of
 
 POLL_S: Final = 0.05
@@ -175,7 +175,7 @@ async def _await_receipt(
         status = None
         with suppress(Rejected, Unavailable):
             answer = await client.call("qp_getTransactionStatus", shown)
-            status = None if answer is None else Course.read(answer)
+            status = None if answer is None else TransactionProgress.read(answer)
         if status is not None and status.stage == "refused":
             raise Rejected(f"the transaction was refused: {status.reason}")
         await asyncio.sleep(POLL_S)
@@ -323,7 +323,7 @@ async def _unsigned(
 ) -> Unsigned:
     """Build the unsigned transaction for `request`, with the node's current fees."""
     tip = int(await client.call("eth_maxPriorityFeePerGas"), 16)
-    cap = FEE_CAP_OVER_BASE_FEE * await ask_base_fee(client) + tip
+    cap = FEE_CAP_OVER_BASE_FEE * await fetch_base_fee(client) + tip
     to = request.to.recipient if request.to else None
     return Unsigned(chain_id, nonce, tip, cap, gas_limit, to, request.value, request.data)
 

@@ -22,7 +22,7 @@ from cluster.local.directory.admin_port import ask_status
 from cluster.local.directory.hosts import is_ours
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.shape import LOOPBACK
-from cluster.local.options.changes import own_pace, with_rules
+from cluster.local.options.changes import configured_min_epoch_ms, with_rules
 from cluster.local.options.table import SETTINGS, Lasts
 from cluster.local.settings.starts import read_start, record_path
 from cluster.local.settings.values import (
@@ -117,7 +117,7 @@ class Report:
         """
         self.values.update(self._configured(self._config))
         interval_ms = self._config.min_epoch_ms
-        if own_pace(self._directory.path, interval_ms) != interval_ms:
+        if configured_min_epoch_ms(self._directory.path, interval_ms) != interval_ms:
             self.values["min-epoch-ms"] = Value(interval_ms, Source.FLAG)
         self.values.update(
             dict.fromkeys((*_OF_EVERY_LAUNCHER, *VARIABLES), Value(None, Source.UNKNOWN))
@@ -136,7 +136,8 @@ class Report:
             host = from_environment(SETTINGS["host"].option["envvar"], None)
             config = with_rules(config, {"host": host.value} if host.value else {})
             config = replace(
-                config, min_epoch_ms=own_pace(self._directory.path, config.min_epoch_ms)
+                config,
+                min_epoch_ms=configured_min_epoch_ms(self._directory.path, config.min_epoch_ms),
             )
             values.update(self._configured(config) | ({"host": host} if host.value else {}))
             if not config.follow:

@@ -34,11 +34,11 @@ from cluster.commands.verifying.proofs import (
 )
 from cluster.disk import bounded
 from cluster.disk.durable import write_file
-from cluster.disk.leveldb import LevelDBStore, Sharers
+from cluster.disk.leveldb import LevelDBStore, MemoryShare
 from cluster.disk.shard_folders import shard_folder
 from cluster.disk.workspace import interruptible
 from cluster.local.directory.layout import DataDirectory
-from cluster.local.joining.chain import begun_chain
+from cluster.local.joining.chain import load_existing_genesis
 from cluster.network.proving import Contradiction, Prover, Unconfirmed, fetch_anchor
 from cluster.network.source_client import SourceClient
 from quarkparsec.chain.genesis import Genesis
@@ -171,7 +171,7 @@ def _check_options(evidence: Path | None, options: dict[str, Any]) -> None:
 def _load_genesis(options: dict[str, Any]) -> Genesis:
     """Load the chain of `--genesis`, and check `--trust` against it."""
     with progress_bars() as track:
-        genesis = begun_chain(options["genesis"], options["shards"], track)[1]
+        genesis = load_existing_genesis(options["genesis"], options["shards"], track)[1]
     if options["trust"] or not options["anchor"]:
         check_trust(genesis, options["trust"])  # a wrong --trust is no fault of a node or a file
     return genesis
@@ -248,7 +248,9 @@ def _check_producer_evidence(
 
         def empty_store(shard_id: ShardId) -> Store:
             return exit_stack.enter_context(
-                closing(LevelDBStore(Path(folder) / shard_folder(shard_id), Sharers(len(shards))))
+                closing(
+                    LevelDBStore(Path(folder) / shard_folder(shard_id), MemoryShare(len(shards)))
+                )
             )
 
         accusations = Accusations(identity.genesis, root, shards, empty_store, track)

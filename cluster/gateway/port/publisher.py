@@ -36,13 +36,13 @@ from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPosition
 from quarkparsec.jsonrpc.pubsub.kinds import (
     Activity,
     Cluster,
-    Course,
     Heads,
     Incoming,
     Logs,
     SubscriptionKind,
     Supply,
     Syncing,
+    TransactionProgress,
 )
 from quarkparsec.jsonrpc.pubsub.log_pages import MatchingPages, find_pages, removed_pages
 from quarkparsec.jsonrpc.pubsub.reports import (
@@ -107,7 +107,7 @@ class Publisher:
             self._start(Logs, lambda: self._follow(Logs, since, self._publish_logs))
         elif isinstance(kind, Incoming):
             self._start(Incoming, lambda: self._publish_incoming(cursor))
-        elif isinstance(kind, Course):
+        elif isinstance(kind, TransactionProgress):
             poll = partial(progress_report, self._node, kind.transaction_hash)
             self._start(kind, lambda: self._publish_changes(kind, poll))
         elif isinstance(kind, Cluster):

@@ -14,7 +14,7 @@ from cluster.disk.durable import copy_file, make_folder, rename
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.shard_folders import shard_folder
 from cluster.disk.topology_file import TOPOLOGY_FILE, save_topology
-from cluster.disk.workspace import ROOT_FOLDER, leave_room, put
+from cluster.disk.workspace import ROOT_FOLDER, check_backup_reserve, put
 from cluster.local.directory.hosts import names_here
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.root.directory import Directory
@@ -55,7 +55,7 @@ def _hand_out(database: Path, places: Sequence[Path]) -> None:
     for place in places[1:]:
         make_folder(place)
         for file in database.iterdir():
-            leave_room(place)
+            check_backup_reserve(place)
             copy_file(file, place / file.name)
     if places:
         rename(database, places[0])

@@ -76,7 +76,7 @@ from cluster.local.directory.shape import (
 from cluster.local.joining.chain import Joining, check_followable, followed_chain
 from cluster.local.options.access_options import give_token_key
 from cluster.local.options.backup_options import check_can_back_up
-from cluster.local.options.changes import Override, own_pace, record, with_changes
+from cluster.local.options.changes import Override, configured_min_epoch_ms, record, with_changes
 from cluster.local.sizing.choice import SMALL_MACHINE_CORES, choose
 from cluster.migration.directory import GENESIS_FILE, check_is_current, needs_migration
 from cluster.network.keys import KEY_FILE, add_key, read_keys
@@ -175,13 +175,13 @@ class DataDirectory:
         make_folder(self.path)
         return DataLock(self.path)
 
-    def lock_alone(self, locks: ExitStack, rollback: Rollback) -> DataLock:
+    def lock_exclusively(self, locks: ExitStack, rollback: Rollback) -> DataLock:
         """Lock the folder exclusively until `locks` is closed. `rollback` deletes the lock file and the folder if
         they are new. Raises Rejected."""
         rollback.watch_folders(self.path)
         is_new = not (self.path / LOCK_FILE).exists()
         lock = locks.enter_context(self.lock())
-        lock.take_alone()
+        lock.take_exclusive()
         if is_new:  # or the folder would pass for a cluster's
             rollback.created(self.path / LOCK_FILE)
         return lock
@@ -226,7 +226,7 @@ class DataDirectory:
         for path in self.path.glob(f"{SLAVE_LOCK_PREFIX}*"):
             if path.is_file():
                 with DataLock(self.path, path.name) as lock:
-                    lock.take_alone()
+                    lock.take_exclusive()
 
     def clear(self) -> None:
         """Delete what the node has written, except the folder's lock. Raises Rejected while a slave still runs."""
@@ -490,7 +490,7 @@ class DataDirectory:
                 )
             used = [path.name.removeprefix(SLAVE_LOCK_PREFIX) for path in self.path.iterdir()]
             held = with_replicas(held, replicas, rpc_ports, ports, used)
-        held = replace(held, min_epoch_ms=own_pace(self.path, held.min_epoch_ms))
+        held = replace(held, min_epoch_ms=configured_min_epoch_ms(self.path, held.min_epoch_ms))
         return with_rpc_ports(held, rpc_ports, ports)
 
 

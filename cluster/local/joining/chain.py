@@ -59,7 +59,7 @@ def followed_chain(
     """Return the text and the parsed genesis file of a new follower, checked against a source if one answers. Without
     `path`, it is the devnet with the source's number of shards. Raises InvalidInput, Unavailable."""
     if path is not None and joining.is_local:
-        return begun_chain(path, shards, track)
+        return load_existing_genesis(path, shards, track)
     view: NetworkView | None
     if path is None or joining.sync == "snap":
         if path is not None:  # an error in the file is reported before the wait
@@ -74,7 +74,7 @@ def followed_chain(
         click.echo(f"Warning: {name}. The cluster keeps trying", err=True)
     elif path is None and shards is None:
         shards = int(view.genesis_shard_count, 16)
-    text, genesis = begun_chain(path or DEVNET, shards, track)
+    text, genesis = load_existing_genesis(path or DEVNET, shards, track)
     if view is not None and view.genesis_hash != data(genesis.hash):
         raise InvalidInput(
             f"{name} has another chain than {path or 'the devnet'} with {genesis.shard_count} shards; "
@@ -116,7 +116,7 @@ async def _find_members_warning(genesis: Genesis, joining: Joining) -> str | Non
     )
 
 
-def begun_chain(path: Path, shards: int | None, track: Track) -> tuple[bytes, Genesis]:
+def load_existing_genesis(path: Path, shards: int | None, track: Track) -> tuple[bytes, Genesis]:
     """Return the text and the parsed genesis file of a chain that was started elsewhere. A record of a migration is
     preserved."""
     text = read_genesis(path)

@@ -94,7 +94,7 @@ def prepare_followers(
         name = f"follower-{number}"
         url = public_url(first.path, config, config.gateways[0], name, lasts_s=TOKEN_S)
         directory = DataDirectory(first.path / name)
-        lock = directory.lock_alone(locks, rollback)
+        lock = directory.lock_exclusively(locks, rollback)
         rpc_port, admin_port = _ports_of(number, options)
         own = options._replace(
             genesis=first.genesis,

@@ -20,11 +20,11 @@ from rich.console import Console
 
 from cluster.bus.identity import Identity
 from cluster.disk.durable import make_folder, rename, sync_folder, sync_tree
-from cluster.disk.leveldb import LevelDBStore, Sharers
+from cluster.disk.leveldb import LevelDBStore, MemoryShare
 from cluster.disk.open_files import allow_open_files
 from cluster.disk.own_files import delete_all, process_paths
 from cluster.disk.shard_folders import shard_folder
-from cluster.disk.workspace import ROOT_FOLDER, leave_room
+from cluster.disk.workspace import ROOT_FOLDER, check_backup_reserve
 from cluster.local.directory.distribution import distribute
 from cluster.local.joining.progress import SyncProgress
 from cluster.network.fetching import fetch, learn_producers
@@ -142,7 +142,7 @@ class _Download:
                 for shard_id in map(ShardId, range(count)):
                     store = opened.enter_context(
                         closing(
-                            LevelDBStore(self._folder / shard_folder(shard_id), Sharers(count))
+                            LevelDBStore(self._folder / shard_folder(shard_id), MemoryShare(count))
                         )
                     )
                     shards.append(ShardDownload(self._genesis, chain, shard_id, store))
@@ -200,7 +200,7 @@ class _Download:
             shard: ShardDownload, progress: SyncProgress, source: SourceClient
         ) -> None:
             while not shard.is_done:
-                leave_room(self._folder)
+                check_backup_reserve(self._folder)
                 page = await source.call(
                     _Page, "qp_getState", pivot, shard.shard_id, data(shard.start)
                 )

@@ -81,7 +81,7 @@ class Override(NamedTuple):
     """What cluster.json would say without it."""
 
 
-def own_pace(folder: Path, configured_ms: int | None) -> int | None:
+def configured_min_epoch_ms(folder: Path, configured_ms: int | None) -> int | None:
     """Return the operator's own `min_epoch_ms`: `configured_ms`, unless the last start's flag put that into
     cluster.json."""
     with suppress(OSError, InvalidInput, *MALFORMED):

@@ -95,14 +95,14 @@ def apis(_: object, option: click.Parameter, names: tuple[str, ...] | None) -> o
     """Drop the namespaces that the node lacks, with a warning."""
     if names is not None:
         # This loads all that a gateway needs.
-        from quarkparsec.jsonrpc.methods.table import lacking_namespaces
+        from quarkparsec.jsonrpc.methods.table import unknown_namespaces_warning
 
         if "eth" not in names:
             raise click.BadParameter("eth must be among them")
-        if lacking := lacking_namespaces(names):
+        if lacking := unknown_namespaces_warning(names):
             warn(f"{option.opts[0]}: {lacking}")
         # Otherwise each gateway would repeat the warning at every start.
-        return tuple([name for name in names if not lacking_namespaces([name])])
+        return tuple([name for name in names if not unknown_namespaces_warning([name])])
     return names
 
 

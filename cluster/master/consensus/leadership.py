@@ -36,7 +36,7 @@ from cluster.master.consensus.etcd_client import (
     was_created,
 )
 from cluster.master.consensus.etcd_log import Claim, Deposed
-from cluster.runtime.driver import awake_or_asleep_ms, now_ms
+from cluster.runtime.driver import boot_time_ms, now_ms
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.root.failover.leader_transfer import (
     REACH,
@@ -260,7 +260,7 @@ class Leadership:
 
     def __init__(self, access: Access, leader_key: str, name: str) -> None:
         self._etcd: Final = Etcd(access)
-        self._lease: Final = LeaderLease(self._etcd, leader_key, name, awake_or_asleep_ms)
+        self._lease: Final = LeaderLease(self._etcd, leader_key, name, boot_time_ms)
         self._thread: Final = ThreadPoolExecutor(1, "lease")
 
     @classmethod
@@ -318,11 +318,11 @@ class Leadership:
         transfer.begin(now_ms())
         while True:
             due_ms = self._lease.renewed_ms + LEASE_RENEWAL_MS
-            await asyncio.sleep((due_ms - awake_or_asleep_ms()) / 1000)
+            await asyncio.sleep((due_ms - boot_time_ms()) / 1000)
             await self.renew()
             await self._in_thread(self._lease.shorten)
             transferee = await self._in_thread(partial(self._lease.show, shown()))
-            if transferee and transfer.gives_way(now_ms(), shown(), transferee):
+            if transferee and transfer.yields_leadership(now_ms(), shown(), transferee):
                 await asyncio.sleep(self.promise_ms() / 1000)  # nobody else could lead meanwhile
                 raise Deposed(f"{transferee.name} has a better network")
 

@@ -57,7 +57,7 @@ from quarkparsec.replication.placement.control_plane import (
     RosterChange,
     Vacate,
 )
-from quarkparsec.replication.placement.wishes import Wishes
+from quarkparsec.replication.placement.desired_state import DesiredState
 
 ROSTER_FILE: Final = "roster.json"
 
@@ -95,7 +95,7 @@ class Roster(
     history: dict[str, list[str]] = {}
     """The addresses that moved processes have had, by their names. The last one is the present one."""
     changes: list[Change] = []
-    desired: Wishes = Wishes()
+    desired: DesiredState = DesiredState()
     learner: Learner | None = None
     launchers: dict[str, bool] = {}
     """The hosts whose launchers follow all of the roster, each with whether it runs etcd."""

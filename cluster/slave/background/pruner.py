@@ -9,12 +9,12 @@ from functools import partial
 from typing import Final
 
 from cluster.disk.pruning import Pruner, Pruning
-from cluster.limits import DISK_LOOK_MS
+from cluster.limits import DISK_CHECK_MS
 from cluster.slave.open_shard import OpenShard
 from quarkparsec.errors import Unavailable
 from quarkparsec.primitives.store import Reader
 from quarkparsec.shard.blocks.expiry import ProofWindow, ShardPruner
-from quarkparsec.state.saved_tries import copying_epochs
+from quarkparsec.state.saved_tries import epochs_with_saved_nodes
 from quarkparsec.state.stored import read_first_kept
 
 PROOF_WINDOW_INTERVAL_MS: Final = 10_000
@@ -27,7 +27,7 @@ Shards = Callable[[], list[OpenShard]]
 async def keep_pruning(shards: Shards) -> None:
     """Delete the blocks before the first kept one, until the task is cancelled."""
     await _prune_in_turn(
-        shards, ShardPruner, lambda store: read_first_kept(store) > 0, DISK_LOOK_MS
+        shards, ShardPruner, lambda store: read_first_kept(store) > 0, DISK_CHECK_MS
     )
 
 
@@ -35,7 +35,10 @@ async def keep_proof_window(shards: Shards, window_ms: int) -> None:
     """Delete the saved tries that are older than `window_ms`, until the task is cancelled."""
     window = partial(ProofWindow, window_ms=window_ms)
     await _prune_in_turn(
-        shards, window, lambda store: any(copying_epochs(store, 0)), PROOF_WINDOW_INTERVAL_MS
+        shards,
+        window,
+        lambda store: any(epochs_with_saved_nodes(store, 0)),
+        PROOF_WINDOW_INTERVAL_MS,
     )
 
 
@@ -60,7 +63,7 @@ async def _prune_in_turn(
                     continue
                 if shard not in prunings and is_due(shard.store):
                     prunings[shard] = Pruning(shard.store, pruner(shard.store))
-                has_worked |= shard in prunings and await prunings[shard].take_turn(
+                has_worked |= shard in prunings and await prunings[shard].run_step_and_pause(
                     shard.in_thread
                 )
         if not has_worked:

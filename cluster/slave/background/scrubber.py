@@ -17,7 +17,7 @@ from itertools import islice
 from typing import Final
 from weakref import WeakKeyDictionary
 
-from cluster.limits import DISK_LOOK_MS
+from cluster.limits import DISK_CHECK_MS
 from cluster.runtime.driver import now_ms
 from cluster.slave.open_shard import OpenShard
 from quarkparsec.errors import Unavailable
@@ -64,7 +64,7 @@ class Scrubber:
                 with contextlib.suppress(Unavailable):  # it was damaged, or is being closed
                     await self._read(shard)
                 self._read_ms[shard] = now_ms()
-            await asyncio.sleep(DISK_LOOK_MS / 1000)
+            await asyncio.sleep(DISK_CHECK_MS / 1000)
 
     def _is_due(self, shard: OpenShard) -> bool:
         return now_ms() >= self._due_ms(shard)

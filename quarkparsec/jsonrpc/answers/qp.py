@@ -80,7 +80,7 @@ class SerialPlace(Answer):
     n: int
 
 
-class Course(Answer):
+class TransactionProgress(Answer):
     """How far a transaction has come. It has a block and an index once it is committed."""
 
     stage: Annotated[str, published_as(STAGE)]

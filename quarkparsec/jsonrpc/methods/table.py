@@ -78,7 +78,7 @@ def methods_of(apis: Collection[str]) -> Mapping[str, Method]:
     )
 
 
-def lacking_namespaces(apis: Collection[str]) -> str | None:
+def unknown_namespaces_warning(apis: Collection[str]) -> str | None:
     """Return a warning that names the unknown namespaces among `apis`, or None if all exist."""
     known = {namespace_of(name) for name in METHODS}
     if missing := ", ".join(sorted(set(apis) - known)):

@@ -74,7 +74,7 @@ class Syncing(SubscriptionKind, frozen=True):
     """Whether a follower is behind, and how far it is."""
 
 
-class Course(SubscriptionKind, frozen=True):
+class TransactionProgress(SubscriptionKind, frozen=True):
     """The stages of one transaction."""
 
     namespace: ClassVar[Namespace] = "qp"
@@ -125,7 +125,7 @@ def read_kind(
     if kind is None:
         reason = f'no "{name[:_NAME_SHOWN_MAX]}" subscription in {namespace} namespace'
         raise RpcError(METHOD_NOT_FOUND, reason)
-    if option and not isinstance(kind, (Logs, Incoming, Course)):
+    if option and not isinstance(kind, (Logs, Incoming, TransactionProgress)):
         raise invalid_params(f'invalid argument 1: the "{name}" subscription has no option')
     return kind
 
@@ -148,5 +148,5 @@ def _read_qp(name: str, option: object) -> SubscriptionKind | None:
     if name == "transaction":
         if option is None:
             raise invalid_params("missing value for required argument 1")
-        return Course(parse_hash(option))
+        return TransactionProgress(parse_hash(option))
     return {"cluster": Cluster(), "activity": Activity(), "supply": Supply()}.get(name)

@@ -14,7 +14,13 @@ from quarkparsec.jsonrpc.answers.network import (
     SignedBlocks,
     StateRows,
 )
-from quarkparsec.jsonrpc.answers.qp import AddressPlace, Course, IndexStatus, KeyPlace, Load
+from quarkparsec.jsonrpc.answers.qp import (
+    AddressPlace,
+    IndexStatus,
+    KeyPlace,
+    Load,
+    TransactionProgress,
+)
 from quarkparsec.jsonrpc.schemas.chain import (
     BLOCK,
     BLOCK_FIELDS,
@@ -237,7 +243,7 @@ RESULTS: Final[Mapping[str, Schema]] = MappingProxyType(
         "qp_getTicket": or_null(TICKET),
         "qp_chooseKey": KeyPlace.schema(),
         "qp_sendRawTransaction": ACKNOWLEDGEMENT,
-        "qp_getTransactionStatus": or_null(Course.schema()),
+        "qp_getTransactionStatus": or_null(TransactionProgress.schema()),
         "qp_getLogsByFingerprint": or_null(EXECUTION),
         "qp_getSignedBlocks": SignedBlocks.schema(),
         "qp_getSignedRoot": or_null(TEXT),

@@ -12,7 +12,7 @@ from quarkparsec.chain.block import RootBlock, ShardBlock
 from quarkparsec.chain.legs import ExecutionLeg, Legs, TicketLeg
 from quarkparsec.chain.serial_order import SerialPosition
 from quarkparsec.codec.quantities import data, quantity
-from quarkparsec.jsonrpc.answers.qp import Course, SerialPlace
+from quarkparsec.jsonrpc.answers.qp import SerialPlace, TransactionProgress
 from quarkparsec.jsonrpc.node import Acknowledged, TransactionStatus
 from quarkparsec.jsonrpc.views.receipt import mined_receipt_view
 from quarkparsec.maintenance.migration.blocks import old_leg_views
@@ -32,12 +32,14 @@ def acknowledgement_view(acknowledged: Acknowledged) -> dict[str, str]:
     }
 
 
-def status_view(status: TransactionStatus, block: BlockMark | None, index: int | None) -> Course:
+def status_view(
+    status: TransactionStatus, block: BlockMark | None, index: int | None
+) -> TransactionProgress:
     """Describe `status`. Once the transaction is committed, `block` and `index` are its position in the cluster's
     block.
     """
     fingerprint = status.fingerprint
-    return Course(
+    return TransactionProgress(
         stage=_stage(status.stage),
         shard_id=status.shard_id,
         epoch=status.epoch,

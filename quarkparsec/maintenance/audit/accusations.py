@@ -32,7 +32,7 @@ from quarkparsec.network.evidence import Evidence, common_signer, invalid_block,
 from quarkparsec.primitives.progress import Track
 from quarkparsec.primitives.store import Reader, Store
 from quarkparsec.root.blocks import is_swept
-from quarkparsec.root.importing.importer import root_fault
+from quarkparsec.root.importing.importer import find_root_block_error
 from quarkparsec.root.signers.authority import NO_PRODUCER
 from quarkparsec.root.signers.tenures import stored_authority
 from quarkparsec.root.store import RootStore
@@ -70,7 +70,7 @@ class Accusations:
                 return self._check_block(block_range, first)
             ours = BlockSignature.decode(evidence.signature)
             signer, _ = common_signer(self._genesis, ours, block_range)
-            is_producer = signer == first or authority.has_had(signer)
+            is_producer = signer == first or authority.was_ever_producer(signer)
             if not is_producer and (head := self._chain.head_number()) < ours.number:
                 raise Unavailable(
                     f"this node ends at block {head}, so it doesn't know the producer of block {ours.number}"
@@ -91,7 +91,7 @@ class Accusations:
                 f"this node doesn't have the block before the accused block {header.number}"
             )
         blocks = authenticate(self._genesis, trusted, parent, block_range, with_bodies=1)
-        fault = root_fault(self._genesis, blocks[0].root, parent)
+        fault = find_root_block_error(self._genesis, blocks[0].root, parent)
         if not fault and not is_bound(blocks[0].root):
             raise Rejected(f"block {header.number} names no producer, so its bodies aren't signed")
         fault = fault or self._execute(blocks[0], parent)

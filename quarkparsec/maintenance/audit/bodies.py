@@ -23,7 +23,7 @@ from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.errors import Corrupt, Rejected, ReportFinding
 from quarkparsec.maintenance.migration.blocks import current_legs
 from quarkparsec.root.live_spreading import step_of
-from quarkparsec.runners.trial import abandonment_fault
+from quarkparsec.runners.trial import find_abandoned_gas_error
 from quarkparsec.shard.blocks.rows import StoredTransaction, TransactionPlace
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.txpool.rules import check_admissible, rules_of
@@ -164,7 +164,7 @@ class BodyAudit:
     def _check_transaction(
         self, stored: StoredTransaction, place: TransactionPlace, rules: ChainRules | None
     ) -> None:
-        if reason := abandonment_fault(stored.entry.abandoned_gas, rules):
+        if reason := find_abandoned_gas_error(stored.entry.abandoned_gas, rules):
             self._report(f"transaction {place.position} {reason}")
         raw = stored.entry.raw
         try:

@@ -1,8 +1,8 @@
 """A follower's epoch without its messages. So audits, accusations and followers have one definition of a valid block.
 
-    root.importing.importer.root_fault     the root block follows from its parent
+    root.importing.importer.find_root_block_error     the root block follows from its parent
     shard.checks.importing               each shard's block is valid, and executes to its header
-    lane_fault and result_fault there    the tips are paid as due, and the shards' results give the root block
+    find_lane_error and find_result_error there    the tips are paid as due, and the shards' results give the root block
 
 Nobody can follow a development chain. Its user may choose a block's base fee and seed, and who is paid, so only the
 first two apply to it.
@@ -17,7 +17,12 @@ from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.signed import SignedBlock
 from quarkparsec.errors import ExecutionFault
-from quarkparsec.root.importing.importer import given_plan, lane_fault, named_fault, result_fault
+from quarkparsec.root.importing.importer import (
+    find_lane_error,
+    find_reported_violation,
+    find_result_error,
+    given_plan,
+)
 from quarkparsec.root.orders import open_order
 from quarkparsec.root.states import AwaitingLane, awaiting_seals
 from quarkparsec.root.store import RootStore
@@ -79,7 +84,7 @@ class EpochImport:
                 failure = error
         if failure is None:
             return self.fault()
-        if fault := named_fault(self._lane):
+        if fault := find_reported_violation(self._lane):
             return fault
         raise failure
 
@@ -88,12 +93,12 @@ class EpochImport:
         if self._genesis.development:
             return ""
         seals = awaiting_seals(self._parent, self._lane)
-        if fault := lane_fault(self._lane, seals):
+        if fault := find_lane_error(self._lane, seals):
             return fault
         for shard_id, block in self.built.items():
             seals.summaries[shard_id] = block.summary
             seals.list_parts[shard_id] = with_list_parts(block, seals.outlines).list_parts
-        return result_fault(
+        return find_result_error(
             self._root, self._parent, seals.summaries, seals.credited, seals.roots()
         )
 

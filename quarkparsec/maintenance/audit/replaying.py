@@ -25,7 +25,7 @@ from quarkparsec.maintenance.audit.importing import EpochImport
 from quarkparsec.maintenance.audit.money import Sums
 from quarkparsec.primitives.store import Reader, Store, write_in_pieces
 from quarkparsec.root.blocks import undivided
-from quarkparsec.root.importing.importer import root_fault
+from quarkparsec.root.importing.importer import find_root_block_error
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks.building import BuiltBlock
 from quarkparsec.shard.blocks.genesis import open_shard
@@ -220,7 +220,9 @@ class ClusterReplay:
         if checks is not None and all(self._replays[each] for each in root.participants):
             with self._findings.at(root.number, None, "replay") as report:
                 # The check of the root chain reports a root block that is wrong by itself.
-                if not root_fault(self._genesis, root, parent) and (reason := checks.fault()):
+                if not find_root_block_error(self._genesis, root, parent) and (
+                    reason := checks.fault()
+                ):
                     report(reason)
         if root.shard_count != parent.shard_count:
             for shard_id in map(ShardId, range(parent.shard_count)):

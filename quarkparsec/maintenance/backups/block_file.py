@@ -22,9 +22,9 @@ from quarkparsec.network.block_range import (
     BlockRange,
     authenticate,
     check_bodies,
-    check_uncovered,
+    check_unhashed_fields,
+    decode_verified_root,
     range_bytes_max,
-    whole_root,
 )
 
 FILE_BYTES: Final = 8 * 2**20
@@ -97,10 +97,10 @@ def blocks_in(genesis: Genesis, parent: RootBlock, block_range: BlockRange) -> l
         raise InvalidInput("bodies are missing")
     blocks = []
     for encoded, bodies in zip(block_range.roots, block_range.bodies, strict=True):
-        block = whole_root(encoded)
+        block = decode_verified_root(encoded)
         if block.header.parent_hash != parent.hash:
             raise InvalidInput(f"its block {block.number} doesn't follow block {parent.number}")
-        check_uncovered(block, parent)
+        check_unhashed_fields(block, parent)
         check_bodies(block, bodies)
         blocks.append(SignedBlock(block, tuple(bodies)))
         parent = block

@@ -14,7 +14,7 @@ from quarkparsec.errors import InvalidInput
 from quarkparsec.maintenance.audit.importing import EpochImport
 from quarkparsec.primitives.store import Store, write_in_pieces
 from quarkparsec.replication.state_sync.consistent_cut import detach
-from quarkparsec.root.importing.importer import result_fault, root_fault
+from quarkparsec.root.importing.importer import find_result_error, find_root_block_error
 from quarkparsec.root.members.certificates import Certificates
 from quarkparsec.root.store import RootStore, block_batch, signature_batch
 from quarkparsec.shard.blocks.building import BuiltBlock
@@ -85,12 +85,12 @@ class BlockImport:
 
     def _execute(self, given: SignedBlock) -> Mapping[ShardId, BuiltBlock]:
         block, parent, built = given.root, self.head, {}
-        fault = root_fault(self.genesis, block, parent)
+        fault = find_root_block_error(self.genesis, block, parent)
         if not fault and block.participants:
             epoch = EpochImport(self.genesis, self.chain, block, parent, given.bodies)
             fault, built = epoch.verdict(self._states), epoch.built
         elif not fault:
-            fault = result_fault(block, parent, {}, Wei(0))
+            fault = find_result_error(block, parent, {}, Wei(0))
         if fault:
             raise InvalidInput(f"block {block.number} is invalid: {fault}")
         return built

@@ -31,7 +31,7 @@ from quarkparsec.maintenance.migration.blocks import (
 from quarkparsec.maintenance.migration.edits import StateEdits, blank_account
 from quarkparsec.primitives.store import Reader, WriteBatch
 from quarkparsec.runners.block_context import STUB, STUB_HASH
-from quarkparsec.runners.dispatch import the_evm
+from quarkparsec.runners.dispatch import load_evm
 from quarkparsec.runners.outcome import Done, Outcome
 from quarkparsec.runners.transfer import debit
 from quarkparsec.runners.trial import FIRST_TRIAL
@@ -210,7 +210,7 @@ class _BlockRun:
         if is_debit:
             return state, debit(state.journal, transaction, terms)
         transaction = _as_authorized(transaction, shown.key)
-        return state, the_evm()(state.journal, transaction, context, terms, FIRST_TRIAL)
+        return state, load_evm()(state.journal, transaction, context, terms, FIRST_TRIAL)
 
     def _after(
         self, shown: _Shown, transaction: Transaction, recipient: Recipient, change: EntryChange

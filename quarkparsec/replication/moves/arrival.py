@@ -79,19 +79,19 @@ class MasterDown(NamedTuple):
     """The connection to the master broke."""
 
 
-class HasCome(NamedTuple):
+class CopyIsClose(NamedTuple):
     """The copy is verified, and lags only slightly behind the shard."""
 
     move: MoveId
 
 
-class IsWhole(NamedTuple):
+class CopyIsComplete(NamedTuple):
     """The copy is complete and durable."""
 
     move: MoveId
 
 
-class HasFailed(NamedTuple):
+class CopyHasFailed(NamedTuple):
     """The copy can't be made."""
 
     move: MoveId
@@ -110,9 +110,9 @@ Event = Union[
     EndMove,
     MasterUp,
     MasterDown,
-    HasCome,
-    IsWhole,
-    HasFailed,
+    CopyIsClose,
+    CopyIsComplete,
+    CopyHasFailed,
     ShardsAssigned,
 ]
 
@@ -127,7 +127,7 @@ class SendReport(NamedTuple):
 
 
 class Copy(NamedTuple):
-    """Copy a shard and keep the copy up to date. Answer with `HasCome` once it is close behind."""
+    """Copy a shard and keep the copy up to date. Answer with `CopyIsClose` once it is close behind."""
 
     shard_id: ShardId
     move: MoveId
@@ -135,7 +135,7 @@ class Copy(NamedTuple):
 
 
 class Complete(NamedTuple):
-    """Follow the shard to this block, and make the copy durable. Answer with `IsWhole`."""
+    """Follow the shard to this block, and make the copy durable. Answer with `CopyIsComplete`."""
 
     shard_id: ShardId
     move: MoveId
@@ -193,23 +193,25 @@ class Arrival:
         return self._handle_move_event(state, event)
 
     def _handle_move_event(
-        self, state: Partial | Whole, event: CompleteCopy | EndMove | HasCome | IsWhole | HasFailed
+        self,
+        state: Partial | Whole,
+        event: CompleteCopy | EndMove | CopyIsClose | CopyIsComplete | CopyHasFailed,
     ) -> State:
         """Handle an event of the current move."""
         match state, event:
             case _, EndMove():
                 return self._discard(state)
-            case Copying() | Following() | Completing(), HasFailed():
+            case Copying() | Following() | Completing(), CopyHasFailed():
                 self._report(MoveFailed(state.shard_id, state.move, event.reason))
                 return self._discard(state)
-            case Copying(), HasCome():
+            case Copying(), CopyIsClose():
                 self._report(CopyCaughtUp(state.shard_id, state.move))
                 return Following(state.shard_id, state.move)
             case Following(), CompleteCopy():
                 block_hash = Hash32(event.block_hash)
                 self._effects.append(Complete(state.shard_id, state.move, block_hash))
                 return Completing(state.shard_id, state.move)
-            case Completing(), IsWhole():
+            case Completing(), CopyIsComplete():
                 self._report(Arrived(state.shard_id, state.move))
                 return Whole(state.shard_id, state.move)
         return state

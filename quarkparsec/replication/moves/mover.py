@@ -46,11 +46,11 @@ from quarkparsec.replication.moves.states import (
     Event,
     HoldShard,
     MoveStatus,
+    NoMove,
     Rearrange,
     RejectedByRoot,
     ReleaseShard,
     Reported,
-    Resting,
     SendOrder,
     SlaveDown,
     SlaveUp,
@@ -116,10 +116,10 @@ class Mover:
         self._topology = topology
         self._connected: Final[set[str]] = set()
         self._number = last_number
-        self._state: State = Resting()
+        self._state: State = NoMove()
         self._drain: Drain | None = None
         self._status: MoveStatus | None = None
-        """The status of the current move; None exactly if the state is `Resting`."""
+        """The status of the current move; None exactly if the state is `NoMove`."""
         self._past: Final[deque[MoveStatus]] = deque(maxlen=MOVES_REMEMBERED)
         self._deadline_ms = 0
         """When the current state times out or retries. It only has a meaning in the states `BeforeTheWrite`."""
@@ -170,7 +170,7 @@ class Mover:
         """A description of the current move or drain; "" if there is none."""
         if self._drain is not None and self.is_draining:
             return f"{self._drain.name} is being drained"
-        if isinstance(self._state, Resting):
+        if isinstance(self._state, NoMove):
             return ""
         return f"shard {self._state.move.shard_id} is moving to {self._state.move.target}"
 
@@ -256,7 +256,7 @@ class Mover:
     def _handle_report(self, state: State, event: Reported) -> State:
         """Handle a slave's report on the current move, or tell the slave that its move has ended (rule 4)."""
         report = event.report
-        if not isinstance(state, Resting) and report.move == state.move.id:
+        if not isinstance(state, NoMove) and report.move == state.move.id:
             move = REPORTS[type(report)].get(type(state))
             if move is None or event.name not in _senders(state.move, report):
                 return state
@@ -318,7 +318,7 @@ class Mover:
             self._send(move.source, EndMove(move.shard_id, move.id))
         self._end(MoveStage.DONE, "")
         if self._drain is None or self._drain.is_over:
-            return Resting()
+            return NoMove()
         return self._continue_drain(self._drain)
 
     # --- leaders that change; rule 6
@@ -383,7 +383,7 @@ class Mover:
         self._end(MoveStage.FAILED, reason)
         if self._drain is not None and not self._drain.is_over:
             self._drain = Drain(self._drain.name, True, reason)
-        return Resting()
+        return NoMove()
 
     def _handle_disconnect(self, state: BeforeTheWrite, event: SlaveUp | SlaveDown) -> State:
         """Fail the move if its source or target has disconnected or reconnected: that slave may have missed an
@@ -418,18 +418,18 @@ class Mover:
             move = next_of_drain(self.fleet, drain.name, drain.host_leaves)
         except Rejected as refusal:
             self._drain = Drain(drain.name, True, str(refusal))
-            return Resting()
+            return NoMove()
         if move is not None:
             return self._fetch(move)
         self._effects.append(Dismiss(drain.name))
-        return Resting()
+        return NoMove()
 
-    def _finish_drain(self, state: Resting, event: Rearranged) -> State:
+    def _finish_drain(self, state: NoMove, event: Rearranged) -> State:
         if self._drain is not None and event.topology.slave(self._drain.name) is None:
             self._drain = Drain(self._drain.name, True, "")
         return state
 
-    def _abandon_drain(self, state: Resting, event: RejectedByRoot) -> State:
+    def _abandon_drain(self, state: NoMove, event: RejectedByRoot) -> State:
         if self._drain is not None:
             self._drain = Drain(self._drain.name, True, event.reason)
         return state
@@ -488,12 +488,12 @@ TRANSITIONS: Final[Mapping[type, Mapping[type, _Transition]]] = {
     RejectedByRoot: {
         AwaitingHold: Mover._defer,
         WritingTopology: Mover._fail_with_reason,
-        Resting: Mover._abandon_drain,
+        NoMove: Mover._abandon_drain,
     },
     Rearranged: {
         **_before_the_write(Mover._follow_leader),
         WritingTopology: Mover._finish_move,
-        Resting: Mover._finish_drain,
+        NoMove: Mover._finish_drain,
     },
     Tick: _before_the_write(Mover._check_deadline),
 }

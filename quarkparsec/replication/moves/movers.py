@@ -22,9 +22,9 @@ from quarkparsec.replication.moves.states import (
     Effect,
     Event,
     MoveStatus,
+    NoMove,
     RejectedByRoot,
     Reported,
-    Resting,
     Underway,
 )
 from quarkparsec.root.topology import Move, Topology
@@ -70,7 +70,7 @@ class Movers:
         """The moves that are under way, by their shards."""
         states = (mover.state for mover in self._movers)
         return {
-            state.move.shard_id: state.move for state in states if not isinstance(state, Resting)
+            state.move.shard_id: state.move for state in states if not isinstance(state, NoMove)
         }
 
     @property
@@ -157,7 +157,7 @@ class Movers:
 
     @staticmethod
     def _shard_of(mover: Mover) -> ShardId | None:
-        return None if isinstance(mover.state, Resting) else mover.state.move.shard_id
+        return None if isinstance(mover.state, NoMove) else mover.state.move.shard_id
 
     def _with_single_timer(self, effects: list[Effect]) -> list[Effect]:
         """Replace the timers in `effects` by one for the earliest deadline of all movers. The driver has only one

@@ -1,6 +1,6 @@
 """The states of a move as the master sees it, the events that it handles, and its effects.
 
-    Resting ──> AwaitingCopy ──> AwaitingHold ──> AwaitingArrival ──> WritingTopology
+    NoMove ──> AwaitingCopy ──> AwaitingHold ──> AwaitingArrival ──> WritingTopology
      ^   ^           │                │                  │                   │
      │   └─ failed ──┴────────────────┴──────────────────┘                   │
      └──────────────────────────────── moved ────────────────────────────────┘
@@ -39,7 +39,7 @@ class Underway(NamedTuple):
     """The change of the topology that completes the move."""
 
 
-class Resting(NamedTuple):
+class NoMove(NamedTuple):
     """No shard is moving."""
 
 
@@ -69,7 +69,7 @@ class WritingTopology(NamedTuple):
 
 
 BeforeTheWrite = AwaitingCopy | AwaitingHold | Deferred | AwaitingLeader | AwaitingArrival
-State = Resting | BeforeTheWrite | WritingTopology
+State = NoMove | BeforeTheWrite | WritingTopology
 
 
 class MoveStatus(NamedTuple):

@@ -25,6 +25,7 @@ from quarkparsec.limits import STALL_MS
 from quarkparsec.replication.moves.movers import MOVES_MAX, move_of
 from quarkparsec.replication.moves.plan import SHARDS_PER_SLAVE_MAX
 from quarkparsec.replication.placement.backlog import Backlog
+from quarkparsec.replication.placement.cluster_snapshot import ClusterSnapshot, Replica
 from quarkparsec.replication.placement.control_plane import (
     AbandonMove,
     AddLearner,
@@ -41,7 +42,8 @@ from quarkparsec.replication.placement.control_plane import (
     RemoveMember,
     Vacate,
 )
-from quarkparsec.replication.placement.control_planner import Circumstances, Wait, next_change
+from quarkparsec.replication.placement.control_planner import ObservedHealth, Wait, next_change
+from quarkparsec.replication.placement.desired_state import DesiredState
 from quarkparsec.replication.placement.planner import (
     REPAIRS,
     RULES,
@@ -55,8 +57,6 @@ from quarkparsec.replication.placement.planner import (
     why_undrained,
     why_unreplaced,
 )
-from quarkparsec.replication.placement.survey import Replica, Survey
-from quarkparsec.replication.placement.wishes import Wishes
 from quarkparsec.root.failover.stalls import StallDetector
 from quarkparsec.root.load.minute import WINDOW_MS, LastMinute
 from quarkparsec.root.topology import Move, Topology
@@ -145,7 +145,7 @@ class Autopilot:
         before = before or AutopilotView()
         self.running: Final[list[Step | Split]] = []
         """The steps that are under way."""
-        self.desired = Wishes()
+        self.desired = DesiredState()
         self._defaults: Final = defaults
         self._minute: Final = minute
         self._steps: Final = deque(before.steps, maxlen=STEPS_SHOWN)
@@ -223,7 +223,9 @@ class Autopilot:
 
     def lacking_room(self, topology: Topology, shard_id: ShardId) -> set[str]:
         """Return the slaves that shouldn't get a new replica of `shard_id`: nearly full ones, and retiring ones."""
-        snapshot = Survey(topology, (), *self._disks(topology), leaving=self._leaving(topology))
+        snapshot = ClusterSnapshot(
+            topology, (), *self._disks(topology), leaving=self._leaving(topology)
+        )
         return lacking_room(snapshot, shard_id)
 
     def hear(self, slave: str, report: SlaveReport) -> None:
@@ -431,7 +433,7 @@ class Autopilot:
             or self._split(now_ms, snapshot, situation, settings)
         )
 
-    def _snapshot(self, now_ms: int, situation: Situation) -> Survey:
+    def _snapshot(self, now_ms: int, situation: Situation) -> ClusterSnapshot:
         topology, reports = situation.topology, self._reports
         fit_from_ms = self._detector.fit_from_ms
         replicas = {
@@ -447,7 +449,7 @@ class Autopilot:
         }
         fit = {name for name in situation.able if now_ms >= fit_from_ms.get(name, now_ms + 1)}
         names = {slave.name for slave in topology.slaves}
-        return Survey(
+        return ClusterSnapshot(
             topology,
             self._loads,
             *self._disks(topology),
@@ -466,7 +468,7 @@ class Autopilot:
             moves=tuple(situation.moves),
         )
 
-    def _why_unsettled(self, now_ms: int, snapshot: Survey) -> str | None:
+    def _why_unsettled(self, now_ms: int, snapshot: ClusterSnapshot) -> str | None:
         """Return a reason to postpone load balancing, or None: some change is about to shift the balance anyway."""
         if awaited := snapshot.away - snapshot.lost - snapshot.leaving:
             name = min(awaited)
@@ -491,7 +493,11 @@ class Autopilot:
         return None
 
     def _split(
-        self, now_ms: int, snapshot: Survey, situation: Situation, settings: AutopilotSettings
+        self,
+        now_ms: int,
+        snapshot: ClusterSnapshot,
+        situation: Situation,
+        settings: AutopilotSettings,
     ) -> Split | str:
         """Return a split if one is due (rule 5). Otherwise return what prevents it, or "" if none is needed."""
         count, slaves = snapshot.topology.shard_count, len(snapshot.places) - len(snapshot.unfit)
@@ -548,7 +554,7 @@ class ControlPilot:
         )
 
     def look(
-        self, now_ms: int, snapshot: Survey, control: ControlPlane, *, is_on: bool
+        self, now_ms: int, snapshot: ClusterSnapshot, control: ControlPlane, *, is_on: bool
     ) -> ControlChange | None:
         """Return the change to make now, if any."""
         if control.learner != self._learner:
@@ -556,7 +562,7 @@ class ControlPilot:
         detector, places = self._detector, {**control.masters, **control.members}
         # What is known of a process that has just moved may be about its old host.
         known = {name for name, host in places.items() if detector.hosts.get(name) == host}
-        circumstances = Circumstances(
+        circumstances = ObservedHealth(
             is_on,
             idle=places.keys() - known | known & detector.away_since_ms.keys(),
             lost=known & detector.lost,
@@ -579,7 +585,9 @@ class ControlPilot:
                 self.retries.succeeded(host)
 
 
-def describe(change: ControlChange, snapshot: Survey, control: ControlPlane) -> Description | None:
+def describe(
+    change: ControlChange, snapshot: ClusterSnapshot, control: ControlPlane
+) -> Description | None:
     """Return the description of a change that starts or ends an operation, or None for an intermediate change."""
 
     def named(host: str) -> str:

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from msgspec import Struct
 
-from quarkparsec.replication.placement.wishes import Wishes
+from quarkparsec.replication.placement.desired_state import DesiredState
 
 
 class Learner(Struct, frozen=True):
@@ -55,7 +55,7 @@ class ControlPlane:
     former_hosts: Set[str] = frozenset()
     """The hosts that have had an etcd member."""
     zones: Mapping[str, str] = field(default_factory=dict)
-    desired: Wishes = field(default_factory=Wishes)
+    desired: DesiredState = field(default_factory=DesiredState)
 
     def runs_etcd(self, host: str) -> bool:
         """Return whether the launcher, and not the operator, runs etcd on `host`.

@@ -25,6 +25,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence, Set
 from typing import Final, NamedTuple
 
+from quarkparsec.replication.placement.cluster_snapshot import ClusterSnapshot
 from quarkparsec.replication.placement.control_plane import (
     AbandonMove,
     AddLearner,
@@ -42,7 +43,6 @@ from quarkparsec.replication.placement.control_plane import (
     RemoveMember,
     Vacate,
 )
-from quarkparsec.replication.placement.survey import Survey
 from quarkparsec.root.survival import majority
 from quarkparsec.root.topology import Sharing, SlavePlace, sharing
 
@@ -56,7 +56,7 @@ UNREACHED_LEARNER_MS: Final = 30_000
 """The shorter timeout for a learner that runs, but whose ports don't answer. A firewall won't open by itself."""
 
 
-class Circumstances(NamedTuple):
+class ObservedHealth(NamedTuple):
     """What the autopilot has observed over time, which the stateless rules can't see in a snapshot."""
 
     is_on: bool = False
@@ -91,7 +91,7 @@ _Places = Mapping[str, str]
 
 
 def next_change(
-    snapshot: Survey, control: ControlPlane, observed: Circumstances
+    snapshot: ClusterSnapshot, control: ControlPlane, observed: ObservedHealth
 ) -> ControlChange | Wait | None:
     """Return the next change. If all due changes are blocked, return the first one's `Wait`; if none is due, None."""
     first_wait = None
@@ -102,7 +102,7 @@ def next_change(
     return first_wait
 
 
-def apart_first(hosts: Sequence[str], zones: Mapping[str, str]) -> list[str]:
+def order_by_zone_spread(hosts: Sequence[str], zones: Mapping[str, str]) -> list[str]:
     """Return `hosts` in an order in which each prefix covers as many zones as possible."""
 
     def earlier_in_zone(host: str) -> int:
@@ -114,7 +114,9 @@ def apart_first(hosts: Sequence[str], zones: Mapping[str, str]) -> list[str]:
 class _Rules:
     """One evaluation of the rules for a snapshot of the control plane."""
 
-    def __init__(self, snapshot: Survey, control: ControlPlane, observed: Circumstances) -> None:
+    def __init__(
+        self, snapshot: ClusterSnapshot, control: ControlPlane, observed: ObservedHealth
+    ) -> None:
         self._snapshot: Final = snapshot
         self._control: Final = control
         self._observed: Final = observed

@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.replication.moves.plan import Fleet, next_to_grow
+from quarkparsec.replication.placement.cluster_snapshot import ClusterSnapshot
 from quarkparsec.replication.placement.control_plane import (
     AbandonMove,
     AddLearner,
@@ -26,15 +27,14 @@ from quarkparsec.replication.placement.control_plane import (
     RemoveMember,
     Vacate,
 )
-from quarkparsec.replication.placement.control_planner import Circumstances, Wait, next_change
+from quarkparsec.replication.placement.control_planner import ObservedHealth, Wait, next_change
+from quarkparsec.replication.placement.desired_state import Concessions
 from quarkparsec.replication.placement.planner import (
     HIGH_WATERMARK,
     drain,
     lacking_room,
     why_undrained,
 )
-from quarkparsec.replication.placement.survey import Survey
-from quarkparsec.replication.placement.wishes import Concessions
 from quarkparsec.root.survival import Quorum, majority, survival
 from quarkparsec.types import ShardId
 from quarkparsec.wire.health import Survival
@@ -43,7 +43,7 @@ from quarkparsec.wire.health import Survival
 class Cluster(NamedTuple):
     """Everything that the planner places: the replicas, the masters and the etcd members."""
 
-    snapshot: Survey
+    snapshot: ClusterSnapshot
     control: ControlPlane
     idle: Set[str] = frozenset()
     """The masters and etcd members that don't work."""
@@ -126,7 +126,9 @@ class Forecast(NamedTuple):
         }
 
 
-def of_retirement(cluster: Cluster, replicas: int, host: str, names: tuple[str, ...]) -> Forecast:
+def forecast_retirement(
+    cluster: Cluster, replicas: int, host: str, names: tuple[str, ...]
+) -> Forecast:
     """Forecast the retirement of `host`, along with hosts that are already retiring, with the fewest concessions.
 
     `names` are the host's slaves and gateways. `replicas` is the number of replicas that each shard should have.
@@ -163,7 +165,7 @@ def of_retirement(cluster: Cluster, replicas: int, host: str, names: tuple[str, 
     raise Rejected(f"{host} can't retire: {cause}{advice}")
 
 
-def of_growth(cluster: Cluster, replicas: int) -> Forecast:
+def forecast_growth(cluster: Cluster, replicas: int) -> Forecast:
     """Forecast growing to `replicas` replicas. The control plane of `cluster` lists the further processes as vacant.
 
     Raises Rejected if the hosts can't take them.
@@ -184,7 +186,9 @@ def of_growth(cluster: Cluster, replicas: int) -> Forecast:
     return Forecast(cluster, after)
 
 
-def of_replacement(cluster: Cluster, host: str, zone: str | None, free_bytes: int) -> Forecast:
+def forecast_replacement(
+    cluster: Cluster, host: str, zone: str | None, free_bytes: int
+) -> Forecast:
     """Compare the failed `host`, as if it worked, with an empty replacement with `free_bytes`, perhaps in another
     `zone`.
     """
@@ -211,13 +215,13 @@ def _converge(cluster: Cluster, replicas: int) -> tuple[Cluster, str]:
         snapshot = snapshot.after(step.move)
     cluster = cluster._replace(snapshot=snapshot)
     while True:
-        choice = next_change(cluster.snapshot, cluster.control, Circumstances(idle=cluster.idle))
+        choice = next_change(cluster.snapshot, cluster.control, ObservedHealth(idle=cluster.idle))
         if choice is None or isinstance(choice, Wait):
             return cluster, why_undrained(cluster.snapshot) or (choice.reason if choice else "")
         cluster = _after(cluster, choice)
 
 
-def _fleet(snapshot: Survey) -> Fleet:
+def _fleet(snapshot: ClusterSnapshot) -> Fleet:
     connected = frozenset(snapshot.places.keys() - snapshot.away)
     return Fleet(snapshot.topology, connected, lambda shard_id: lacking_room(snapshot, shard_id))
 

@@ -28,8 +28,8 @@ from typing import Final, NamedTuple
 
 from quarkparsec.codec.plurals import counted
 from quarkparsec.replication.moves.plan import SHARDS_PER_SLAVE_MAX, move_to_lead
-from quarkparsec.replication.placement.survey import Replica, Survey
-from quarkparsec.replication.placement.wishes import Concessions
+from quarkparsec.replication.placement.cluster_snapshot import ClusterSnapshot, Replica
+from quarkparsec.replication.placement.desired_state import Concessions
 from quarkparsec.root.topology import Move
 from quarkparsec.types import ShardId
 
@@ -76,7 +76,7 @@ class Step(NamedTuple):
         return f"move {what} of shard {self.move.shard_id} from {self.source} to {self.move.slave}"
 
 
-def replace_lost(snapshot: Survey) -> Step | None:
+def replace_lost(snapshot: ClusterSnapshot) -> Step | None:
     """Return a move that replaces a failed or stalled replica (rule 1). Shards with the most replicas down come
     first.
     """
@@ -98,7 +98,7 @@ def replace_lost(snapshot: Survey) -> Step | None:
     return None
 
 
-def drain(snapshot: Survey) -> Step | None:
+def drain(snapshot: ClusterSnapshot) -> Step | None:
     """Return a move that takes a replica off a retiring host (rule 2)."""
     targets = _Targets(snapshot, concessions=snapshot.concessions_now)
     for shard_id, old in snapshot.to_drain:
@@ -108,12 +108,12 @@ def drain(snapshot: Survey) -> Step | None:
     return None
 
 
-def why_unreplaced(snapshot: Survey) -> str | None:
+def why_unreplaced(snapshot: ClusterSnapshot) -> str | None:
     """Return why rule 1 finds no move, or None if no replica needs replacing."""
     return _obstacle(snapshot, snapshot.to_replace)
 
 
-def why_undrained(snapshot: Survey) -> str | None:
+def why_undrained(snapshot: ClusterSnapshot) -> str | None:
     """Return why rule 2 finds no move, or None if no replica is on a retiring host."""
     if step := drain(
         replace(snapshot, concessions=Concessions(zones=True, hosts=True, disks=True))
@@ -125,7 +125,7 @@ def why_undrained(snapshot: Survey) -> str | None:
     return _obstacle(snapshot, snapshot.to_drain)
 
 
-def _obstacle(snapshot: Survey, replicas: Sequence[Replica]) -> str | None:
+def _obstacle(snapshot: ClusterSnapshot, replicas: Sequence[Replica]) -> str | None:
     """Return why the first of `replicas` can't be moved, or None if `replicas` is empty."""
     for shard_id, name in replicas:
         if not snapshot.has_quorum(shard_id):
@@ -136,18 +136,18 @@ def _obstacle(snapshot: Survey, replicas: Sequence[Replica]) -> str | None:
     return None
 
 
-def lacking_room(snapshot: Survey, shard_id: ShardId) -> set[str]:
+def lacking_room(snapshot: ClusterSnapshot, shard_id: ShardId) -> set[str]:
     """Return the slaves that a new replica of `shard_id` would have to leave again: nearly full and retiring ones."""
     full = {name for name in snapshot.places if snapshot.fullness(name, shard_id) > HIGH_WATERMARK}
     return full | snapshot.leaving
 
 
-def separate(snapshot: Survey) -> Step | None:
+def separate(snapshot: ClusterSnapshot) -> Step | None:
     """Return a move that separates replicas which share a host or a zone (rule 3)."""
     return next(separations(snapshot), None)
 
 
-def separations(snapshot: Survey) -> Iterator[Step]:
+def separations(snapshot: ClusterSnapshot) -> Iterator[Step]:
     """Yield one move for each shard whose replicas could be spread over more hosts or zones."""
     targets = _Targets(snapshot)
     for shard_id in snapshot.whole_shards:
@@ -160,7 +160,7 @@ def separations(snapshot: Survey) -> Iterator[Step]:
                 break
 
 
-def relieve_disks(snapshot: Survey) -> Step | None:
+def relieve_disks(snapshot: ClusterSnapshot) -> Step | None:
     """Return a move off a nearly full disk (rule 4). The largest replica that fits elsewhere goes first."""
     targets = _Targets(snapshot)
     for shard_id in sorted(
@@ -177,7 +177,7 @@ def relieve_disks(snapshot: Survey) -> Step | None:
     return None
 
 
-def level_leaders(snapshot: Survey) -> Step | None:
+def level_leaders(snapshot: ClusterSnapshot) -> Step | None:
     """Return a move that balances the leaders' work (rule 5). Leader transfers are preferred, since they need no
     copy.
     """
@@ -210,7 +210,7 @@ def level_leaders(snapshot: Survey) -> Step | None:
     return None
 
 
-def level_replicas(snapshot: Survey) -> Step | None:
+def level_replicas(snapshot: ClusterSnapshot) -> Step | None:
     """Return a move that balances the secondaries by their number and size (rule 6)."""
     levels, groups = Levels.of_replicas(snapshot), snapshot.topology.groups
     targets = _Targets(snapshot, levels)
@@ -228,19 +228,19 @@ def level_replicas(snapshot: Survey) -> Step | None:
     return None
 
 
-Rule = Callable[[Survey], Step | None]
+Rule = Callable[[ClusterSnapshot], Step | None]
 
 URGENT: Final[Sequence[Rule]] = (replace_lost, drain)
 REPAIRS: Final[Sequence[Rule]] = (*URGENT, separate, relieve_disks)
 RULES: Final[Sequence[Rule]] = (*REPAIRS, level_leaders, level_replicas)
 
 
-def next_step(snapshot: Survey, rules: Sequence[Rule] = RULES) -> Step | None:
+def next_step(snapshot: ClusterSnapshot, rules: Sequence[Rule] = RULES) -> Step | None:
     """Return the step of the first of `rules` that finds one, or None."""
     return next(filter(None, (rule(snapshot) for rule in rules)), None)
 
 
-def plan(snapshot: Survey, rules: Sequence[Rule] = RULES) -> Iterator[Step]:
+def plan(snapshot: ClusterSnapshot, rules: Sequence[Rule] = RULES) -> Iterator[Step]:
     """Yield all steps that `rules` would take, assuming that nothing else changes meanwhile."""
     while step := next_step(snapshot, rules):
         yield step
@@ -251,12 +251,14 @@ class Replanner:
     """Skips planning while the cluster is unchanged. On a large cluster, a pass without a result takes 0.1 s."""
 
     def __init__(self) -> None:
-        self._settled: tuple[Survey, Sequence[Rule], set[str]] | None = None
+        self._settled: tuple[ClusterSnapshot, Sequence[Rule], set[str]] | None = None
         """The inputs of the last pass, without the sizes; None if that pass has found a step."""
         self._sizes_bytes: tuple[object, ...] = ()
         self._planned_ms = 0
 
-    def next_step(self, now_ms: int, snapshot: Survey, rules: Sequence[Rule]) -> Step | None:
+    def next_step(
+        self, now_ms: int, snapshot: ClusterSnapshot, rules: Sequence[Rule]
+    ) -> Step | None:
         """Return what `rules` do next, or None if they found nothing for the same cluster before."""
         nearly_full = {
             name for name in snapshot.places if snapshot.fullness(name) > HIGH_WATERMARK
@@ -276,7 +278,9 @@ _Option = tuple[ShardId, str, str]
 """A candidate move: a shard, its present slave, and a possible target."""
 
 
-def _by_gain(snapshot: Survey, levels: Levels, options: Iterable[_Option]) -> list[_Option]:
+def _by_gain(
+    snapshot: ClusterSnapshot, levels: Levels, options: Iterable[_Option]
+) -> list[_Option]:
     """Return the `options` that gain enough, the best first. No shard returns to a slave that it has recently
     left."""
     allowed = (
@@ -303,7 +307,7 @@ class _Targets:
 
     def __init__(
         self,
-        snapshot: Survey,
+        snapshot: ClusterSnapshot,
         levels: Levels | None = None,
         concessions: Concessions | None = None,
     ) -> None:
@@ -386,7 +390,7 @@ class Levels:
     """
 
     def __init__(
-        self, snapshot: Survey, amounts: Sequence[float], holders: Iterable[Iterable[str]]
+        self, snapshot: ClusterSnapshot, amounts: Sequence[float], holders: Iterable[Iterable[str]]
     ) -> None:
         """`amounts` is each shard's weight in any unit, and `holders` are the slaves that carry it."""
         average = sum(amounts) / len(amounts)
@@ -407,7 +411,7 @@ class Levels:
                 self._hosts[self._host_of[name]] += weight
 
     @classmethod
-    def of_leaders(cls, snapshot: Survey) -> Levels:
+    def of_leaders(cls, snapshot: ClusterSnapshot) -> Levels:
         """Return the shards' work, counted at their preferred leaders. So a failover doesn't change the result."""
         groups, loads = snapshot.topology.groups, snapshot.loads or [1]
         # After a split, both halves weigh as their parent did.
@@ -415,7 +419,7 @@ class Levels:
         return cls(snapshot, weights, [group.replicas[:1] for group in groups])
 
     @classmethod
-    def of_replicas(cls, snapshot: Survey) -> Levels:
+    def of_replicas(cls, snapshot: ClusterSnapshot) -> Levels:
         """Return the shards' sizes, counted at all slaves that have a replica."""
         groups = snapshot.topology.groups
         sizes = [snapshot.sizes_bytes.get(ShardId(shard_id), 0) for shard_id in range(len(groups))]

@@ -77,7 +77,7 @@ class _Filling(NamedTuple):
     steps: Iterator[None]
 
 
-class WaitingMachine:
+class TxpoolReplicator:
     """The state machine that replicates one slave's txpools, and keeps copies for the leaders of other shards."""
 
     def __init__(
@@ -194,7 +194,7 @@ class WaitingMachine:
                 del self._sessions[slave]
         self._fill_pools(now_ms)
 
-    def go_on_filling(self, now_ms: int) -> None:
+    def continue_filling(self, now_ms: int) -> None:
         """Run up to `FILL_STEPS_MAX` steps of the refills that are in progress."""
         left = FILL_STEPS_MAX
         for shard_id, (shard, steps) in list(self._filling.items()):
@@ -364,7 +364,7 @@ class WaitingMachine:
             begun = self._filling.get(shard_id)
             if not (begun and begun.shard is shard) and self._may_fill(now_ms, shard_id, shard):
                 self._filling[shard_id] = _Filling(shard, self._fill(now_ms, shard_id, shard))
-        self.go_on_filling(now_ms)
+        self.continue_filling(now_ms)
 
     def _may_fill(self, now_ms: int, shard_id: ShardId, shard: LedShard) -> bool:
         """Return whether the txpool of `shard` may be refilled now.

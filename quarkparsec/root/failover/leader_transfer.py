@@ -136,7 +136,7 @@ class LeaderTransfer:
         is_new = now_ms < self._began_ms + (CONNECTING_MS << self._doublings)
         return None if is_new or reach == whole else reach
 
-    def gives_way(self, now_ms: int, reach: Reach | None, transferee: Transferee) -> bool:
+    def yields_leadership(self, now_ms: int, reach: Reach | None, transferee: Transferee) -> bool:
         """Return whether this master, which shows `reach`, lets its lease end (rule 3)."""
         if reach is None or transferee.reach <= reach:
             return False

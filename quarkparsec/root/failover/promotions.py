@@ -94,7 +94,7 @@ Effect = AskReplica | RootStepped | Resize | ReplicaPromoted | TransferFailed | 
 # --- events
 
 
-class LookAround(NamedTuple):
+class FailoverTick(NamedTuple):
     """The periodic tick: the first event, and the answer to `WakeAt`."""
 
     is_moving: bool = False
@@ -114,7 +114,7 @@ class Resized(NamedTuple):
     has_failed: bool
 
 
-Event = LookAround | ReplicaAnswered | Resized
+Event = FailoverTick | ReplicaAnswered | Resized
 
 
 @dataclass(slots=True)
@@ -161,7 +161,7 @@ class Promotions:
         """Handle one event."""
         self._now_ms = now_ms
         match event:
-            case LookAround():
+            case FailoverTick():
                 self._inquire()
                 self._advance_transfer(is_moving=event.is_moving)
                 pause_ms = FAILOVER_POLL_MS if self._transfer is None else TRANSFER_POLL_MS
@@ -222,7 +222,7 @@ class Promotions:
             self._detector.note_quorum(self._now_ms, shard_id)
         latency_ms = self._eligibility.quorum_latency_ms(group)
         is_stuck = self._detector.is_stuck(self._now_ms, shard_id, latency_ms)
-        if not is_stuck and self._spares_leader(inquiry):
+        if not is_stuck and self._keeps_leader(inquiry):
             return
         block_hash, are_linked = (
             self._root.head.summaries[shard_id].block_hash,
@@ -235,7 +235,7 @@ class Promotions:
             self._detector.promote(self._now_ms, shard_id)
             self._effects.append(ReplicaPromoted(shard_id, slave, group.leader))
 
-    def _spares_leader(self, inquiry: _Inquiry) -> bool:
+    def _keeps_leader(self, inquiry: _Inquiry) -> bool:
         """Return whether the leader stays although it hasn't reported its state; rule 2."""
         group = inquiry.group
         if group.leader in inquiry.replicas or group.leader not in self._able:

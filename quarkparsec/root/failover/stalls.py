@@ -1,6 +1,6 @@
 """Stall detection: a process works if it makes progress, and not merely because it is connected.
 
-- Every master and slave writes a *probe* to its disk regularly. `DiskWatch` turns the probes into a verdict.
+- Every master and slave writes a *probe* to its disk regularly. `DiskHealthDetector` turns the probes into a verdict.
 - Secondaries, standbys and etcd members have a position that must advance while they have work. `StallDetector`
   measures for how long a position hasn't.
 
@@ -29,7 +29,7 @@ PAUSE_MS: Final = 3_000
 Key = TypeVar("Key", bound=Hashable)
 
 
-class DiskWatch:
+class DiskHealthDetector:
     """Monitors the disk of one process."""
 
     def __init__(self, process: str, now_ms: int) -> None:

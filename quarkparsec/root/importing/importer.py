@@ -137,7 +137,9 @@ class Importer:
                 break
             if self._is_early(root, parent):
                 break
-            if root_fault(self._genesis, root, parent) or result_fault(root, parent, {}, Wei(0)):
+            if find_root_block_error(self._genesis, root, parent) or find_result_error(
+                root, parent, {}, Wei(0)
+            ):
                 break
             found.append(given)
         return found
@@ -157,7 +159,7 @@ class Importer:
         needed = root.participants if root.shard_count == head.shard_count else range(len(shards))
         if set(needed) & set(shards.away):
             return None
-        if fault := root_fault(self._genesis, root, head):
+        if fault := find_root_block_error(self._genesis, root, head):
             self.refute(fault, is_in_root=True)
             return None
         try:
@@ -227,7 +229,7 @@ class Importer:
                 self._range_count -= 1
 
 
-def root_fault(genesis: Genesis, block: RootBlock, parent: RootBlock) -> str:
+def find_root_block_error(genesis: Genesis, block: RootBlock, parent: RootBlock) -> str:
     """Return why the root `block` is invalid regardless of its shards' execution, or "" if it is valid."""
     found: list[str] = []
     try:
@@ -268,7 +270,7 @@ def _shard_blocks(given: SignedBlock, *, has_excerpts: bool) -> dict[ShardId, Gi
     }
 
 
-def named_fault(now: AwaitingLane) -> str | None:
+def find_reported_violation(now: AwaitingLane) -> str | None:
     """Return the first violation that a shard has found, or None. It counts even if other shards couldn't answer."""
     for shard_id, ended in sorted(now.ended.items()):
         if ended.fault:
@@ -276,9 +278,9 @@ def named_fault(now: AwaitingLane) -> str | None:
     return None
 
 
-def lane_fault(now: AwaitingLane, due: AwaitingSeals) -> str | None:
+def find_lane_error(now: AwaitingLane, due: AwaitingSeals) -> str | None:
     """Return why the shards' blocks are invalid, or None if each matches its header and credits the fees in `due`."""
-    if fault := named_fault(now):
+    if fault := find_reported_violation(now):
         return fault
     for shard_id, ended in sorted(now.ended.items()):
         credited, wanted = from_amount(ended.credited), due.fees.get(shard_id, 0)
@@ -287,7 +289,7 @@ def lane_fault(now: AwaitingLane, due: AwaitingSeals) -> str | None:
     return None
 
 
-def result_fault(
+def find_result_error(
     block: RootBlock,
     parent: RootBlock,
     summaries: Mapping[ShardId, ShardSummary],

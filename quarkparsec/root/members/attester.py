@@ -88,9 +88,11 @@ class Attester:
 
     def obstacle(self, address: Recipient) -> str:
         """Return why the key `address` may not sign the head, or "" if it may."""
-        return self._obstacle_to_all(address) or self.inherited.obstacle(self._highest(address))
+        return self._refusal_of_all_blocks(address) or self.inherited.obstacle(
+            self._highest(address)
+        )
 
-    def _obstacle_to_all(self, address: Recipient) -> str:
+    def _refusal_of_all_blocks(self, address: Recipient) -> str:
         """Return why a key signs no block at all, not even those before an inherited change."""
         signed = self._highest(address)
         return (
@@ -229,7 +231,7 @@ class Attester:
         If all wait at an inherited change, they sign the blocks before it, as they would have if they had never been
         offline. That also makes the acceptance of an earlier change permanent.
         """
-        able = [address for address in self.keys if not self._obstacle_to_all(address)]
+        able = [address for address in self.keys if not self._refusal_of_all_blocks(address)]
         ready = [
             address for address in able if not self.inherited.obstacle(self._highest(address))
         ]

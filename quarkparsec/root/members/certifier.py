@@ -166,7 +166,7 @@ class Certifier:
             if member is None:
                 continue
             if self.pool.add(signer, attestation, is_for_sources=is_for_sources, head=self.head):
-                self._look_for_lie(member)
+                self._detect_equivocation(member)
             signatures = self.pool.signatures(statement)
             if len(signatures) >= quorum.threshold:
                 self._take_certificate(Certificate(statement, tuple(signatures.values())))
@@ -247,7 +247,7 @@ class Certifier:
             ):
                 self.pool.drop(member, statement)
 
-    def _look_for_lie(self, member: ChainMember) -> None:
+    def _detect_equivocation(self, member: ChainMember) -> None:
         """Announce `Equivocated`, at most once, if the pool has two conflicting attestations of `member`."""
         held = self.pool.of(member.address)
         for stray in () if member.address in self._accused else self.strays(member.address):

@@ -199,13 +199,13 @@ class Authority:
             rules.owner,
         )
 
-    def has_had(self, producer: Recipient) -> bool:
+    def was_ever_producer(self, producer: Recipient) -> bool:
         """Return whether `producer` is the current producer or a former one."""
         return any(tenure.producer == producer for tenure in self.tenures)
 
     def is_retired(self, producer: Recipient) -> bool:
         """Return whether `producer` is a former producer, and not the current one."""
-        return producer != self.tenure.producer and self.has_had(producer)
+        return producer != self.tenure.producer and self.was_ever_producer(producer)
 
     # --- checks, which raise InvalidInput
 

@@ -351,7 +351,7 @@ class Role:
             self.tenures.replace_ahead(kept)
             self._effects.persist(self.tenures.batch(), sync=True)
 
-    def leads_on(self, head: RootBlock, blocks: Sequence[SignedBlock]) -> bool:
+    def is_valid_continuation(self, head: RootBlock, blocks: Sequence[SignedBlock]) -> bool:
         """Return whether those of `blocks` after `head` are consistent with the highest tenure and every certified
         block."""
         later = [block for block in blocks if block.root.number > head.number]
@@ -360,7 +360,7 @@ class Role:
         missed = self.certifier.certificates.missed or self.anchor.missing
         if not (self.tenures.ahead or missed or self._proven):
             return True
-        return self.tenures.leads_on(head, later) and self.allows(later)
+        return self.tenures.is_valid_continuation(head, later) and self.allows(later)
 
     def witness(self, head: RootBlock, shown: BlockSignature) -> None:
         """Handle `shown`, a follower's signature of a block that this chain may lack. Stop signing if this
@@ -445,7 +445,7 @@ class Role:
         if not self._importer.is_stalled:
             self._check_is_idle()
         if not rules.members:
-            self._check_is_vouched_for(head)
+            self._check_head_is_signed(head)
         tenures = self.tenures
         if tenures.lost_from(head) and self.candidate == tenures.own.producer:
             raise Rejected(
@@ -556,7 +556,7 @@ class Role:
                 "this cluster is still importing blocks; try again when it has them all"
             )
 
-    def _check_is_vouched_for(self, head: RootBlock) -> None:
+    def _check_head_is_signed(self, head: RootBlock) -> None:
         """Raise Rejected unless the producer's signature of `head` is stored.
 
         Other clusters import the blocks before an owner's appointment only with that signature. It comes with the

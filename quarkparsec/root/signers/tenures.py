@@ -98,7 +98,7 @@ class Tenures:
         appointments += [Appointment.of(root) for root, _, _ in blocks if is_appointed(root)]
         return appointments != sorted(appointments)
 
-    def leads_on(self, head: RootBlock, blocks: Sequence[SignedBlock]) -> bool:
+    def is_valid_continuation(self, head: RootBlock, blocks: Sequence[SignedBlock]) -> bool:
         """Return whether the blocks after `head` can lead to the highest tenure."""
         # An appointment may go on from any block, so the signer changes before the last one needn't be on the way.
         appointments = [

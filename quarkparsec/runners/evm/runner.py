@@ -121,7 +121,7 @@ def _must_end_run(error: Exception) -> bool:
     return any(module.startswith(f"{package}.") or module == "bdb" for module in modules)
 
 
-def run_again(
+def run_with_watcher(
     journal: Journal,
     transaction: Transaction,
     block: BlockContext,
@@ -195,7 +195,7 @@ def _run(
         outermost = give_up(world, transaction.to)
     else:
         make_warm(world, transaction.to, transaction.access_list)
-        journal.accounts.missing.begin(is_scouting=True)
+        journal.accounts.missing.begin(is_reconnaissance=True)
         if transaction.authorizations:
             apply_authorizations(world, transaction.authorizations)
         gas = limit - terms.intrinsic_gas

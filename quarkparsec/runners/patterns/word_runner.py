@@ -57,7 +57,7 @@ class WordRunner:
             read.discard(call.sender)
             if trial is FIRST_TRIAL and (run := self._run_as_batch(call, terms)):
                 return run
-            done = dispatch.the_evm()(journal, call, block, terms, trial)
+            done = dispatch.load_evm()(journal, call, block, terms, trial)
         except (Rejected, KeysNeeded, ExecutionFault):
             return WordRun(None, {}, {}, is_barred=True)
         for key, old in journal.overwritten.items():
@@ -91,7 +91,7 @@ class WordRunner:
         if code[0] == RESERVED_BYTE or to in self._special or self._aborts.excludes(call):
             return None
         calls = [(call, call.gas_limit - terms.intrinsic_gas, terms.gas_price, code)]
-        results, version = dispatch.the_batch_runner()(journal, block, calls, self._word, True)
+        results, version = dispatch.load_batch_runner()(journal, block, calls, self._word, True)
         self._aborts.note(len(results), None if results else call)
         if not results:
             journal.version = version

@@ -25,7 +25,7 @@ from quarkparsec.shard.blocks.rows import (
     epoch_key,
     epoch_of,
 )
-from quarkparsec.state.saved_tries import copying_epochs, forgetting_batch
+from quarkparsec.state.saved_tries import epochs_with_saved_nodes, saved_trie_deletions
 from quarkparsec.state.stored import decode_flat_keys, read_finalized, read_first_kept, read_head
 from quarkparsec.state.tables import CHANGED, DIFF, OLD_NODE, OLD_NODES, diff_keys
 
@@ -85,13 +85,13 @@ class ProofWindow:
         """Return the next rows to delete; empty if there are none at present. Raises Corrupt."""
         batch: WriteBatch = {}
         now_ms, finalized = None, read_finalized(self._reader)
-        for epoch, listed in copying_epochs(self._reader, self._next):
+        for epoch, listed in epochs_with_saved_nodes(self._reader, self._next):
             if finalized is not None and epoch > finalized:
                 break
             now_ms = now_ms or self._time_ms(self.last_work())
             if len(batch) >= PRUNED_ROWS_MAX or now_ms - self._time_ms(epoch) <= self._window_ms:
                 break
-            batch |= forgetting_batch(epoch, listed)
+            batch |= saved_trie_deletions(epoch, listed)
             self._next = epoch + 1
         return batch
 

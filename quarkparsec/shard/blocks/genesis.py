@@ -9,7 +9,7 @@ from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
 from quarkparsec.errors import Corrupt
 from quarkparsec.primitives.store import Store
 from quarkparsec.shard.blocks.rows import header_batch
-from quarkparsec.state.first_state import put_first_rows
+from quarkparsec.state.first_state import put_genesis_rows
 from quarkparsec.state.place import Place
 from quarkparsec.state.shard_state import ShardState, create_state, is_created
 from quarkparsec.types import Epoch, Gas, Hash32, ShardId
@@ -44,7 +44,7 @@ def genesis_header(
 def first_root(genesis: Genesis, shard_id: ShardId) -> Hash32:
     """Return the state root of a shard's block 0. No row is kept."""
     accounts, stage = _accounts(genesis, shard_id), f"hashing shard {shard_id}"
-    return put_first_rows(accounts, lambda _key, _value: None, stage, genesis.alloc.track)
+    return put_genesis_rows(accounts, lambda _key, _value: None, stage, genesis.alloc.track)
 
 
 def _create(store: Store, genesis: Genesis, shard_id: ShardId) -> Hash32:

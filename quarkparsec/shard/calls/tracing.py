@@ -30,7 +30,7 @@ from quarkparsec.limits import NONCE_MAX
 from quarkparsec.operator_limits import Limits
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.evm.call import prepare
-from quarkparsec.runners.evm.runner import run_again
+from quarkparsec.runners.evm.runner import run_with_watcher
 from quarkparsec.runners.evm.world import OutOfTime
 from quarkparsec.runners.named_targets import find_target
 from quarkparsec.runners.outcome import Done, Outcome
@@ -133,7 +133,7 @@ def run_traced(
 ) -> Outcome:
     """Let a tracer watch the journal's open transaction, and undo it. Raises OutOfTime, Rejected."""
     tracer.see_before(state)
-    outcome = run_again(state.journal, transaction, block, terms, trial, tracer)
+    outcome = run_with_watcher(state.journal, transaction, block, terms, trial, tracer)
     if isinstance(outcome, Done):
         tracer.see_after()
     state.journal.rollback(0)

@@ -86,12 +86,12 @@ class FrameKeys:
         state, context, had = self._draft.state, self._draft.context, self._draft.journal.frame_key
         if (
             context.any_key
-            and not state.journal.has_given_key
+            and not state.journal.has_assigned_frame_key
             and transaction.to_key is None
             and transaction.to
         ):
             return None  # most transactions, so they are spared the rest
-        state.borrowed.missing.begin(is_scouting=False)
+        state.borrowed.missing.begin(is_reconnaissance=False)
         state.borrowed.begin_loan((), lender)
         try:
             if context.checks_places:
@@ -116,7 +116,7 @@ def _required_key(
     journal, to, named = state.journal, transaction.to, transaction.to_key
     if named is not None and not (block.any_key and _calls_contract(state, transaction, block)):
         return named
-    if block.any_key and to is not None and not journal.has_given_key:
+    if block.any_key and to is not None and not journal.has_assigned_frame_key:
         return None
     if block.any_key and named is None and (key := requested_key(transaction)) is not None:
         return key

@@ -94,7 +94,7 @@ class BorrowedReader:
             self._covered or self._references or self._lent_codes or self.named
         ):
             self.release()
-        self.missing.begin(is_scouting=False)
+        self.missing.begin(is_reconnaissance=False)
         self._read_codes.clear()
         is_changed, self._has_released = self._has_released, False
         for address in named:
@@ -213,7 +213,7 @@ class BorrowedReader:
         count = self._shard.shard_count
         return shard_of(home_key(one), count) == shard_of(home_key(other), count)
 
-    def is_stand_in(self, recipient: Recipient) -> bool:
+    def is_placeholder(self, recipient: Recipient) -> bool:
         return recipient in self._placeholder_accounts
 
     def is_vacant(self, entry: Entry) -> bool:

@@ -45,7 +45,7 @@ class AccountReader(Protocol):
     def have_same_home_shard(self, one: Recipient, other: Recipient) -> bool:
         """Return whether two recipients have their homes in the same shard."""
 
-    def is_stand_in(self, recipient: Recipient) -> bool:
+    def is_placeholder(self, recipient: Recipient) -> bool:
         """Return whether an account in `entries` is only a guess."""
 
     def is_vacant(self, entry: Entry) -> bool:

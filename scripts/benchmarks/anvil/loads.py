@@ -26,7 +26,7 @@ from cluster.commands.loadtest.report import measure_latency
 from cluster.commands.loadtest.session import failed_transactions
 from cluster.commands.loadtest.signing import Signed
 from cluster.commands.loadtest.workload import Stream, Workload
-from cluster.commands.sending.asking import wait_for_receipt
+from cluster.commands.sending.node_queries import wait_for_receipt
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected, Unavailable
 

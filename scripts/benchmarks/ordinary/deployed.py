@@ -18,7 +18,7 @@ from cluster.access.rpc_client import RpcClient
 from cluster.commands import new_genesis
 from cluster.commands.loadtest.funding import POLL_S, RECEIPT_TIMEOUT_S
 from cluster.commands.loadtest.workload import CommonFields, Fees, unsigned
-from cluster.commands.sending.asking import wait_for_receipt
+from cluster.commands.sending.node_queries import wait_for_receipt
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected
 from quarkparsec.types import Recipient

@@ -9,7 +9,7 @@ from quarkparsec.chain.rules import ChainRules, RuleChange
 from quarkparsec.errors import Rejected
 from quarkparsec.jsonrpc.views.rules import member_view
 from quarkparsec.primitives.effects import Effects
-from quarkparsec.root.importing.importer import root_fault
+from quarkparsec.root.importing.importer import find_root_block_error
 from quarkparsec.root.importing.successor import check_successor, plan_of
 from quarkparsec.root.rule_changes import RuleChanges
 from tests.root.idle_chain import IdleChain
@@ -33,7 +33,7 @@ def chain(count, changes, revision, **fields):
 
 def faults(made):
     found = {
-        it.number: root_fault(made.genesis, it, made.blocks[it.number - 1])
+        it.number: find_root_block_error(made.genesis, it, made.blocks[it.number - 1])
         for it in made.blocks[1:]
     }
     return {number: fault for number, fault in found.items() if fault}

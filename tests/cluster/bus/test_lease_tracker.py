@@ -21,9 +21,9 @@ class SlowMaster:
 
 def test_a_lease_counts_from_the_question_and_not_from_the_answer(monkeypatch):
     master, tracker = SlowMaster(), LeaseTracker(has_single_master=False)
-    monkeypatch.setattr(lease_tracker, "awake_or_asleep_ms", lambda: master.now_ms)
+    monkeypatch.setattr(lease_tracker, "boot_time_ms", lambda: master.now_ms)
     monkeypatch.setattr(lease_tracker, "LEASE_RENEWAL_MS", 1)
-    asyncio.run(tracker.keep_asking(master))
+    asyncio.run(tracker.poll_lease(master))
     master.now_ms = 5_999
     assert tracker.holds()
     master.now_ms = 6_000

@@ -211,7 +211,7 @@ def template(tmp_path_factory):
 def invoke(tmp_path, monkeypatch):
     """Runs a command line in a folder whose `data` is the data directory."""
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(data_lock, "LAST_BREATH_MS", 0)
+    monkeypatch.setattr(data_lock, "LOCK_RELEASE_MS", 0)
     with socket.create_server(("127.0.0.1", free_port())) as server:
         taken = server.getsockname()[1]
         ports = {"taken": taken, "below_taken": taken - 10, "free": free_cluster_port()}

@@ -26,7 +26,7 @@ sys.stdin.read()
 @pytest.fixture(autouse=True)
 def impatience(monkeypatch: pytest.MonkeyPatch) -> None:
     """Don't wait for other processes to end."""
-    monkeypatch.setattr(data_lock, "LAST_BREATH_MS", 0)
+    monkeypatch.setattr(data_lock, "LOCK_RELEASE_MS", 0)
 
 
 def test_several_processes_can_share(tmp_path: Path) -> None:
@@ -37,7 +37,7 @@ def test_several_processes_can_share(tmp_path: Path) -> None:
 
 def test_an_exclusive_lock_excludes_others_until_it_is_shared(tmp_path: Path) -> None:
     with DataLock(tmp_path) as one, DataLock(tmp_path) as another:
-        one.take_alone()
+        one.take_exclusive()
         with pytest.raises(Rejected, match=f"in use .*process {os.getpid()}"):
             another.share()
         one.share()
@@ -55,10 +55,10 @@ def test_a_running_process_prevents_an_exclusive_lock(
         assert user.stdout is not None
         user.stdout.readline()
         with pytest.raises(Rejected, match=f"process {user.pid}.*kill {user.pid}"):
-            lock.take_alone()
-        monkeypatch.setattr(data_lock, "LAST_BREATH_MS", 20_000)
+            lock.take_exclusive()
+        monkeypatch.setattr(data_lock, "LOCK_RELEASE_MS", 20_000)
         user.kill()
-        lock.take_alone()
+        lock.take_exclusive()
 
 
 def test_a_separately_started_slave_does_not_lock_the_directory_but_is_found(
@@ -66,6 +66,6 @@ def test_a_separately_started_slave_does_not_lock_the_directory_but_is_found(
 ) -> None:
     with DataLock(tmp_path, slave_lock("slave-2")) as slave, DataLock(tmp_path) as start:
         slave.share()
-        start.take_alone()
+        start.take_exclusive()
         assert running_slaves(tmp_path, ["slave-0", "slave-2"]) == {"slave-2"}
     assert running_slaves(tmp_path, ["slave-0", "slave-2"]) == set()

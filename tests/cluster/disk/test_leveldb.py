@@ -14,7 +14,7 @@ from cluster.disk.leveldb import (
     QUICK_ROWS_MAX,
     STORE_BUFFER_BYTES_MIN,
     LevelDBStore,
-    Sharers,
+    MemoryShare,
 )
 from quarkparsec.errors import Corrupt, DiskFull, Unavailable
 from quarkparsec.operator_limits import Limits
@@ -32,7 +32,7 @@ def test_a_batch_survives_reopening(tmp_path: Path) -> None:
 def test_only_a_small_batch_is_quick_and_only_while_the_write_buffer_has_room(
     tmp_path: Path,
 ) -> None:
-    store, small = LevelDBStore(tmp_path, Sharers(10**6)), {b"a": b"1"}
+    store, small = LevelDBStore(tmp_path, MemoryShare(10**6)), {b"a": b"1"}
     assert store.is_quick(small)
     assert not store.is_quick({b"%d" % each: b"1" for each in range(QUICK_ROWS_MAX + 1)})
     store.write({b"large": bytes(STORE_BUFFER_BYTES_MIN + 1)}, sync=False)
@@ -80,7 +80,7 @@ def test_a_flipped_bit_in_the_log_is_corrupt_not_a_missing_key(tmp_path: Path) -
 def test_reads_return_what_was_written_even_with_little_memory(
     tmp_path: Path, sharers: int
 ) -> None:
-    store = LevelDBStore(tmp_path, Sharers(sharers))
+    store = LevelDBStore(tmp_path, MemoryShare(sharers))
     rows = {number.to_bytes(4, "big"): bytes(10_000) for number in range(1_000)}
     store.write(rows, sync=False)
     store.flush()
@@ -94,7 +94,7 @@ def test_a_database_that_shares_its_memory_keeps_few_tables_open(tmp_path: Path)
         for key in keys:
             database.put(key, b"1")
             database.compact_range(start=key, stop=key)
-    with closing(LevelDBStore(tmp_path, Sharers(64))) as store:
+    with closing(LevelDBStore(tmp_path, MemoryShare(64))) as store:
         assert {store.get(key) for key in keys} == {b"1"}
         process = psutil.Process()
         paths = {each.path for each in (*process.memory_maps(), *process.open_files())}
@@ -139,7 +139,7 @@ def test_a_database_without_its_current_file_is_corrupt_and_keeps_its_data(tmp_p
 @pytest.mark.parametrize(("databases", "kept"), [(2, 100), (88, 64)])
 def test_many_databases_close_tables_but_small_caches_do_not(tmp_path, databases, kept):
     with closing(
-        LevelDBStore(tmp_path, Sharers(databases, Limits(cache_bytes=64_000_000)))
+        LevelDBStore(tmp_path, MemoryShare(databases, Limits(cache_bytes=64_000_000)))
     ) as store:
         for number in range(100):
             store.write({bytes([0, number]): b"1"}, sync=False)

@@ -27,7 +27,7 @@ def test_the_latest_block_is_known_only_while_the_lease_holds(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(lease_tracker, "MASTER_RESTART_MS", 500)
-    monkeypatch.setattr(lease_tracker, "awake_or_asleep_ms", loop_ms)
+    monkeypatch.setattr(lease_tracker, "boot_time_ms", loop_ms)
 
     async def scene() -> None:
         names = MasterConfig("one", "127.0.0.1", free_port()), MasterConfig("two", "127.0.0.1", 1)
@@ -71,7 +71,7 @@ def test_the_block_of_a_single_master_is_the_latest_without_a_lease() -> None:
 @pytest.fixture
 def following(monkeypatch):
     """Starts a master, and a tracker that has had its first lease. Further masters are away."""
-    monkeypatch.setattr(lease_tracker, "awake_or_asleep_ms", loop_ms)
+    monkeypatch.setattr(lease_tracker, "boot_time_ms", loop_ms)
 
     @asynccontextmanager
     async def start(masters=1, gateways=2, **options):
@@ -226,7 +226,7 @@ def test_a_gateway_that_was_paused_waits_until_it_knows_the_head(
         async with following(masters, gateways) as (master, tracker):
             master.head = 9
             assert not tracker.has_just_resumed()
-            monkeypatch.setattr(lease_tracker, "awake_or_asleep_ms", lambda: loop_ms() + 60_000)
+            monkeypatch.setattr(lease_tracker, "boot_time_ms", lambda: loop_ms() + 60_000)
             if is_cut_off:  # as the master does with a silent peer
                 tracker._connection.close()
             await tracker.until_head_known()
@@ -251,7 +251,7 @@ def test_a_pause_does_not_use_up_the_wait_of_a_request(following, monkeypatch) -
             request = asyncio.create_task(tracker.until_head_known())
             await asyncio.sleep(6.5)
             assert not request.done()
-            monkeypatch.setattr(lease_tracker, "awake_or_asleep_ms", lambda: loop_ms() + 60_000)
+            monkeypatch.setattr(lease_tracker, "boot_time_ms", lambda: loop_ms() + 60_000)
             await asyncio.sleep(2)
             master.head = 9
             master.answers.set()

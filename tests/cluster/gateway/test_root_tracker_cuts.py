@@ -60,7 +60,7 @@ async def following(host=LOOPBACK, on_its_host=nullcontext):
 
 @pytest.fixture(autouse=True)
 def _steady_clock(monkeypatch):
-    monkeypatch.setattr(lease_tracker, "awake_or_asleep_ms", loop_ms)
+    monkeypatch.setattr(lease_tracker, "boot_time_ms", loop_ms)
 
 
 @pytest.fixture

@@ -9,7 +9,7 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.configuration.cluster_file import load_config
-from cluster.hosts.own_etcd import leave_to_operator, prepare, supervises, take_charge
+from cluster.hosts.own_etcd import leave_to_operator, prepare, start_supervising, supervises
 from cluster.local.directory.rollback import Rollback
 from quarkparsec.errors import Rejected
 from quarkparsec.replication.placement.control_plane import Learner
@@ -20,7 +20,7 @@ def test_no_etcd_is_remembered_before_the_member_has_data(made, is_wanted):
     config = load_config(made.config)
     leave_to_operator(made, Rollback(), is_wanted=is_wanted)
     assert supervises(made, config, None, is_usual=True) is not is_wanted
-    take_charge(made, [], Rollback(), etcd_runs=True)
+    start_supervising(made, [], Rollback(), etcd_runs=True)
     assert supervises(made, config, None, is_usual=False)
 
 

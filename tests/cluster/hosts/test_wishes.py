@@ -8,9 +8,9 @@ from cluster.bus.address_book import hosts_of
 from cluster.commands.entry import main
 from cluster.commands.operating import change_replicas, retire_host
 from cluster.configuration.cluster_file import EtcdConfig, load_config
+from cluster.hosts.forecast import described
 from cluster.hosts.joining import NewHost, new_processes
-from cluster.hosts.outlook import described
-from cluster.hosts.presence import check_all_upgraded, check_grants_wishes
+from cluster.hosts.presence import check_all_upgraded, check_supports_desired_state
 from cluster.local.directory.hosts import config_of_hosts
 from cluster.local.directory.shape import RpcPorts
 from cluster.master.consensus.roster import Roster
@@ -140,11 +140,11 @@ def test_five_replicas_are_wished_for_once():
 def test_releases_that_cannot_follow_a_wish_are_named():
     _, _, view = cluster(4)
     view.processes[1].release = "0.10.0"
-    check_grants_wishes(view)
+    check_supports_desired_state(view)
     with pytest.raises(Rejected, match=r"master-1 runs release 0\.10\.0"):
         check_all_upgraded(view, "abcd")
     view.master = "master-1"
     with pytest.raises(Rejected, match="upgrade it first"):
-        check_grants_wishes(view)
+        check_supports_desired_state(view)
     with pytest.raises(Rejected, match="slave-3 is disconnected"):
         check_all_upgraded(cluster(4, lost="d")[2], "abc")

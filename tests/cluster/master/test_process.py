@@ -16,7 +16,7 @@ from cluster.bus.connection import Connection, connect
 from cluster.bus.identity import Identity
 from cluster.disk import faults as disk_room
 from cluster.disk.leveldb import LevelDBStore
-from cluster.master.leading import STRANGE_SLAVES_MAX
+from cluster.master.leading import UNKNOWN_SLAVES_MAX
 from quarkparsec.errors import Corrupt, DiskFull, Rejected
 from quarkparsec.types import ShardId
 from quarkparsec.wire.copies import ReadRootHashes, RootHashes
@@ -126,16 +126,16 @@ def test_few_unknown_slaves_may_wait_and_only_one_per_name(tmp_path: Path) -> No
         async with running(identity) as cluster, AsyncExitStack() as stack:
             unknown_slaves = [
                 await stack.enter_async_context(connected(identity, f"unknown-{number}"))
-                for number in range(STRANGE_SLAVES_MAX)
+                for number in range(UNKNOWN_SLAVES_MAX)
             ]
-            await until(lambda: len(cluster.master._unknown_slaves) == STRANGE_SLAVES_MAX)
+            await until(lambda: len(cluster.master._unknown_slaves) == UNKNOWN_SLAVES_MAX)
             async with connected(identity, UNKNOWN_SLAVE) as too_many, asyncio.timeout(PATIENCE_S):
                 await too_many.lost.wait()
             again = await stack.enter_async_context(connected(identity, "unknown-3"))
             async with asyncio.timeout(PATIENCE_S):
                 await unknown_slaves[3].lost.wait()
             open_ones = [one for one in (*unknown_slaves, again) if not one.lost.is_set()]
-            assert len(open_ones) == STRANGE_SLAVES_MAX
+            assert len(open_ones) == UNKNOWN_SLAVES_MAX
 
     run_steadily(scene())
 

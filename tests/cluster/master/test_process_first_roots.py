@@ -25,14 +25,14 @@ def stages(monkeypatch: pytest.MonkeyPatch) -> Counter[str]:
     """How often each state was built or hashed. Every genesis file counts as large."""
     monkeypatch.setattr(genesis_file, "LARGE_GENESIS_BYTES", 0)
     monkeypatch.setattr(module, "SLAVE_WAIT_MS", int(1_000 * PATIENCE_S))
-    counts, put_first_rows = Counter[str](), first_block.put_first_rows
+    counts, put_genesis_rows = Counter[str](), first_block.put_genesis_rows
 
     def counted(accounts: Any, put: Any, stage: str, track: Any) -> Any:
         counts[stage] += 1
-        return put_first_rows(accounts, put, stage, track)
+        return put_genesis_rows(accounts, put, stage, track)
 
-    monkeypatch.setattr(first_block, "put_first_rows", counted)
-    monkeypatch.setattr("quarkparsec.state.shard_state.put_first_rows", counted)
+    monkeypatch.setattr(first_block, "put_genesis_rows", counted)
+    monkeypatch.setattr("quarkparsec.state.shard_state.put_genesis_rows", counted)
     return counts
 
 

@@ -20,7 +20,7 @@ from cluster.master.consensus.etcd_client import Etcd, delete, load_access
 from cluster.master.consensus.etcd_log import Deposed, EtcdLog
 from cluster.master.consensus.log_tools import leave_log, refill_log
 from cluster.master.health import HealthMonitor
-from cluster.master.loss_watch import PacketLossMonitor
+from cluster.master.loss_monitor import PacketLossMonitor
 from cluster.master.process import run_master
 from cluster.master.standby import Standby
 from quarkparsec.errors import Corrupt, Rejected
@@ -299,7 +299,7 @@ def test_a_slow_takeover_leaves_the_new_master_a_whole_lease(identity, monkeypat
             await until(lambda: lefts_ms)
 
     monkeypatch.setattr("cluster.master.consensus.leadership.LEASE_S", 30)
-    monkeypatch.setattr("cluster.master.consensus.leadership.awake_or_asleep_ms", lambda: clock.ms)
+    monkeypatch.setattr("cluster.master.consensus.leadership.boot_time_ms", lambda: clock.ms)
     monkeypatch.setattr("cluster.master.process._lead", lead)
     monkeypatch.setattr(owner, step, slow)
     run_steadily(scene())

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from contextlib import ExitStack, closing
 
-from cluster.slave import crash_file, journal_file, pool_keeper
+from cluster.slave import crash_file, journal_file, txpool_driver
 from cluster.slave.journal_file import JOURNAL_FILE
 from cluster.slave.process import Slave
 from quarkparsec.crypto.mnemonic import recipient_of
@@ -104,7 +104,7 @@ def played(**chain):
             monkeypatch.setattr(journal_file, "JOURNAL_WAIT_MS", 1_000 * PATIENCE_S)
             monkeypatch.setattr(crash_file, "RECORD_WAIT_MS", 1_000 * PATIENCE_S)
             monkeypatch.setattr(crash_file, "GUARD_TICK_MS", 10**9)
-            monkeypatch.setattr(pool_keeper, "SYNC_MS", 10)
+            monkeypatch.setattr(txpool_driver, "SYNC_MS", 10)
 
             async def play():
                 scene = Scene(tmp_path, monkeypatch, **chain)

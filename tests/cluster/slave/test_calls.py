@@ -96,7 +96,7 @@ async def silent_shard(_query: object) -> Message:
 @pytest.fixture
 def without_time_limits(monkeypatch: pytest.MonkeyPatch) -> None:
     """Calls for a silent shard never end, and no speed of the machine makes another call a long one."""
-    monkeypatch.setattr(sandbox_module, "ASKING_TIMEOUT_MS", HOUR_MS)
+    monkeypatch.setattr(sandbox_module, "SANDBOX_READ_TIMEOUT_MS", HOUR_MS)
     monkeypatch.setattr(sandbox_module, "LONG_COMPUTING_MS", HOUR_MS)
     monkeypatch.setattr(links, "CALL_TIMEOUT_MS", HOUR_MS)
     monkeypatch.setattr(sandbox_module.DutyCycle, "rest_ms", lambda *_: 0)
@@ -204,7 +204,7 @@ def test_a_sandbox_is_reused_after_a_call_with_an_error() -> None:
 def test_other_shards_are_asked_and_their_errors_are_passed_on(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(sandbox_module, "ASKING_TIMEOUT_MS", 50)
+    monkeypatch.setattr(sandbox_module, "SANDBOX_READ_TIMEOUT_MS", 50)
     looks = creation(READS_FAR)
     answers: list[Message | Exception] = []
 

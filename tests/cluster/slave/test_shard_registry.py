@@ -45,7 +45,7 @@ class Scene:
 def play(folder: Path, scene: Callable[[Scene], object]) -> None:
     async def run() -> None:
         with pytest.MonkeyPatch.context() as monkeypatch:
-            monkeypatch.setattr(replicas, "DISK_LOOK_MS", 10)
+            monkeypatch.setattr(replicas, "DISK_CHECK_MS", 10)
             played = Scene(folder, monkeypatch)
             try:
                 await scene(played)  # type: ignore[misc]

@@ -32,7 +32,7 @@ class Scene:
 
 @pytest.fixture(autouse=True)
 def quick_looks(monkeypatch):
-    monkeypatch.setattr(topology_gate, "DISK_LOOK_MS", 1)
+    monkeypatch.setattr(topology_gate, "DISK_CHECK_MS", 1)
 
 
 def test_messages_keep_their_order_behind_a_slow_disk():

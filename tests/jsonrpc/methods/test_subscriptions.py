@@ -7,12 +7,12 @@ import pytest
 from quarkparsec.chain.log import LogFilter
 from quarkparsec.jsonrpc.pubsub.kinds import (
     Cluster,
-    Course,
     Heads,
     Incoming,
     Logs,
     SubscriptionKind,
     Syncing,
+    TransactionProgress,
 )
 from quarkparsec.types import Hash32
 from tests.jsonrpc.cluster import TOKEN, Door
@@ -53,7 +53,7 @@ def connection(door: Door) -> Connection:
         ("eth_subscribe", ["newPendingTransactions"], Incoming(full=False)),
         ("eth_subscribe", ["newPendingTransactions", True], Incoming(full=True)),
         ("eth_subscribe", ["syncing"], Syncing()),
-        ("qp_subscribe", ["transaction", HASH], Course(Hash32(b"\x11" * 32))),
+        ("qp_subscribe", ["transaction", HASH], TransactionProgress(Hash32(b"\x11" * 32))),
         ("qp_subscribe", ["cluster"], Cluster()),
     ],
 )

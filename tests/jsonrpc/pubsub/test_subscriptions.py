@@ -9,12 +9,12 @@ from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.limits import SUBSCRIPTIONS_MAX, SUBSCRIPTIONS_PER_CONNECTION_MAX
 from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPosition
 from quarkparsec.jsonrpc.pubsub.kinds import (
-    Course,
     Heads,
     Incoming,
     Logs,
     SubscriptionKind,
     Syncing,
+    TransactionProgress,
 )
 from quarkparsec.jsonrpc.pubsub.subscriptions import Subscription, Subscriptions
 from quarkparsec.types import Epoch, Hash32, Recipient
@@ -82,5 +82,5 @@ def test_one_network_leaves_half_of_the_room_for_others() -> None:
 def test_a_long_filter_takes_the_place_of_many_short_ones() -> None:
     contracts = frozenset(Recipient(number.to_bytes(20, "big")) for number in range(1_000))
     assert Heads().weight == EVERYTHING.weight == 1
-    assert Course(Hash32(bytes(32))).weight > 1
+    assert TransactionProgress(Hash32(bytes(32))).weight > 1
     assert Logs(LogFilter(contracts, ())).weight == 101

@@ -11,11 +11,11 @@ from quarkparsec.replication.moves.arrival import (
     Arrival,
     Complete,
     Copy,
+    CopyHasFailed,
+    CopyIsClose,
+    CopyIsComplete,
     Discard,
     Empty,
-    HasCome,
-    HasFailed,
-    IsWhole,
     MasterDown,
     MasterUp,
     SendReport,
@@ -36,7 +36,12 @@ from quarkparsec.wire.moves import (
 SHARD = ShardId(3)
 ID, OTHER = MoveId(2, 5), MoveId(3, 1)
 LAST = Hash32(b"\x22" * 32)
-WAY = (FetchShard(SHARD, ID, "slave-0"), HasCome(ID), CompleteCopy(SHARD, ID, LAST), IsWhole(ID))
+WAY = (
+    FetchShard(SHARD, ID, "slave-0"),
+    CopyIsClose(ID),
+    CompleteCopy(SHARD, ID, LAST),
+    CopyIsComplete(ID),
+)
 
 
 def arrival(steps: int) -> Arrival:
@@ -72,7 +77,7 @@ def test_an_incomplete_copy_is_discarded_when_its_move_ends(steps: int, end: Any
 @pytest.mark.parametrize("steps", [1, 2, 3])
 def test_a_failed_copy_is_discarded_and_reported(steps: int) -> None:
     failed = [SendReport(MoveFailed(SHARD, ID, "no room")), Discard(SHARD, ID)]
-    assert arrival(steps).step(HasFailed(ID, "no room")) == failed
+    assert arrival(steps).step(CopyHasFailed(ID, "no room")) == failed
 
 
 @pytest.mark.parametrize(
@@ -88,7 +93,7 @@ def test_a_copy_outlasts_its_master_until_the_cutover(steps, repeated):
 def test_a_complete_copy_survives_a_lost_connection_and_is_reported_again() -> None:
     made = arrival(4)
     assert made.step(MasterDown()) == []
-    assert made.step(HasFailed(ID, "late")) == []
+    assert made.step(CopyHasFailed(ID, "late")) == []
     assert made.step(ShardsAssigned(frozenset({ShardId(1)}))) == []
     assert made.step(MasterUp()) == [SendReport(Arrived(SHARD, ID))]
     assert made.step(EndMove(SHARD, ID)) == [Discard(SHARD, ID)]
@@ -102,9 +107,14 @@ def test_a_complete_copy_survives_a_restart() -> None:
 
 def test_events_of_another_move_are_ignored() -> None:
     made = arrival(1)
-    for event in (EndMove(SHARD, OTHER), HasCome(OTHER), IsWhole(OTHER), HasFailed(OTHER, "")):
+    for event in (
+        EndMove(SHARD, OTHER),
+        CopyIsClose(OTHER),
+        CopyIsComplete(OTHER),
+        CopyHasFailed(OTHER, ""),
+    ):
         assert made.step(event) == []
-    assert made.step(HasCome(ID)) == [SendReport(CopyCaughtUp(SHARD, ID))]
+    assert made.step(CopyIsClose(ID)) == [SendReport(CopyCaughtUp(SHARD, ID))]
 
 
 @pytest.mark.parametrize("steps", [1, 2, 3, 4])

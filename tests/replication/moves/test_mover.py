@@ -25,11 +25,11 @@ from quarkparsec.replication.moves.states import (
     Dismiss,
     Drain,
     HoldShard,
+    NoMove,
     Rearrange,
     RejectedByRoot,
     ReleaseShard,
     Reported,
-    Resting,
     SendOrder,
     SlaveDown,
     SlaveUp,
@@ -207,7 +207,7 @@ def test_a_lost_connection_ends_a_move_before_the_write(gone: str, event: type) 
     assert told(effects) == [(A, EndMove), (C, EndMove)]
     assert ReleaseShard(SHARD) in effects
     assert scene.mover.statuses[-1].reason == f"the connection to {gone} was lost"
-    assert isinstance(scene.mover.state, Resting)
+    assert isinstance(scene.mover.state, NoMove)
 
 
 def test_another_slaves_lost_connection_does_not_end_a_move() -> None:

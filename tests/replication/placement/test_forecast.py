@@ -5,15 +5,15 @@ from dataclasses import replace
 import pytest
 
 from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.replication.placement.cluster_snapshot import ClusterSnapshot
 from quarkparsec.replication.placement.control_plane import ControlPlane, Member
+from quarkparsec.replication.placement.desired_state import Concessions
 from quarkparsec.replication.placement.forecast import (
     Cluster,
-    of_growth,
-    of_replacement,
-    of_retirement,
+    forecast_growth,
+    forecast_replacement,
+    forecast_retirement,
 )
-from quarkparsec.replication.placement.survey import Survey
-from quarkparsec.replication.placement.wishes import Concessions
 from quarkparsec.root.topology import first_topology
 from tests.replication.moves.topologies import on_hosts
 from tests.simulation.placement.hosts import Hosts
@@ -33,7 +33,7 @@ def cluster(*slave_counts, zones="", lost="", free_gb=None, masters=3):
         launchers=dict.fromkeys(hosts, True),
         zones=dict(zip(hosts, zones, strict=False)),
     )
-    snapshot = Survey(
+    snapshot = ClusterSnapshot(
         first_topology(slaves, 4, 3),
         sizes_bytes=dict.fromkeys(range(4), GB),
         free_bytes={host: int(free * GB) for host, free in (free_gb or {}).items()},
@@ -53,7 +53,7 @@ def without_member(host, whole):
 
 def retire(before, host="c"):
     names = tuple(slave.name for slave in before.snapshot.topology.slaves if slave.host == host)
-    return of_retirement(before, 3, host, names)
+    return forecast_retirement(before, 3, host, names)
 
 
 @pytest.mark.parametrize(
@@ -107,26 +107,26 @@ def test_a_disk_that_would_fill_up_is_named_and_one_that_would_overflow_refuses(
 
 
 def test_five_replicas_survive_two_losses_and_need_five_running_hosts_with_room():
-    forecast = of_growth(cluster(1, 1, 1, 1, 1, masters=5), 5)
+    forecast = forecast_growth(cluster(1, 1, 1, 1, 1, masters=5), 5)
     assert (forecast.copies, forecast.after.survival.hosts) == (8, 2)
     assert {*forecast.moved.values()} == {"d", "e"}
     for before in (cluster(2, 2, 2, 2, masters=5), cluster(1, 1, 1, 1, 1, lost="e", masters=5)):
         with pytest.raises(Rejected, match="need 5 running hosts"):
-            of_growth(before, 5)
+            forecast_growth(before, 5)
     with pytest.raises(Rejected, match="the disk of e is too small"):
-        of_growth(cluster(1, 1, 1, 1, 1, free_gb={"e": 1}, masters=5), 5)
+        forecast_growth(cluster(1, 1, 1, 1, 1, free_gb={"e": 1}, masters=5), 5)
 
 
 def test_five_replicas_in_too_few_zones_survive_less():
-    assert of_growth(cluster(1, 1, 1, 1, 1, zones="xyzxx", masters=5), 5).lowers_survival
+    assert forecast_growth(cluster(1, 1, 1, 1, 1, zones="xyzxx", masters=5), 5).lowers_survival
 
 
 def test_a_replacement_with_a_small_disk_or_in_a_taken_zone_says_so():
     before = cluster(1, 1, 1, zones="xyz", lost="c")
-    plain = of_replacement(before, "c", None, 100 * GB)
+    plain = forecast_replacement(before, "c", None, 100 * GB)
     assert (plain.lowers_survival, plain.filled_disks) == (False, {})
-    assert of_replacement(before, "c", "x", 100 * GB).lowers_survival
-    assert [*of_replacement(before, "c", None, 4 * GB).filled_disks] == ["c"]
+    assert forecast_replacement(before, "c", "x", 100 * GB).lowers_survival
+    assert [*forecast_replacement(before, "c", None, 4 * GB).filled_disks] == ["c"]
 
 
 def test_without_a_concession_the_planner_waits_instead_of_surviving_less():

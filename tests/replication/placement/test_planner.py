@@ -11,8 +11,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from quarkparsec.replication.moves.plan import after_move
+from quarkparsec.replication.placement.cluster_snapshot import ClusterSnapshot
 from quarkparsec.replication.placement.planner import IDLE_WEIGHT, next_step, plan
-from quarkparsec.replication.placement.survey import Survey
 from quarkparsec.root.topology import Move, SlavePlace, Topology, alone, first_topology
 from quarkparsec.types import ShardId
 from tests.replication.moves.topologies import on_hosts, placed
@@ -22,7 +22,7 @@ PLACES = tuple(SlavePlace(f"slave-{index}", "localhost", index) for index in ran
 
 
 def level(topology, loads=(), **known):
-    return tuple(step.move for step in plan(Survey(topology, loads, **known)))
+    return tuple(step.move for step in plan(ClusterSnapshot(topology, loads, **known)))
 
 
 def carried(topology, loads):
@@ -171,13 +171,13 @@ def test_a_replica_of_a_lost_zone_goes_to_another_one_and_returns_with_its_zone(
     topology = placed(on_hosts(1, 1, 1, 1, zones="xyzx"), ("a0", "b0", "c0"))
     healed = after(topology, level(topology, away={"c0"}, lost={"c0"}))
     assert healed.groups[0].replicas == ("a0", "b0", "d0")
-    step = next_step(Survey(healed))
+    step = next_step(ClusterSnapshot(healed))
     assert (step.move, step.reason) == (Move(0, "c0", "d0"), "its replicas share a zone")
 
 
 def test_a_small_disk_gives_up_replicas_and_gets_none_back():
     topology, sizes = first_topology(on_hosts(1, 1, 1, 1), 8, 3), dict.fromkeys(range(8), GB)
-    steps = list(plan(Survey(topology, (), sizes, {"a": GB // 10})))
+    steps = list(plan(ClusterSnapshot(topology, (), sizes, {"a": GB // 10})))
     assert steps[0].reason == "the disk of a0 is nearly full"
     assert held(after(topology, [step.move for step in steps]))[0] == 4
 
@@ -198,7 +198,7 @@ def test_every_plan_ends_and_no_step_lets_a_loss_take_more_of_a_shard(chance):
     names, shards = [each.name for each in slaves], range(chance.choice([1, 4, 16]))
     replicas = chance.choice([each for each in (1, 3, 5) if each <= len(names)])
     away = set(chance.sample(names, chance.randint(0, 2)))
-    snapshot = Survey(
+    snapshot = ClusterSnapshot(
         placed(slaves, *(chance.sample(names, replicas) for _ in shards)),
         [chance.choice([0, 1, 2, 20]) for _ in shards],
         {each: chance.choice([0, GB, 5 * GB]) for each in shards},

@@ -7,7 +7,7 @@ import pytest
 from quarkparsec.operator_limits import DEFAULT_LIMITS
 from quarkparsec.replication.txpools import store
 from quarkparsec.replication.txpools.crash_guard import CrashGuard
-from quarkparsec.replication.txpools.replicator import WaitingMachine
+from quarkparsec.replication.txpools.replicator import TxpoolReplicator
 from quarkparsec.root.topology import ShardGroup, SlavePlace, Topology
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.txpool.stranded import Stranded
@@ -26,9 +26,9 @@ class Group:
         self.now_ms, self.world = 0, SimpleNamespace(limits=DEFAULT_LIMITS, nonces={SENDER: 0})
         self.shard = Shard(self, 1, 1)
         self.shard.catch_up()
-        self.leader = WaitingMachine("a", {0: self.shard}, 0, 0)
+        self.leader = TxpoolReplicator("a", {0: self.shard}, 0, 0)
         self.leader.follow(Topology(1, places, (ShardGroup(1, "a", names),)))
-        self.others = {name: WaitingMachine(name, {}, 0, 0) for name in names[1:]}
+        self.others = {name: TxpoolReplicator(name, {}, 0, 0) for name in names[1:]}
         for request in self.tick().values():
             self.answer(request)
         assert not self.requests()

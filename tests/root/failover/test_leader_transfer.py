@@ -53,17 +53,17 @@ def test_a_standby_asks_only_if_it_is_better_than_the_leader_and_the_transferee(
 
 def test_a_master_whose_slaves_have_returned_does_not_give_way():
     transfer, better = LeaderTransfer("one"), Transferee("two", TWO)
-    assert not transfer.gives_way(0, None, better)
-    assert not transfer.gives_way(0, TWO, better)
-    assert not transfer.gives_way(0, ALONE, Transferee("one", TWO))
-    assert transfer.gives_way(0, ALONE, better)
+    assert not transfer.yields_leadership(0, None, better)
+    assert not transfer.yields_leadership(0, TWO, better)
+    assert not transfer.yields_leadership(0, ALONE, Transferee("one", TWO))
+    assert transfer.yields_leadership(0, ALONE, better)
     assert (transfer.may_take_over(better), transfer.may_take_over(None)) == (False, True)
 
 
 def test_a_master_that_has_given_way_backs_off_unless_shards_lack_their_quorum():
     transfer = LeaderTransfer("one")
     for pause_ms in (BACKOFF_MS, 2 * BACKOFF_MS):
-        assert transfer.gives_way(0, ALONE, Transferee("two", TWO))
+        assert transfer.yields_leadership(0, ALONE, Transferee("two", TWO))
         assert asks(transfer, 0, WHOLE, ALONE)
         assert not asks(transfer, pause_ms - ADVANTAGE_MS - 1, WHOLE, TWO)
         assert asks(transfer, pause_ms, WHOLE, TWO)

@@ -8,7 +8,7 @@ from quarkparsec.root.failover.promotions import (
     REPLICA_RESPONSE_MS,
     TRANSFER_MS,
     AskReplica,
-    LookAround,
+    FailoverTick,
     Promotions,
     ReplicaAnswered,
     ReplicaPromoted,
@@ -36,14 +36,14 @@ class Scene(DrivenMaster):
         for name in ("left", "right"):
             self.eligibility.hear(0, name, Condition())
         self._promotions = Promotions(self.now_ms, self.machine, self.eligibility)
-        self._step(LookAround())
+        self._step(FailoverTick())
 
     def within(self, duration_ms, *, is_moving=False):
         """The promotions of this time."""
         self.promoted = []
         for _ in range(duration_ms // FAILOVER_POLL_MS):
             self.now_ms += FAILOVER_POLL_MS
-            self._step(LookAround(is_moving))
+            self._step(FailoverTick(is_moving))
             for each in [
                 it for it in self._questions if self.now_ms >= it.at_ms + self.delays_ms[it[:2]]
             ]:

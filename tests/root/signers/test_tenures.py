@@ -139,9 +139,9 @@ def test_only_the_last_appointment_says_which_blocks_may_be_imported():
         appointment(12, "C", 2, parent=chain[3]),
     )
     blocks = [signed(each, ()) for each in chain[1:]]
-    assert tenures_after(first).leads_on(chain[0], [blocks[0], first])
-    assert not tenures_after(first).leads_on(chain[0], blocks)
-    assert tenures_after(first, second).leads_on(chain[0], [*blocks, second])
+    assert tenures_after(first).is_valid_continuation(chain[0], [blocks[0], first])
+    assert not tenures_after(first).is_valid_continuation(chain[0], blocks)
+    assert tenures_after(first, second).is_valid_continuation(chain[0], [*blocks, second])
 
 
 def test_the_proof_survives_a_restart_and_a_backup_and_goes_once_the_chain_has_it():

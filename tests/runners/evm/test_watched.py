@@ -7,7 +7,7 @@ import pytest
 from quarkparsec.errors import Rejected
 from quarkparsec.runners.evm.faults import VMError
 from quarkparsec.runners.evm.frame import Frame
-from quarkparsec.runners.evm.runner import run_again
+from quarkparsec.runners.evm.runner import run_with_watcher
 from quarkparsec.runners.evm.watched import CallBegun, CallEnded
 from quarkparsec.runners.evm.world import OutOfTime, World
 from quarkparsec.runners.outcome import Done
@@ -55,7 +55,7 @@ def watch(scene: Scene, notes: Notes, trial: Trial = FIRST_TRIAL, **fields: obje
     journal, transaction = scene.journal, scene.transaction(ONE, **fields)
     journal.begin_transaction(KEY)
     terms = check(scene.working, transaction, scene.block, scene.block.gas_limit)
-    return done(run_again(journal, transaction, scene.block, terms, trial, notes))
+    return done(run_with_watcher(journal, transaction, scene.block, terms, trial, notes))
 
 
 def scene_with(code: str, other: str = "STOP", **fields: int) -> Scene:

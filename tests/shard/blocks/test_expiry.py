@@ -55,4 +55,4 @@ def test_the_finalized_state_is_proved_however_old_it_is(shard):
     expire(shard, 1)
     kept = {then: it for then, it in shard.proofs.items() if then.epoch >= shard.numbers[3]}
     assert {then: shard.proofs_at(then) for then in kept} == kept
-    assert next(saved_tries.copying_epochs(shard.store, 0))[0] == shard.numbers[4]
+    assert next(saved_tries.epochs_with_saved_nodes(shard.store, 0))[0] == shard.numbers[4]

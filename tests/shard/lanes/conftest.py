@@ -15,8 +15,8 @@ from tests.shard.four_shards import FourShards
 @pytest.fixture
 def runs(monkeypatch: pytest.MonkeyPatch) -> Counter[bytes]:
     """How often the EVM has run each transaction, by its hash. Replays don't count."""
-    counted, evm, check_replay = Counter[bytes](), dispatch.the_evm(), FourShards.check_replay
-    batch_runner = dispatch.the_batch_runner()
+    counted, evm, check_replay = Counter[bytes](), dispatch.load_evm(), FourShards.check_replay
+    batch_runner = dispatch.load_batch_runner()
 
     def run(journal: Any, transaction: Transaction, *rest: Any) -> Any:
         counted[transaction.hash] += 1
@@ -32,7 +32,7 @@ def runs(monkeypatch: pytest.MonkeyPatch) -> Counter[bytes]:
         check_replay(*arguments)
         counted.subtract(counted - before)
 
-    monkeypatch.setattr(dispatch, "the_evm", lambda: run)
-    monkeypatch.setattr(dispatch, "the_batch_runner", lambda: run_batch)
+    monkeypatch.setattr(dispatch, "load_evm", lambda: run)
+    monkeypatch.setattr(dispatch, "load_batch_runner", lambda: run_batch)
     monkeypatch.setattr(FourShards, "check_replay", replay)
     return counted

@@ -122,8 +122,8 @@ def test_a_heavy_call_records_what_it_hashes_only_with_the_gas_of_a_light_one(mo
         limits.extend([] if trial.hashed is None else [transaction.gas_limit])
         return evm(journal, transaction, block, terms, trial)
 
-    evm = dispatch.the_evm()
-    monkeypatch.setattr(dispatch, "the_evm", lambda: watching)
+    evm = dispatch.load_evm()
+    monkeypatch.setattr(dispatch, "load_evm", lambda: watching)
     shards = crowded({router: ROUTER, token: TOKEN})
     assert statuses(shards, [sign(CROWD[2][0], 0, router, data=words(token))]) == [1]
     assert set(limits) == {HEAVY_GAS_MIN}

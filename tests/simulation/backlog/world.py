@@ -21,8 +21,8 @@ from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.in_shard import Taker
 from quarkparsec.shard.lanes.sums.leg import Leg
 from quarkparsec.shard.lanes.sums.owner import Owner
-from quarkparsec.shard.lanes.tickets.task import Task
 from quarkparsec.shard.lanes.tickets.escalation import LockEscalation
+from quarkparsec.shard.lanes.tickets.task import Task
 from tests.simulation.backlog.loads import SHARD_COUNT, calls, genesis
 from tests.simulation.harness import FaultlessCluster, first_disks
 
@@ -87,12 +87,12 @@ class BacklogWorld(FaultlessCluster):
 
             return counted
 
-        evm = counting("runs", dispatch.the_evm())
-        stack.enter_context(patch.object(dispatch, "the_evm", lambda: evm))
+        evm = counting("runs", dispatch.load_evm())
+        stack.enter_context(patch.object(dispatch, "load_evm", lambda: evm))
         batch = counting(
-            "runs", dispatch.the_batch_runner(), lambda _, __, calls, *___: len(calls)
+            "runs", dispatch.load_batch_runner(), lambda _, __, calls, *___: len(calls)
         )
-        stack.enter_context(patch.object(dispatch, "the_batch_runner", lambda: batch))
+        stack.enter_context(patch.object(dispatch, "load_batch_runner", lambda: batch))
         for name, owner, method, *amount in (
             ("candidates", Taker, "_take"),
             ("candidates", Taker, "_run_batch", lambda _, batch: len(batch)),

@@ -39,7 +39,7 @@ PLANTED = {
         _reading_without(asleep_ms=0),
         "needs an operator",
     ),
-    "waits for its clock": (ChainClock, "_keep_going", _nothing, "time stands still"),
+    "waits for its clock": (ChainClock, "_advance_from_head", _nothing, "time stands still"),
     "ignores the producer's clock": (
         ChainClock,
         "read",

@@ -60,7 +60,7 @@ class _Distant:
 
     async def show(self, succession):
         self._travel()
-        if self._source.follower.hears_strangers:
+        if self._source.follower.accepts_unsolicited_successions:
             await self._source.show(succession)
         self._travel()
 

@@ -90,7 +90,7 @@ class Cluster:
         for slave in self.slaves:
             if slave.name != slow or slave.shard:
                 yield from self._steps_of(slave, master, exchanges)
-        if not isinstance(master.mover.state, moving.Resting):
+        if not isinstance(master.mover.state, moving.NoMove):
             yield ("go_on_moving",)
         yield ("answer",) if self._parts[0] else ("look_around",)
 

@@ -11,14 +11,14 @@ from quarkparsec.replication.moves.states import (
     Rearrange,
     RejectedByRoot,
     ReleaseShard,
+    SendOrder,
     SlaveDown,
     SlaveUp,
-    SendOrder,
 )
 from quarkparsec.root.failover.eligibility import Eligibility
 from quarkparsec.root.failover.promotions import (
     AskReplica,
-    LookAround,
+    FailoverTick,
     Promotions,
     ReplicaAnswered,
     RootStepped,
@@ -92,7 +92,7 @@ class Master:
 
     def look_around(self, may_transfer):
         is_moving = bool(self.mover.under_way) or not may_transfer
-        self._carry_out(self._promotions.step(0, LookAround(is_moving)))
+        self._carry_out(self._promotions.step(0, FailoverTick(is_moving)))
 
     def hear_answers(self, answers):
         for answer in answers:

@@ -59,7 +59,7 @@ def after_block(event):
     return lambda cluster: event(cluster) if cluster[MASTER].root.head.number else ()
 
 
-SHRINK = once("do", MASTER, "obey", "leave_alone", SHARD)
+SHRINK = once("do", MASTER, "obey", "remove_secondaries", SHARD)
 NEW_MASTER = once("replace_master")
 RESTART = once("do", "ann", "restart", None)
 """The leader starts again before the master notices that it was away."""

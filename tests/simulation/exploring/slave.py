@@ -5,7 +5,7 @@ A leader's write is a step of its own, and so are catching up and copying. All e
 
 from quarkparsec.errors import Corrupt, Unavailable
 from quarkparsec.primitives.effects import Persist, Persisted, Send, Tick
-from quarkparsec.replication.leader import Leader, Regrouped, ReplicaSaid, lead
+from quarkparsec.replication.leader import Leader, Regrouped, SecondaryReported, lead
 from quarkparsec.replication.lifecycle import (
     CloseReplica,
     CopyDatabase,
@@ -76,7 +76,7 @@ class Slave:
 
     def hear(self, letter):
         event = letter.value
-        if isinstance(event, ReplicaSaid):
+        if isinstance(event, SecondaryReported):
             is_meant = isinstance(self.runner, Leader)
         else:
             is_meant = self.runner and isinstance(event, FromLeader) == (self.shard is None)
@@ -201,7 +201,8 @@ class Slave:
                         self.write()
                 case Send() if self.shard is None:
                     self._send(
-                        self.topology.value.holder(SHARD), ReplicaSaid(self.name, effect.message)
+                        self.topology.value.holder(SHARD),
+                        SecondaryReported(self.name, effect.message),
                     )
                 case Send():
                     self._send(MASTER, effect.message)

@@ -65,7 +65,11 @@ def test_a_sample_of_calls_may_fail(play, role):
         ("ordinary ones", produce, {"Batches.run", "_HostRunner.run_batch"}),
         ("ordinary ones", follow, {"Batches.run", "_HostRunner.run_batch"}),
         ("a batch", produce, {"Batcher.advance", "Decider.decide", "WorkingState.take_back"}),
-        ("a turn", produce, {"LockEscalation.advance", "EscalatedRun._wait_for", "FetchingLoan.extend"}),
+        (
+            "a turn",
+            produce,
+            {"LockEscalation.advance", "EscalatedRun._wait_for", "FetchingLoan.extend"},
+        ),
         ("rows", produce, {"Runtime.run", "WorkingState.credit_row"}),
         (
             "a batch",
@@ -74,7 +78,7 @@ def test_a_sample_of_calls_may_fail(play, role):
                 "divide_legs",
                 "finish_import",
                 "GivenEntries.recover_next",
-                "result_fault",
+                "find_result_error",
                 "ShardState.commit",
             },
         ),

@@ -218,7 +218,9 @@ def test_a_transfer_for_one_key_does_not_end_in_the_account_with_another():
     sent = user(1).sign_native(0, home_key(user(1).recipient), TWICE.recipient, 7, 5, 21_000)
     scene.candidates, checker = [Candidate(sent, 7)], ForgeryChecker(scene)
     made = moved(checker, scene, Move(Lane.TRANSFERS, 7, enlists_all=True))
-    assert checker.fault_of(made.block).endswith("under a key that differs from its account's in this shard")
+    assert checker.fault_of(made.block).endswith(
+        "under a key that differs from its account's in this shard"
+    )
 
 
 def _skip(*_, **__):

@@ -12,7 +12,7 @@ from quarkparsec.errors import InvalidInput
 from quarkparsec.maintenance.audit.importing import EpochImport
 from quarkparsec.network.block_range import BlockRange, authenticate
 from quarkparsec.network.evidence import invalid_block
-from quarkparsec.root.importing.importer import root_fault
+from quarkparsec.root.importing.importer import find_root_block_error
 from quarkparsec.root.importing.successor import plan_of
 from tests.serializability.violation import Violation, require
 from tests.simulation.lockstep.cluster import MASTER, Cluster, state_in
@@ -72,7 +72,7 @@ class ForgeryChecker:
     def fault_of(self, block):
         """What another node finds."""
         genesis, parent, forger = self._scene.genesis, self._scene.parent, self.forger
-        if fault := root_fault(genesis, block.root, parent):
+        if fault := find_root_block_error(genesis, block.root, parent):
             return fault
         epoch = EpochImport(genesis, forger.chain, block.root, parent, block.bodies)
         return epoch.verdict(forger.states)

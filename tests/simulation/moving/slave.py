@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from quarkparsec.replication.moves import arrival as target_side
 from quarkparsec.replication.moves.arrival import (
     Arrival,
-    ShardsAssigned,
-    HasCome,
-    HasFailed,
-    IsWhole,
+    CopyHasFailed,
+    CopyIsClose,
+    CopyIsComplete,
     MasterDown,
     MasterUp,
+    ShardsAssigned,
     Whole,
 )
 from quarkparsec.root.topology import Topology
@@ -140,10 +140,10 @@ class Slave:
             return
         source = self._world.slaves[effect.source]
         if not source.is_up or effect.shard_id not in source.open:
-            self._step(HasFailed(effect.move, "nobody is there"))
+            self._step(CopyHasFailed(effect.move, "nobody is there"))
             return
         self.copies[effect.move] = Copied(effect.source, source.disk.shards[effect.shard_id])
-        self._later(partial(self._step, HasCome(effect.move)))
+        self._later(partial(self._step, CopyIsClose(effect.move)))
 
     def _complete(self, effect: target_side.Complete) -> None:
         copied = self.copies.get(effect.move)
@@ -151,11 +151,11 @@ class Slave:
             return
         source = self._world.slaves[copied.source]
         if not source.is_up or effect.shard_id not in source.open:
-            self._step(HasFailed(effect.move, "nobody is there"))
+            self._step(CopyHasFailed(effect.move, "nobody is there"))
             return
         blocks = source.disk.shards[effect.shard_id]
         if effect.block_hash != block_hash(blocks):  # a new master has forgotten the move
-            self._step(HasFailed(effect.move, "it went on"))
+            self._step(CopyHasFailed(effect.move, "it went on"))
             return
         self.copies[effect.move] = Copied(copied.source, blocks)
         self._later(partial(self._make_whole, effect))
@@ -164,7 +164,7 @@ class Slave:
         copied = self.copies.get(effect.move)
         if copied is not None:
             self.disk.whole[effect.shard_id, effect.move] = copied.blocks
-            self._later(partial(self._step, IsWhole(effect.move)))
+            self._later(partial(self._step, CopyIsComplete(effect.move)))
 
     def _later(self, act: Callable[[], None]) -> None:
         self._world.do(self.name, self.life, act)

@@ -19,9 +19,13 @@ from cluster.master.consensus.roster import Change, Roster
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.replication.moves.plan import next_to_grow
 from quarkparsec.replication.placement import control_plane as changes
+from quarkparsec.replication.placement.cluster_snapshot import ClusterSnapshot
 from quarkparsec.replication.placement.control_plane import Member
-from quarkparsec.replication.placement.forecast import Cluster, of_growth, of_retirement
-from quarkparsec.replication.placement.survey import Survey
+from quarkparsec.replication.placement.forecast import (
+    Cluster,
+    forecast_growth,
+    forecast_retirement,
+)
 from quarkparsec.root.health import ProcessId, Site
 from quarkparsec.root.survival import majority
 from quarkparsec.root.topology import SlavePlace
@@ -132,7 +136,9 @@ class Hosts(World):
         config = self.config
         names = tuple(one.name for one in (*config.slaves, *config.gateways) if one.host == host)
         with suppress(Rejected, Unavailable):
-            forecast = of_retirement(self._cluster(self.roster), config.replicas, host, names)
+            forecast = forecast_retirement(
+                self._cluster(self.roster), config.replicas, host, names
+            )
             if yes or not forecast.lowers_survival:
                 self.roster = with_fields(self.roster, desired=forecast.before.control.desired)
                 self.concedes |= self.roster.desired.concessions.hosts
@@ -148,7 +154,7 @@ class Hosts(World):
             return None
         roster = self.roster.changed(self.config, {}, Change(replicas=5))
         with suppress(Rejected):
-            forecast, self.roster = of_growth(self._cluster(roster), 5), roster
+            forecast, self.roster = forecast_growth(self._cluster(roster), 5), roster
             return forecast
         return None
 
@@ -159,7 +165,7 @@ class Hosts(World):
         control = roster.control_plane(roster.applied_to(self._first))
         working = {process.name for process in self.health.latest.processes if process.works}
         slaves = self.topology.slaves
-        survey = Survey(
+        survey = ClusterSnapshot(
             self.topology,
             away={slave.name for slave in slaves} - working,
             detached=self.detached.keys(),

@@ -132,7 +132,15 @@ class Trial(Hosts):
         )
         attempts = sum(isinstance(change, BeginMove | AbandonMove) for change in self.changes)
         moves = len(self.fetched), self.topology.version, min(attempts, 4)
-        return roster.history, roster.changes, roster.desired, learner, reached, moves, {*self.down}
+        return (
+            roster.history,
+            roster.changes,
+            roster.desired,
+            learner,
+            reached,
+            moves,
+            {*self.down},
+        )
 
     def check_end(self, events):
         if not self.has_quorums():

@@ -199,8 +199,8 @@ class World:
             )
             self.autopilot.hear(name, SlaveReport(replicas[name], Condition(), None, cores))
             fault = f"the disk of {name} refuses writes" if name in self.bad_disks else ""
-            self.health.hear_of_upkeep(name, Upkeep(free, disk_fault=fault))
-            self.health.hear_of_replicas(name, 0, replicas[name])
+            self.health.record_maintenance_report(name, Upkeep(free, disk_fault=fault))
+            self.health.record_replicas(name, 0, replicas[name])
 
     def _copy(self):
         for name, (order, copied) in list(self.copies.items()):

@@ -10,8 +10,8 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from cluster.limits import DISK_LOOK_MS
-from quarkparsec.root.failover.stalls import PROBE_MS, DiskWatch
+from cluster.limits import DISK_CHECK_MS
+from quarkparsec.root.failover.stalls import PROBE_MS, DiskHealthDetector
 from quarkparsec.root.store import RootStore
 from quarkparsec.wire.epoch import Down
 from quarkparsec.wire.health import DiskState
@@ -50,7 +50,7 @@ class Monitored:
     disk_state = DiskState()
 
     def monitor_disk(self):
-        self._watch = DiskWatch(self.name, self._world.now_ms)
+        self._watch = DiskHealthDetector(self.name, self._world.now_ms)
         self._world.at(self._world.now_ms + self._world.random.randrange(PROBE_MS), self._probe)
         self._judge()
 
@@ -65,7 +65,7 @@ class Monitored:
 
     def _judge(self):
         self.disk_state = self._watch.look(self._world.now_ms)
-        self._world.at(self._world.now_ms + DISK_LOOK_MS, self._judge)
+        self._world.at(self._world.now_ms + DISK_CHECK_MS, self._judge)
 
 
 class MonitoredSlave(Monitored, Slave):

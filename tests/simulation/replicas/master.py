@@ -24,7 +24,7 @@ from quarkparsec.root.failover.master_failover import CopyChain, LogState, Wait
 from quarkparsec.root.failover.promotions import (
     AskReplica,
     Event,
-    LookAround,
+    FailoverTick,
     Promotions,
     ReplicaAnswered,
     ReplicaPromoted,
@@ -156,7 +156,7 @@ class Master(BusyProcess):
         self._begin(machine, machine)
         self.live(self._keep_lease(lease, machine))
         self._promotions = Promotions(world.now_ms, machine, self.eligibility)
-        self._promote(LookAround())
+        self._promote(FailoverTick())
 
     def _keep_lease(self, lease: LeaderLease, machine: RootMachine) -> Activity:
         self._transfer.begin(self._now_ms())
@@ -167,7 +167,9 @@ class Master(BusyProcess):
                 reach = reach_of(machine.topology, self.slaves.keys())
                 shown = self._transfer.shown(self._now_ms(), machine.topology, reach)
                 transferee = lease.show(shown)
-                if transferee and self._transfer.gives_way(self._now_ms(), shown, transferee):
+                if transferee and self._transfer.yields_leadership(
+                    self._now_ms(), shown, transferee
+                ):
                     yield lease.left_ms()
                     break
         self._step_down()
@@ -263,7 +265,7 @@ class Master(BusyProcess):
         if self.paused_until_ms > self._now_ms():
             self.at(self.paused_until_ms, self._look_around, timer)
         elif timer is self._timer:
-            self._promote(LookAround())
+            self._promote(FailoverTick())
 
     def _ask(self, question: AskReplica) -> Activity:
         """A slave that is cut off lets the master wait, and so does a leader that is about to open."""

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from quarkparsec.replication.leader import Leader, ReplicaSaid
+from quarkparsec.replication.leader import Leader, SecondaryReported
 from quarkparsec.replication.secondary import Secondary
 from quarkparsec.replication.stream import ToReplica
 from quarkparsec.wire.epoch import FromMaster, FromShard
@@ -87,7 +87,7 @@ class ReplicaNetwork(Network):
         if isinstance(message, StreamReport):
             assert isinstance(sender, Replica)
             is_leader = isinstance(receiver.runner, Leader)
-            return ReplicaSaid(sender.slave.name, message) if is_leader else None
+            return SecondaryReported(sender.slave.name, message) if is_leader else None
         if isinstance(message, FromLeader):
             return message if isinstance(receiver.runner, Secondary) else None
         is_heard = isinstance(message, LaneMessages) or receiver.slave.master is sender

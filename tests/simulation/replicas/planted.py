@@ -90,7 +90,7 @@ REPLICA_PATCHES: Final = {
         Patch(root_machine, "has_block", _always),
     ],
     "a slow leader counts as lost": Patch(
-        promotions.Promotions, "_spares_leader", lambda *_: False
+        promotions.Promotions, "_keeps_leader", lambda *_: False
     ),
     "a leader counts itself only": [Patch(Leader, "_is_safe", _always), _UNCHECKED],
     "a secondary attaches to a leader of an older topology": Patch(

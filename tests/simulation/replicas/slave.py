@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from cluster.limits import DISK_LOOK_MS, RECONNECT_DELAY_MS, REPORT_MS
+from cluster.limits import DISK_CHECK_MS, RECONNECT_DELAY_MS, REPORT_MS
 from quarkparsec.primitives.effects import Tick
 from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.replication.leader import Regrouped
@@ -190,7 +190,7 @@ class Slave(BusyProcess):
 
     def _keep_looking(self) -> Activity:
         while True:
-            yield DISK_LOOK_MS
+            yield DISK_CHECK_MS
             self.hear(Tick())
 
     def stored(self) -> list[ShardId]:

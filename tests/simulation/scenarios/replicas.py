@@ -5,7 +5,7 @@ from unittest.mock import patch
 from quarkparsec.chain.rules import RuleChange
 from quarkparsec.primitives.effects import Tick
 from quarkparsec.replication import stream
-from quarkparsec.replication.leader import ReplicaSaid
+from quarkparsec.replication.leader import SecondaryReported
 from quarkparsec.replication.secondary import FellBehind
 from quarkparsec.shard.states import Idle
 from quarkparsec.wire.epoch import Commit, Sealed
@@ -117,7 +117,7 @@ def the_leader_of_a_shard_without_blocks_loses_its_disk(scene):
     scene.restart(lacking.slave)
     scene.kill(leader.slave)
     leader.slave.lose_disk()
-    write, reports = scene.hold(**sealed_record), scene.hold(ReplicaSaid, slave="slave-2")
+    write, reports = scene.hold(**sealed_record), scene.hold(SecondaryReported, slave="slave-2")
     scene.restart(leader.slave)
     scene.until_in(leader, Idle)
     scene.admit(payment)

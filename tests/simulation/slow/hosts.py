@@ -57,11 +57,11 @@ class Processor:
     @contextmanager
     def counting(self) -> Iterator[None]:
         """Count all runs of transactions."""
-        self._evm, self._transfer = dispatch.the_evm(), dispatch.transfer
-        self._batch, self._calls = Batches.run, dispatch.the_batch_runner()
+        self._evm, self._transfer = dispatch.load_evm(), dispatch.transfer
+        self._batch, self._calls = Batches.run, dispatch.load_batch_runner()
         with (
-            patch.multiple(dispatch, the_evm=lambda: self._run, transfer=self._pay),
-            patch.object(dispatch, "the_batch_runner", lambda: self._run_calls),
+            patch.multiple(dispatch, load_evm=lambda: self._run, transfer=self._pay),
+            patch.object(dispatch, "load_batch_runner", lambda: self._run_calls),
             patch.object(Batches, "run", lambda batches: self._run_batch(batches)),
         ):
             yield

@@ -1,4 +1,4 @@
-"""A slave with the real `WaitingMachine` and real pools. Its shards' state is only the senders' nonces."""
+"""A slave with the real `TxpoolReplicator` and real pools. Its shards' state is only the senders' nonces."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT
 from quarkparsec.errors import Elsewhere, Rejected
 from quarkparsec.replication.txpools import store
 from quarkparsec.replication.txpools.crash_guard import CrashRecord, calls_among
-from quarkparsec.replication.txpools.replicator import WaitingMachine
+from quarkparsec.replication.txpools.replicator import TxpoolReplicator
 from quarkparsec.replication.txpools.session import by_own_clock
 from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.shard.txpool.pooled import Pooled
@@ -53,7 +53,7 @@ class Slave:
         self.ahead_ms = world.random.randrange(10**6)
         self.led, self.reachable, self.unconfirmed = {}, set(), []
         self.will_fill, self.is_recording, self.last_refusal = False, False, ""
-        self.machine = WaitingMachine(name, self.led, self.now_ms, 1_000 * world.now_ms + 1)
+        self.machine = TxpoolReplicator(name, self.led, self.now_ms, 1_000 * world.now_ms + 1)
         self.machine.load(by_own_clock(journal, self.ahead_ms))
         self.guard = self.machine.guard
         self.guard.load(self.now_ms, -self.ahead_ms, record or CrashRecord())
@@ -122,9 +122,7 @@ class Slave:
         self.later(400, self.keep_ticking)
 
     def held(self):
-        return [
-            copy_of(each) if isinstance(each, Pooled) else each for each in self.machine.store
-        ]
+        return [copy_of(each) if isinstance(each, Pooled) else each for each in self.machine.store]
 
     def save(self):
         self.journal = by_own_clock(self.held(), -self.ahead_ms)
@@ -143,7 +141,7 @@ class Slave:
 
     def fill(self):
         self.will_fill = False
-        self.machine.go_on_filling(self.now_ms)
+        self.machine.continue_filling(self.now_ms)
 
     def recorded(self, version, record):
         self.guard.recorded, self.record, self.is_recording = version, record, False

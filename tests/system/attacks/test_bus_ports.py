@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from cluster.limits import HANDSHAKE_TIMEOUT_MS, HANDSHAKES_MAX
-from cluster.master.leading import STRANGE_SLAVES_MAX
+from cluster.master.leading import UNKNOWN_SLAVES_MAX
 from quarkparsec.limits import FRAME_BYTES_MAX
 from quarkparsec.types import Hash32, ShardId
 from quarkparsec.wire.envelope import NOTICE, Beat, Envelope, Message, encode_envelope
@@ -186,7 +186,7 @@ def test_the_number_of_slaves_that_wait_to_be_added_is_limited(
     target: Target,
 ) -> None:
     with ExitStack() as stack:
-        for number in range(STRANGE_SLAVES_MAX + 1):
+        for number in range(UNKNOWN_SLAVES_MAX + 1):
             slave = new_slave_at(target, "master-0", f"new-{number}")
             stack.enter_context(slave).prove()
         assert slave.is_closed_at_once()

@@ -11,7 +11,7 @@ import requests
 from eth_account.signers.local import LocalAccount
 
 from cluster.disk.faults import DISK_RESERVE_BYTES
-from cluster.local.console.troubles import troubles_of
+from cluster.local.console.problems import problems_in
 from quarkparsec.jsonrpc.answers.cluster import ClusterState
 from tests.system.faults.damage import fill, small_disk
 from tests.system.processes.json_rpc import JsonRpc, Refused
@@ -44,7 +44,7 @@ def wait_until(holds: Callable[[], bool]) -> None:
 
 def trouble(cluster: RunningCluster) -> str:
     """The reason why the chain or one of its shards has stopped, or ""."""
-    return "; ".join(troubles_of(ClusterState.read(cluster.rpc("qp_getCluster"))).values())
+    return "; ".join(problems_in(ClusterState.read(cluster.rpc("qp_getCluster"))).values())
 
 
 def test_a_full_disk_only_stops_new_work(disk: Path) -> None:

@@ -13,7 +13,7 @@ import pytest
 
 from cluster.disk.binding import plyvel
 from cluster.disk.durable import make_folder, sync_file, write_file
-from cluster.disk.leveldb import LevelDBStore, Sharers
+from cluster.disk.leveldb import LevelDBStore, MemoryShare
 from cluster.disk.manifest import logs_of
 from quarkparsec.primitives.store import MemoryStore, Reader
 from tests.simulation.disk import Disk
@@ -45,7 +45,7 @@ def test_a_cut_at_a_new_log_leaves_a_prefix_with_all_synced_writes(
     disk: DiskImage, seed: int
 ) -> None:
     chance, model = random.Random(seed), Disk(MemoryStore())
-    with closing(LevelDBStore(disk.path / "db", Sharers(SHARERS))) as store:
+    with closing(LevelDBStore(disk.path / "db", MemoryShare(SHARERS))) as store:
         first = logs_of(store.path)[-1]
         for number in range(WRITES_MAX):
             batch = {b"%d" % number: chance.randbytes(100_000), b"last": b"%d" % number}

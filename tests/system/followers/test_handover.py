@@ -89,7 +89,9 @@ def test_a_transaction_waits_for_a_slow_successor_that_would_still_forward_it_ba
         successor = network_of(second)["candidate"]
         with paused(second, "slave-0"):
             Operator(first).request("admin_handOver", successor, second.url, 0)
-            wait_for(lambda: "has a route" in (network_of(first)["trouble"] or ""), "it has a route")
+            wait_for(
+                lambda: "has a route" in (network_of(first)["trouble"] or ""), "it has a route"
+            )
             sending = wallet.submit(first.rpc, "eth_sendRawTransaction", sign(rich(), BOB, 1, 0))
             assert not wait([sending], 1.5 * SOURCE_WAIT_MS / 1000).done
         assert sending.result()

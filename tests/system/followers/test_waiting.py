@@ -8,7 +8,12 @@ import pytest
 
 from cluster.configuration.genesis_file import DEVNET
 from cluster.local.joining import chain
-from cluster.local.joining.chain import Joining, begun_chain, followed_chain, wait_for_source
+from cluster.local.joining.chain import (
+    Joining,
+    followed_chain,
+    load_existing_genesis,
+    wait_for_source,
+)
 from cluster.network.forwarding import Forwarder
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Unavailable
@@ -28,7 +33,7 @@ def _no_pauses(monkeypatch):
 
 def up(role="producer", trouble=None):
     """The answer of a devnet with two shards."""
-    genesis_hash = data(begun_chain(DEVNET, 2, untracked)[1].hash)
+    genesis_hash = data(load_existing_genesis(DEVNET, 2, untracked)[1].hash)
     network = {"genesisHash": genesis_hash, "genesisShardCount": "0x2", "candidate": None}
     network |= {"role": role, "syncing": False, "trouble": trouble}
     return {"result": {"epoch": "0x1", "network": network}}

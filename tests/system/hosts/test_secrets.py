@@ -67,7 +67,9 @@ def test_three_hosts_replace_their_secrets_without_a_restart_or_a_lost_payment(t
                 guide.follow(PART, step, step + 1, PAGE)
                 until_all_have_paid()
             wait_for(  # of a connection's two ends, only the first to notice says so
-                lambda: "a secret that has been replaced" in str(files_of(hosts, "data/logs/*.log")),
+                lambda: (
+                    "a secret that has been replaced" in str(files_of(hosts, "data/logs/*.log"))
+                ),
                 "the connections of the old secret stay open",
             )
             until_all_have_paid()

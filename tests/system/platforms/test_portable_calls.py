@@ -33,7 +33,6 @@ def test_only_modules_with_another_way_have_a_call_of_linux() -> None:
     }
     assert found == {
         ("lifeline.py", "prctl"),
-        ("core_meter.py", "sched_getaffinity"),
         ("cores.py", "sched_getaffinity"),
         ("cores.py", '"/proc/'),
         ("faults.py", '"/proc/'),

@@ -42,7 +42,7 @@ WEIGHTS = {
 
 @pytest.fixture(autouse=True)
 def refuse_at_once(monkeypatch):
-    monkeypatch.setattr(data_lock, "LAST_BREATH_MS", 0)
+    monkeypatch.setattr(data_lock, "LOCK_RELEASE_MS", 0)
 
 
 def take(steps, *sequence):

@@ -24,7 +24,7 @@ from cluster.commands.backups.backup import write_verified_backup
 from cluster.commands.backups.continuous.child import child_process, format_error
 from cluster.configuration.cluster_file import Backup
 from cluster.disk.durable import make_folder
-from cluster.disk.workspace import careful_writer
+from cluster.disk.workspace import space_checked_writer
 from cluster.runtime import exit_status
 from quarkparsec.chain.header import Header
 from quarkparsec.errors import QuarkparsecError, Unavailable
@@ -65,7 +65,7 @@ def _upload(
         stored: BinaryIO = files.enter_context(draft.open("rb"))
         if recipients:
             plain, stored = stored, files.enter_context(TemporaryFile(dir=draft.parent))
-            Recipients(recipients).encrypt_file(plain, careful_writer(stored, draft.parent))
+            Recipients(recipients).encrypt_file(plain, space_checked_writer(stored, draft.parent))
             stored.seek(0)
         # typing's BinaryIO lacks the readinto that both of these files have.
         checksum = hashlib.file_digest(stored, "sha256").hexdigest()  # type: ignore[arg-type]

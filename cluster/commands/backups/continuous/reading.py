@@ -12,7 +12,7 @@ from typing import BinaryIO, Final
 from cluster.backups.encryption import Identities
 from cluster.backups.place import open_place
 from cluster.commands.backups.backup_file import BackupReader
-from cluster.disk.workspace import careful_writer, leave_room
+from cluster.disk.workspace import check_backup_reserve, space_checked_writer
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Corrupt, InvalidInput
 from quarkparsec.maintenance.backups.block_import import BlockImport
@@ -60,7 +60,7 @@ class RepositoryReader:
                 if self._plan.full.recipients:
                     with file as stored:
                         file = files.enter_context(TemporaryFile(dir=scratch))
-                        self._identities.decrypt_file(stored, careful_writer(file, scratch))
+                        self._identities.decrypt_file(stored, space_checked_writer(file, scratch))
                     file.seek(0)
             except InvalidInput as error:
                 raise InvalidInput(f"{name} can't be used: {error}") from error
@@ -74,7 +74,7 @@ class RepositoryReader:
 
         def track_checking_space(stage: str, steps: Collection[Step], /) -> Iterator[Step]:
             for step in track(stage, steps):
-                leave_room(folder)
+                check_backup_reserve(folder)
                 yield step
 
         plan = self._plan
@@ -90,7 +90,7 @@ class RepositoryReader:
 
     def _download(self, file: BinaryIO, scratch: Path) -> BinaryIO:
         """Download the full backup into `file`, and return that rewound. Raises Corrupt if its checksum is wrong."""
-        checksum, write = hashlib.sha256(), careful_writer(file, scratch)
+        checksum, write = hashlib.sha256(), space_checked_writer(file, scratch)
         for piece in self._place.download(self._plan.full_path):
             checksum.update(piece)
             write(piece)

@@ -171,10 +171,10 @@ class TracedState:
     def _if_present(self, read: Callable[[], _Value]) -> _Value | None:
         # A scouting run would put a stand-in into the journal, and count as one that has missed something.
         missing = self.working.borrowed.missing
-        was_scouting, missing.is_scouting = missing.is_scouting, False
+        was_scouting, missing.is_reconnaissance = missing.is_reconnaissance, False
         try:
             return read()
         except KeysNeeded:
             return None
         finally:
-            missing.is_scouting = was_scouting
+            missing.is_reconnaissance = was_scouting

@@ -184,7 +184,7 @@ def test_a_refused_start_creates_no_directory(tmp_path: Path) -> None:
 def test_cleaning_is_refused_while_a_slave_runs(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(data_lock, "LAST_BREATH_MS", 0)
+    monkeypatch.setattr(data_lock, "LOCK_RELEASE_MS", 0)
     directory = DataDirectory(tmp_path)
     directory.prepare(ORDINARY)
     with DataLock(tmp_path, slave_lock("slave-2")) as slave:

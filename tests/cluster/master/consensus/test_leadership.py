@@ -50,7 +50,7 @@ def test_a_leadership_that_is_renewed_outlives_its_lease(
     etcd: RunningEtcd, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     clock = SimpleNamespace(now_ms=0)
-    monkeypatch.setattr(leaderships, "awake_or_asleep_ms", lambda: clock.now_ms)
+    monkeypatch.setattr(leaderships, "boot_time_ms", lambda: clock.now_ms)
 
     async def scene() -> None:
         leadership = await won(etcd, "renewal", "master-0")
@@ -162,10 +162,10 @@ def test_a_master_that_stops_gives_up_a_long_lease_after_its_last_promise(etcd, 
 
     async def scene():
         old = await won(etcd, "stopping", "master-0")
-        promised_ms = leaderships.awake_or_asleep_ms() + old.promise_ms()
+        promised_ms = leaderships.boot_time_ms() + old.promise_ms()
         old.close()
         new = await won(etcd, "stopping", "master-1")
-        assert leaderships.awake_or_asleep_ms() >= promised_ms
+        assert leaderships.boot_time_ms() >= promised_ms
         await new.resign()
 
     asyncio.run(scene())

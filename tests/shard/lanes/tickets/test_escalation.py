@@ -143,7 +143,7 @@ def test_a_transaction_that_this_node_cannot_run_is_dropped_with_the_error(monke
     )
     shards = FourShards({contract_at(0): assemble("0 0 0 0 0 4 GAS CALL")})
     reason = until_dropped(shards, sign(ALICE, 0, contract_at(0)))
-    assert reason.startswith("this node has failed to run")
+    assert reason.startswith("internal error while executing")
     assert reason.endswith("MemoryError()")
 
 

@@ -6,8 +6,8 @@ import asyncio
 
 import pytest
 
-from cluster.master import filter_keeper
-from cluster.master.filter_keeper import ContractFilterCache
+from cluster.master import contract_filter_cache
+from cluster.master.contract_filter_cache import ContractFilterCache
 from quarkparsec.chain.genesis import parse_genesis
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.primitives.store import MemoryStore
@@ -25,7 +25,7 @@ def test_a_filter_grows_with_the_directory_and_misses_no_block_meanwhile(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(contract_filter, "FILTER_BYTES_MIN", 64)
-    monkeypatch.setattr(filter_keeper, "SLICE_CONTRACTS", 20)
+    monkeypatch.setattr(contract_filter_cache, "SLICE_CONTRACTS", 20)
     store, contracts = MemoryStore(), list[Recipient]()
     directory = Directory(store, parse_genesis(text()))
     keeper = ContractFilterCache(directory)

@@ -7,17 +7,17 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from cluster.access.rpc_client import RpcClient
-from cluster.hosts.survey import survey_of, topology_of
+from cluster.hosts.cluster_snapshot import cluster_snapshot_of, topology_of
 from cluster.local.directory.admin_port import read_loads, read_status
 from quarkparsec.errors import Rejected
+from quarkparsec.replication.placement.cluster_snapshot import ClusterSnapshot
 from quarkparsec.replication.placement.planner import RULES, Rule, level_leaders
-from quarkparsec.replication.placement.survey import Survey
 
 
 class ClusterSnapshot(NamedTuple):
     """The planner's inputs: where the replicas are, how busy they are, and which rules apply."""
 
-    survey: Survey
+    survey: ClusterSnapshot
     transactions: list[int]
     """Recent transactions of each shard."""
     rules: Sequence[Rule]
@@ -40,7 +40,7 @@ async def read_snapshot(admin: RpcClient, leaving: str | None = None) -> Cluster
     transactions = [load.transactions for load in loads]
     # With other loads than the autopilot's, it would undo the moves.
     survey = replace(
-        survey_of(status, loads, topology, frozenset(disconnected)),
+        cluster_snapshot_of(status, loads, topology, frozenset(disconnected)),
         loads=autopilot.loads if autopilot and autopilot.on else transactions,
         unfit={process.name for process in status.processes if process.unreachable},
         leaving={*autopilot.leaving} if autopilot else set(),

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Final
 
 from cluster.configuration.cluster_file import ClusterConfig
-from cluster.hosts.survey import addressed_topology, survey_of
+from cluster.hosts.cluster_snapshot import addressed_topology, cluster_snapshot_of
 from cluster.master.consensus.roster import Roster, is_placed_by_planner
 from quarkparsec.jsonrpc.answers.admin import AdminStatus, ShardUsage
 from quarkparsec.replication.placement.control_plane import Member
@@ -30,7 +30,7 @@ def cluster_of(
     }
     away = {slave.name for slave in topology.slaves} - working
     survey = replace(
-        survey_of(view, loads, topology, away),
+        cluster_snapshot_of(view, loads, topology, away),
         detached={
             (ShardId(index), replica.name)
             for index, shard in enumerate(view.shards)

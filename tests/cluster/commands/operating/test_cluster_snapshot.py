@@ -5,7 +5,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from cluster.commands.operating.surveying import read_snapshot
+from cluster.commands.operating.cluster_snapshot import read_snapshot
 from quarkparsec.errors import Rejected
 from quarkparsec.jsonrpc.answers.admin import AdminStatus, ShardUsage
 from tests.jsonrpc.answers.samples import whole

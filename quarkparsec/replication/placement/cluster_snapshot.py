@@ -9,7 +9,7 @@ from functools import cached_property
 from typing import Final
 
 from quarkparsec.replication.moves.plan import after_move
-from quarkparsec.replication.placement.wishes import Concessions
+from quarkparsec.replication.placement.desired_state import Concessions
 from quarkparsec.root.survival import majority
 from quarkparsec.root.topology import Move, Sharing, SlavePlace, Topology, sharing
 from quarkparsec.types import ShardId
@@ -22,7 +22,7 @@ Replica = tuple[ShardId, str]
 
 
 @dataclass(frozen=True)
-class Survey:
+class ClusterSnapshot:
     """The planner's input. Missing data means the best case: equal loads, enough free space, and healthy slaves."""
 
     topology: Topology
@@ -147,11 +147,11 @@ class Survey:
             if host in held
         )
 
-    def after(self, move: Move) -> Survey:
+    def after(self, move: Move) -> ClusterSnapshot:
         """Return this snapshot as it would be after `move`."""
         return self.with_topology(after_move(self.topology, move))
 
-    def with_topology(self, topology: Topology) -> Survey:
+    def with_topology(self, topology: Topology) -> ClusterSnapshot:
         """Return this snapshot with `topology`, and with the free space adjusted for the replicas that have moved."""
         then = replace(self, topology=topology)
         free_bytes = {

@@ -14,7 +14,7 @@ import click
 
 from cluster.access.rpc_client import RpcClient
 from cluster.command_line.command import confirm
-from cluster.hosts.outlook import described, warnings
+from cluster.hosts.forecast import described, warnings
 from cluster.hosts.progress import Progress, watch
 from cluster.hosts.roster_follower import RosterFollower
 from cluster.limits import HOST_CHANGE_MS, REPORT_MS

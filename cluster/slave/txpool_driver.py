@@ -35,7 +35,7 @@ from quarkparsec.replication.txpools.crash_guard import (
     CrashGuard,
     calls_among,
 )
-from quarkparsec.replication.txpools.replicator import PoolVersion, SyncRequest, WaitingMachine
+from quarkparsec.replication.txpools.replicator import PoolVersion, SyncRequest, TxpoolReplicator
 from quarkparsec.root.topology import Topology
 from quarkparsec.shard.candidate import Kind, candidates_of, kind_by_gas
 from quarkparsec.shard.queries.table import decode_query
@@ -76,7 +76,7 @@ class TxpoolDriver:
         self._peers: Final = peers
         self._loop: Final = asyncio.get_running_loop()
         incarnation = 1_000 * (now_ms() + clock_ahead_ms())
-        self.machine: Final = WaitingMachine(name, led, now_ms(), incarnation)
+        self.machine: Final = TxpoolReplicator(name, led, now_ms(), incarnation)
         self._journal: Final = JournalFile(folder, genesis, lambda: self.machine.store)
         saved = self._journal.load()
         self.machine.load(list(map(copy_of, saved)))
@@ -280,7 +280,7 @@ class TxpoolDriver:
     def _fill(self) -> None:
         self._next_fill = None
         if not self._is_closed:
-            self.machine.go_on_filling(now_ms())
+            self.machine.continue_filling(now_ms())
             self._flush()
 
     async def _send(self, request: SyncRequest) -> None:

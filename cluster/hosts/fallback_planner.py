@@ -21,10 +21,10 @@ from cluster.local.directory.admin_port import read_status
 from cluster.master.control_plane import MasterControlPlane
 from quarkparsec.errors import QuarkparsecError
 from quarkparsec.jsonrpc.answers.admin import AdminStatus
+from quarkparsec.replication.placement.cluster_snapshot import ClusterSnapshot
 from quarkparsec.replication.placement.control_plane import MembershipChange, RosterChange
-from quarkparsec.replication.placement.control_planner import Circumstances, next_change
-from quarkparsec.replication.placement.survey import Survey
-from quarkparsec.replication.placement.wishes import Wishes
+from quarkparsec.replication.placement.control_planner import ObservedHealth, next_change
+from quarkparsec.replication.placement.desired_state import DesiredState
 from quarkparsec.root.topology import Topology
 
 
@@ -74,8 +74,10 @@ async def _plan_once(
         return
     reached = {slave.name for slave in view.slaves if slave.connected}
     slaves = tuple(place for place in etcd_health.config.places() if place.name in reached)
-    control = replace(control, launchers={host: control.launchers[host]}, desired=Wishes())
+    control = replace(control, launchers={host: control.launchers[host]}, desired=DesiredState())
     idle = {*control.masters, *control.members} - etcd_health.working
-    change = next_change(Survey(Topology(0, slaves, ())), control, Circumstances(idle=idle))
+    change = next_change(
+        ClusterSnapshot(Topology(0, slaves, ())), control, ObservedHealth(idle=idle)
+    )
     if isinstance(change, MembershipChange | RosterChange):
         await control_plane.make(change)

@@ -7,15 +7,16 @@ from collections.abc import Mapping, Sequence, Set
 from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.answers.admin import AdminStatus, ShardUsage
 from quarkparsec.jsonrpc.answers.cluster import ClusterState
-from quarkparsec.replication.placement.survey import Survey
+from quarkparsec.replication.placement.cluster_snapshot import ClusterSnapshot
 from quarkparsec.root.topology import ShardGroup, SlavePlace, Topology
 from quarkparsec.types import ShardId
 
 
-def survey_of(
+def cluster_snapshot_of(
     status: AdminStatus, loads: Sequence[ShardUsage], topology: Topology, away: Set[str]
-) -> Survey:
-    """Return a snapshot of `topology` without the slaves that are `away`, with the disks in `status` and the sizes in `loads`."""
+) -> ClusterSnapshot:
+    """Return a snapshot of `topology` without the slaves that are `away`, with the disks in `status` and the sizes in
+    `loads`."""
     free_bytes = {
         slave.host: place.free_bytes
         for slave in topology.slaves
@@ -24,7 +25,7 @@ def survey_of(
         and slave.name not in away
     }
     sizes_bytes = {ShardId(load.shard_id): load.size_bytes for load in loads}
-    return Survey(topology, sizes_bytes=sizes_bytes, free_bytes=free_bytes, away=away)
+    return ClusterSnapshot(topology, sizes_bytes=sizes_bytes, free_bytes=free_bytes, away=away)
 
 
 def topology_of(state: ClusterState) -> Topology:

@@ -54,7 +54,7 @@ class ProblemReporter:
                 continue
             before, seen = (
                 seen,
-                {"the chain": view} if isinstance(view, str) else troubles_of(view),
+                {"the chain": view} if isinstance(view, str) else problems_in(view),
             )
             # If only the chain's problem is known, the others can't be called resolved.
             if isinstance(view, str) or (view.trouble and not view.processes):
@@ -83,7 +83,7 @@ class ProblemReporter:
         self._printed = troubles
 
 
-def troubles_of(view: ClusterState) -> dict[str, str]:
+def problems_in(view: ClusterState) -> dict[str, str]:
     """Return the problems in an answer of `qp_getCluster`: the reason, by the shard or process."""
     shards = {f"shard {shard.shard_id}": shard.trouble for shard in view.shards}
     disconnected = {

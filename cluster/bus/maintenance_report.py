@@ -20,7 +20,7 @@ from quarkparsec.wire.health import Upkeep
 from quarkparsec.wire.session import Role
 
 
-def read_upkeep(
+def collect_maintenance_report(
     data_dir: Path,
     name: str = "",
     *,
@@ -37,7 +37,7 @@ def read_upkeep(
     return Upkeep(free, last_backup_s(data_dir), certificate_until_s, producers, is_full, *faults)
 
 
-def tell_upkeep(master: Connection | None, upkeep: Upkeep) -> None:
+def send_maintenance_report(master: Connection | None, upkeep: Upkeep) -> None:
     """Send the report `upkeep` to `master`, unless that is disconnected (None)."""
     if master is not None:
         master.notify(upkeep)
@@ -66,7 +66,7 @@ class _FaultReporter:
 
     async def opened(self, connection: Connection) -> None:
         while fault := disk_monitor.state.fault:
-            tell_upkeep(connection, Upkeep(disk_fault=fault))
+            send_maintenance_report(connection, Upkeep(disk_fault=fault))
             await asyncio.sleep(REPORT_MS / 1000)
 
     async def handle(self, connection: Connection, message: Message) -> Message:

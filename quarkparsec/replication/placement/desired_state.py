@@ -19,7 +19,7 @@ class Concessions(Struct, frozen=True, omit_defaults=True):
     """A disk may be filled beyond the high watermark."""
 
 
-class Wishes(Struct, frozen=True, omit_defaults=True):
+class DesiredState(Struct, frozen=True, omit_defaults=True):
     """The hosts that are joining or retiring. A host's entry is deleted once its change is complete."""
 
     joining: tuple[str, ...] = ()
@@ -28,18 +28,20 @@ class Wishes(Struct, frozen=True, omit_defaults=True):
     """The hosts to retire, each with the names of its slaves and gateways."""
     concessions: Concessions = Concessions()
 
-    def with_joining(self, host: str) -> Wishes:
+    def with_joining(self, host: str) -> DesiredState:
         """Return a copy with the request that `host` joins."""
         others = self.without(host)
         return replace(others, joining=(*others.joining, host))
 
-    def with_leaving(self, host: str, names: tuple[str, ...], concessions: Concessions) -> Wishes:
+    def with_leaving(
+        self, host: str, names: tuple[str, ...], concessions: Concessions
+    ) -> DesiredState:
         """Return a copy with the request that `host` retires. `concessions` replaces the earlier concessions."""
         others = self.without(host)
         return replace(others, leaving={**others.leaving, host: names}, concessions=concessions)
 
-    def without(self, host: str) -> Wishes:
+    def without(self, host: str) -> DesiredState:
         """Return a copy without any request for `host`."""
         leaving = {other: names for other, names in self.leaving.items() if other != host}
         joining = tuple(other for other in self.joining if other != host)
-        return Wishes(joining, leaving, self.concessions if leaving else Concessions())
+        return DesiredState(joining, leaving, self.concessions if leaving else Concessions())

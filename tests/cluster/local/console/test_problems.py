@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 from rich.console import Console
 
-from cluster.local.console import troubles
-from cluster.local.console.troubles import ProblemReporter
+from cluster.local.console import problems
+from cluster.local.console.problems import ProblemReporter
 from quarkparsec.errors import Corrupt
 from quarkparsec.jsonrpc.answers.cluster import ClusterState
 from quarkparsec.shard.failure import judge
@@ -60,7 +60,7 @@ FINE, FULL, DOWN = view(), view(chain="the disk is full"), view(shard_2="it is d
 def test_a_lasting_problem_and_its_end_are_each_reported_once(
     views: list[ClusterState | str | None], said: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(troubles, "TROUBLE_POLL_MS", 0)
+    monkeypatch.setattr(problems, "TROUBLE_POLL_MS", 0)
     written, left = StringIO(), iter(views)
 
     async def read_view() -> ClusterState | str | None:

@@ -11,7 +11,7 @@ from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected, Unavailable
 
 
-async def ask_base_fee(client: RpcClient) -> int:
+async def fetch_base_fee(client: RpcClient) -> int:
     """Return the base fee of the latest block in wei per gas, or the gas price on a chain without a base fee."""
     try:
         block = await client.call("eth_getBlockByNumber", "latest", False)

@@ -11,11 +11,11 @@ from msgspec.structs import replace
 
 from cluster.bus.links import PeerLink
 from cluster.configuration.cluster_file import Endpoint, EtcdConfig, MasterConfig
-from cluster.master import loss_watch, standby
+from cluster.master import loss_monitor, standby
 from cluster.master.consensus import etcd_health
 from cluster.master.consensus.etcd_client import Access
 from cluster.master.health import HealthMonitor
-from cluster.master.loss_watch import TRANSFER_PAUSE_MS, PacketLossMonitor
+from cluster.master.loss_monitor import TRANSFER_PAUSE_MS, PacketLossMonitor
 from cluster.master.standby import HEARTBEATS_PER_SAMPLE, SlaveProbe
 from quarkparsec.errors import Unavailable
 from quarkparsec.root.failover.packet_loss import LOSS_WINDOW_MS, LOSSY_LOOKS, Packets
@@ -60,7 +60,7 @@ def world(monkeypatch):
         def close(self):
             """Nothing is open."""
 
-    for module in (etcd_health, loss_watch):
+    for module in (etcd_health, loss_monitor):
         monkeypatch.setattr(module, "Etcd", EtcdMember)
         monkeypatch.setattr(module, "REPORT_MS", 1)
         monkeypatch.setattr(module, "now_ms", lambda: world.now_ms)
@@ -154,7 +154,7 @@ def test_a_standby_counts_losses_while_it_waits_and_sends_more_beside_etcds_lead
         return Packets(10, 0) if link.name == "slave-a" else FIFTH
 
     monkeypatch.setattr("cluster.bus.links.stay_connected", stay_away)
-    for module in ("cluster.bus.links", "cluster.master.loss_watch"):
+    for module in ("cluster.bus.links", "cluster.master.loss_monitor"):
         monkeypatch.setattr(f"{module}.now_ms", lambda: 0)
     monkeypatch.setattr(PeerLink, "notify", lambda link, _: sent.append(link.name))
     monkeypatch.setattr(PeerLink, "take_packets", take_packets)

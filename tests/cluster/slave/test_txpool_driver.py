@@ -11,7 +11,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from cluster.runtime import driver
-from cluster.slave import journal_file, pool_keeper, replicas
+from cluster.slave import journal_file, replicas, txpool_driver
 from cluster.slave.journal_file import JOURNAL_FILE
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.mnemonic import recipient_of
@@ -137,7 +137,7 @@ async def test_a_full_disk_is_warned_of_once_and_the_journal_recovers(scene):
 
 @played()
 async def test_a_failed_shard_keeps_its_pool_unless_a_bug_repeats(scene):
-    scene.patch.setattr(replicas, "DISK_LOOK_MS", 10)
+    scene.patch.setattr(replicas, "DISK_CHECK_MS", 10)
     scene.patch.setattr(failure, "SHARD_RESTART_DELAY_MS", 1)
     await scene.send(FIRST)
     pools = []
@@ -189,7 +189,7 @@ async def test_a_slave_may_be_removed_only_once_its_transactions_are_collected(s
     await scene.send(LATER)
     scene.follow(scene.moved())
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(pool_keeper, "CATCH_UP_TIMEOUT_MS", 20)
+        patch.setattr(txpool_driver, "CATCH_UP_TIMEOUT_MS", 20)
         with pytest.raises(Rejected, match="slave-0 has pending transactions"):
             await scene.slaves["slave-0"].handle(GATEWAY, AwaitCollected())
     await scene.start("slave-1")
@@ -245,7 +245,7 @@ async def test_neither_a_verdict_nor_a_pending_nonce_comes_before_the_second_cop
 async def test_a_transaction_without_a_second_copy_gets_no_verdict(scene):
     await with_replica(scene)
     scene.stop("slave-1")
-    scene.patch.setattr(pool_keeper, "CATCH_UP_TIMEOUT_MS", 50)
+    scene.patch.setattr(txpool_driver, "CATCH_UP_TIMEOUT_MS", 50)
     assert await scene.send(FIRST) == [None]
 
 
@@ -257,7 +257,7 @@ async def test_a_pool_that_waits_for_its_replicas_takes_nothing_but_lets_other_s
     scene.stop("slave-1")
     scene.stop()
     slave = await scene.start()
-    scene.patch.setattr(pool_keeper, "CATCH_UP_TIMEOUT_MS", 50)
+    scene.patch.setattr(txpool_driver, "CATCH_UP_TIMEOUT_MS", 50)
     both = [Submission(each, FIRST, recipient_of(ALICE), 0, False) for each in (SHARD, 0)]
     answer = await slave.handle(GATEWAY, Admit(4, both))
     assert (answer.verdicts[0], scene.pool()) == (None, set())
@@ -332,7 +332,7 @@ async def test_a_pool_is_filled_in_steps_and_shown_only_after_the_last(scene):
     await scene.send(*map(payment, range(20)))
     scene.stop()
     scene.patch.setattr("quarkparsec.replication.txpools.replicator.FILL_STEPS_MAX", 2)
-    scene.patch.setattr(pool_keeper, "SYNC_MS", 10**9)
+    scene.patch.setattr(txpool_driver, "SYNC_MS", 10**9)
     machine, sizes = (await scene.start()).registry.pools.machine, set()
     for _ in range(100):
         sizes.add(len(scene.pool()))
