@@ -1,8 +1,8 @@
-"""The user's changes of accounts. They make no block, as in hardhat's node.
+"""State edits by the user, such as `anvil_setBalance`. As in hardhat's node, they don't mine a block.
 
-An *amendment* is stored beside the block that was the latest when it was made. Whoever reads the state after that
-block sees it. The stored state and its root stay as they are: the next block takes the amendment in as an
-intervention (`chain.legs`), so an audit can replay the chain.
+An *amendment* is stored with the block that was the head when it was made, and overlays every read of the state after
+that block. The stored state and its root don't change: the next block includes the amendment as an intervention
+(`chain.legs`), so an audit can replay the chain.
 """
 
 from __future__ import annotations
@@ -25,15 +25,15 @@ from quarkparsec.wire.development import AccountChange
 
 
 class Amendment(msgspec.Struct, frozen=True, array_like=True):
-    """What one shard's entry of an account has become."""
+    """The new value of one shard's entry for an account."""
 
     shard_key: ShardKey
-    """A key of that shard."""
+    """Any shard key that the entry's shard owns."""
     copy: EntryCopy
 
 
 def amended(shard: ShardReader, change: AccountChange) -> EntryCopy:
-    """A shard's entry with the new values. If it only refers to a contract, it takes only the code."""
+    """Return the entry in `shard` with `change` applied. A forwarding pointer takes only the new code."""
     recipient, shard_key = change.recipient, change.shard_key
     held = shard.lend(Address(recipient, shard_key), (), with_code=False)
     if held.account:
@@ -46,7 +46,7 @@ def amended(shard: ShardReader, change: AccountChange) -> EntryCopy:
         return EntryCopy(recipient, account.encode(), code=change.code or b"")
     if change.balance is not None:
         account = account._replace(balance=Wei(int.from_bytes(change.balance, "big")))
-    if change.nonce is not None:  # with a lower one, a transaction could be in two blocks
+    if change.nonce is not None:  # never lowered, or a transaction could be mined twice
         account = account._replace(nonce=Nonce(max(account.nonce, change.nonce)))
     if change.words and account.storage_root == EMPTY_TRIE_ROOT:
         account = account._replace(storage_root=UNSEALED_ROOT)
@@ -54,9 +54,9 @@ def amended(shard: ShardReader, change: AccountChange) -> EntryCopy:
 
 
 def flat_rows(amendments: Iterable[Amendment], place: Place) -> WriteBatch:
-    """What a reader of one shard sees in place of the stored rows."""
+    """Return the rows with which `amendments` overlay the stored state of the shard at `place`."""
     rows: WriteBatch = {}
-    for copy in (each.copy for each in amendments if place.owns(each.shard_key)):
+    for copy in (amendment.copy for amendment in amendments if place.owns(amendment.shard_key)):
         rows[account_key(copy.recipient)] = copy.account
         rows |= {storage_key(copy.recipient, slot): word or None for slot, word in copy.slots}
         if copy.code:
@@ -65,20 +65,20 @@ def flat_rows(amendments: Iterable[Amendment], place: Place) -> WriteBatch:
 
 
 def read_amendments(root: Reader, epoch: int) -> list[Amendment]:
-    """The amendments that were made after a block, in order. Raises Corrupt."""
+    """Read the amendments that were made after block `epoch`, in order. Raises Corrupt."""
     rows = root.scan(_key(epoch, 0), _key(epoch + 1, 0))
     with malformed_as(Corrupt, f"a change of an account after block {epoch} is malformed"):
         return [msgspec.msgpack.decode(row, type=Amendment) for _, row in rows]
 
 
 def amendment_rows(epoch: int, first: int, amendments: Iterable[Amendment]) -> WriteBatch:
-    """The rows that store amendments after a block, which has `first` of them already."""
+    """Build the batch that stores `amendments` after block `epoch`, numbered from `first`."""
     numbered = enumerate(amendments, first)
-    return {_key(epoch, index): msgspec.msgpack.encode(each) for index, each in numbered}
+    return {_key(epoch, index): msgspec.msgpack.encode(amendment) for index, amendment in numbered}
 
 
-def later_keys(root: Reader, epoch: int, kept: int) -> Iterator[bytes]:
-    """The keys of all amendments after the first `kept` of a block."""
+def later_amendment_keys(root: Reader, epoch: int, kept: int) -> Iterator[bytes]:
+    """Return the keys of all amendments after the first `kept` of block `epoch`, including those of later blocks."""
     return (key for key, _ in root.scan(_key(epoch, kept), prefix_stop(AMENDMENT)))
 
 

@@ -1,6 +1,6 @@
-"""What contracts print with hardhat's `console.sol` and forge-std's `console`.
+"""Formats what contracts print with hardhat's `console.sol` and forge-std's `console`.
 
-Both call an address without code. The selector says the types of the arguments, and a first string is a format.
+Both call an address without code. The selector gives the types of the arguments, and a leading string is a format.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from quarkparsec.crypto.checksum import with_checksum
 from quarkparsec.crypto.keccak import keccak
 
 PRINTED_MAX: Final = 10_000
-"""Characters of one line."""
+"""The most characters of one printed line."""
 
 _WORD: Final = 32
 _COMBINED: Final = ("uint256", "string", "bool", "address")
@@ -24,11 +24,11 @@ _SPECIFIER: Final = re.compile("%[sdioOfjx%]")
 
 
 def line_of(call: bytes) -> str | None:
-    """What a call prints; None if it is none of console.log. Control characters are escaped."""
+    """Return the line that the call data `call` prints, with control characters escaped; None if it isn't a log."""
     types = _signatures().get(call[:4])
     if types is None or len(call) < 4 + _WORD * len(types):
         return None
-    values = [_shown(kind, call[4:], _WORD * index) for index, kind in enumerate(types)]
+    values = [_format_argument(kind, call[4:], _WORD * index) for index, kind in enumerate(types)]
     if len(types) > 1 and types[0] == "string":
         rest = values[:0:-1]
 
@@ -45,23 +45,24 @@ def line_of(call: bytes) -> str | None:
         values = [_SPECIFIER.sub(fill, values[0]), *reversed(rest)]
     line = " ".join(values)[:PRINTED_MAX]
     return "".join(
-        each if each.isprintable() or each in "\n\t" else ascii(each)[1:-1] for each in line
+        char if char.isprintable() or char in "\n\t" else ascii(char)[1:-1] for char in line
     )
 
 
 @cache
 def _signatures() -> Mapping[bytes, tuple[str, ...]]:
-    """Older versions of the libraries write `uint` and `int` in their selectors."""
+    """Map each selector of console.log to its argument types. Older libraries hash `uint` and `int` without 256."""
     combined = (types for count in range(5) for types in product(_COMBINED, repeat=count))
     found = {}
-    for types in (*combined, *((each,) for each in _ALONE), ("string", "int256")):
+    for types in (*combined, *((kind,) for kind in _ALONE), ("string", "int256")):
         signature = f"log({','.join(types)})"
         for spelled in (signature, signature.replace("int256", "int")):
             found[keccak(spelled.encode())[:4]] = types
     return found
 
 
-def _shown(kind: str, arguments: bytes, at: int) -> str:
+def _format_argument(kind: str, arguments: bytes, at: int) -> str:
+    """Decode and format the ABI value of type `kind` whose head is at offset `at` of `arguments`."""
     word = arguments[at : at + _WORD]
     number = int.from_bytes(word, "big", signed=kind == "int256")
     if kind in ("string", "bytes"):

@@ -1,4 +1,4 @@
-"""Copies of a development chain, which nobody follows: for exports, and to try a reorg out."""
+"""Opens a development chain on copies of its databases, without a listener: for exports, and dry runs of reorgs."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from quarkparsec.wire.root_queries import RemovedLogs
 
 
 class _Copies(NamedTuple):
-    """`Disks` that are open, and a `Listener` that doesn't listen."""
+    """Both the `Disks` for stores that are already open, and a `Listener` that ignores all events."""
 
     root: Store
     stores: Sequence[Store]
@@ -30,19 +30,19 @@ class _Copies(NamedTuple):
 
 
 def commit_amendments(genesis: Genesis, root: Store, shards: Mapping[ShardId, Store]) -> None:
-    """Put the latest changes of accounts into a block of a chain's copy, for those who read nothing but blocks."""
+    """Mine the pending amendments into a block on a copy of the databases, for tools that only read blocks."""
     copies = _Copies(root, [store for _, store in sorted(shards.items())])
     DevChain(genesis, copies, copies).commit_amendments()
 
 
 def scratch_copy(chain: DevChain) -> DevChain:
-    """A copy without waiting transactions, which writes only to memory. It is valid until the chain changes."""
+    """Return a copy-on-write clone of `chain` in memory, with empty txpools. It is valid until `chain` changes."""
     copies = _Copies(_Scratch(chain.databases.root), [*map(_Scratch, chain.databases.stores)])
     return DevChain(chain.genesis, copies, copies)
 
 
 class _Scratch(Overlay):
-    """A `Store` that reads another one, and keeps its own writes in memory."""
+    """A copy-on-write `Store`: it reads through to another, and keeps its own writes in memory."""
 
     def __init__(self, reader: Reader) -> None:
         self._written: Final[WriteBatch] = {}

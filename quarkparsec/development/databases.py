@@ -1,11 +1,11 @@
-"""The root chain and the shards of a development chain, which change together.
+"""Atomic commit and rollback across the root chain and the shards of a development chain.
 
-A block is written to the shards first, and is committed once the root chain has it. On the way back, the root chain
-goes first. So after a crash, shards are at most ahead, and `align` takes them back.
+A block is written to the shards first, and is committed once the root chain has it. A rollback writes the root chain
+first. So after a crash, shards can only be ahead, and `align` rolls them back.
 
-Writes aren't synced, because a test would wait for each. After a power cut, `align` goes back to the last block that
-all databases have. A sweep can't be undone, so the blocks of a split are durable, and are sealed first as on any
-other chain.
+Writes aren't synced, because a test would wait for each. After a power cut, `align` rolls back to the last block that
+all databases have. Garbage collection can't be undone, so the blocks of a split are durable, and are sealed first as
+on any other chain.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from typing import Final, Protocol
 
 from quarkparsec.chain.block import RootBlock, ShardSummary
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.development.amendments import later_keys
+from quarkparsec.development.amendments import later_amendment_keys
 from quarkparsec.development.record import read_record
 from quarkparsec.development.sequencer import Sealed
 from quarkparsec.errors import Corrupt, Rejected
@@ -40,22 +40,22 @@ from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.wire.epoch import Round
 
 RECENT_BLOCKS: Final = 64
-"""Root blocks that stay in memory. A test goes back over a few, and needn't wait until they are decoded."""
+"""The root blocks that are cached in memory, so that reverting a few of them needs no decoding."""
 
 
 class Disks(Protocol):
-    """Where the databases are."""
+    """Provides the stores of a development chain."""
 
     @property
     def root(self) -> Store:
         """The root chain, which has at least block 0."""
 
     def shards(self, topology: Topology) -> Sequence[Store]:
-        """Open all shards. A half that a split hasn't made yet is a copy of the whole, and a new shard is empty."""
+        """Open the stores of all shards. A split's new half starts as a copy of its parent, and a new shard empty."""
 
 
 class DevDatabases:
-    """All databases of one chain, at the same block."""
+    """All databases of one development chain. Between calls, they are all at the block `head`."""
 
     def __init__(self, genesis: Genesis, disks: Disks) -> None:
         """Open the databases, or create them. Raises Corrupt."""
@@ -66,7 +66,7 @@ class DevDatabases:
         self.open()
 
     def open(self) -> None:
-        """Open the shards where the stored topology says, and complete a split."""
+        """Open the shards of the stored topology, and complete an unfinished split."""
         self.topology = self.chain.topology()
         self.stores = self._disks.shards(self.topology)
         self.states = align(
@@ -81,7 +81,7 @@ class DevDatabases:
         self._recent.put(self.head.number, self.head)
 
     def commit(self, sealed: Sealed, extra: WriteBatch) -> None:
-        """Make a block the head. `extra` is written to the root chain with it."""
+        """Commit `sealed` as the new head. `extra` is written to the root chain in the same batch."""
         block = sealed.root
         batch = root_rows.block_batch(block) | self.directory.take(block) | extra
         splits = block.shard_count != len(self.states)
@@ -98,14 +98,14 @@ class DevDatabases:
         if splits:
             self.open()
 
-    def go_back(self, epoch: Epoch, amendments: int, extra: WriteBatch) -> None:
-        """Return to a block, and to so many of the amendments after it. Raises Rejected."""
+    def roll_back(self, epoch: Epoch, amendments: int, extra: WriteBatch) -> None:
+        """Roll back to block `epoch`, keeping its first `amendments`. `extra` is written with it. Raises Rejected."""
         block = self._block(epoch)
         if block.shard_count != self.head.shard_count or not is_swept(block):
             raise Rejected(
-                f"the shards have been split since block {epoch}, and can't go back there"
+                f"the shards have been split since block {epoch}, and can't be rolled back to it"
             )
-        batch = _way_back(self.directory, self.root, self._block, epoch, amendments)
+        batch = _root_rollback_batch(self.directory, self.root, self._block, epoch, amendments)
         self.root.write(batch | extra, sync=False)
         self.head = block
         self._recent = Cache(RECENT_BLOCKS)
@@ -114,13 +114,13 @@ class DevDatabases:
             _rewind(store, state, summary, epoch)
 
     def rearrange(self, topology: Topology) -> None:
-        """Put the shards where a new topology says."""
+        """Store the new `topology`, and reopen the shards in the locations that it gives."""
         self.sync()
         self.root.write(root_rows.topology_batch(topology), sync=True)
         self.open()
 
     def sync(self) -> None:
-        """Make everything durable."""
+        """Flush all databases to disk."""
         for store in (*self.stores, self.root):
             store.write({}, sync=True)
 
@@ -128,6 +128,7 @@ class DevDatabases:
         return self._recent.get(number) or self.chain.require(number)
 
     def _commit_durably(self, sealed: Sealed, batch: WriteBatch) -> None:
+        """Commit in two phases: sync the shards' sealed records, sync the root `batch`, and then apply the blocks."""
         for shard_id, built in sealed.shards.items():
             record = SealedRecord(Round(sealed.root.number, 0, 0), built.block, built.summary, b"")
             self.stores[shard_id].write(rows.sealed_batch(record), sync=False)
@@ -136,6 +137,7 @@ class DevDatabases:
         self._apply(sealed)
 
     def _apply(self, sealed: Sealed) -> None:
+        """Write the shard blocks of `sealed` and their state changes, without syncing."""
         for shard_id, built in sealed.shards.items():
             store = self.stores[shard_id]
             batch = built.state.batch | rows.block_batch(built)
@@ -146,27 +148,32 @@ class DevDatabases:
 
 
 def align(genesis: Genesis, root: Store, shards: Mapping[ShardId, Store]) -> list[ShardState]:
-    """Bring databases to the last block that they all have, and open their states. Raises Corrupt."""
+    """Recover the databases to the last block that they all have, and return the shards' states. Raises Corrupt."""
     chain, directory = RootStore(root), Directory(root, genesis)
     for block in directory.missing(chain):
         root.write(directory.take(block), sync=False)
     for shard_id, store in shards.items():
         if not is_created(store) or not read_head(store).epoch:
-            # a crash may have left out block 0
+            # A crash may have prevented block 0 from being written.
             open_shard(
                 store, genesis, read_place(store).shard_id if is_created(store) else shard_id
             )
         catch_up(genesis, chain, shard_id, store, lambda _: None)
     head = block = chain.head()
-    while lacking := [each for each in block.summaries if not _has(shards[each.shard_id], each)]:
-        number = min(each.shard_header().number for each in lacking) - 1
+    while lacking := [
+        summary for summary in block.summaries if not _has_block(shards[summary.shard_id], summary)
+    ]:
+        number = min(summary.shard_header().number for summary in lacking) - 1
         block = chain.require(max(0, number))
         if number < 0 or block.shard_count != head.shard_count or not is_swept(block):
-            raise Corrupt(f"shard {lacking[0].shard_id} has lost blocks of the root chain")
+            raise Corrupt(
+                f"shard {lacking[0].shard_id} lacks blocks that the root chain has committed"
+            )
     if block is not head:
         record = read_record(root).up_to(block.number)
         root.write(
-            _way_back(directory, root, chain.require, block.number, 0) | record.batch(), sync=True
+            _root_rollback_batch(directory, root, chain.require, block.number, 0) | record.batch(),
+            sync=True,
         )
     states = [open_shard(store, genesis, shard_id) for shard_id, store in sorted(shards.items())]
     for state, summary in zip(states, block.summaries, strict=True):
@@ -174,7 +181,8 @@ def align(genesis: Genesis, root: Store, shards: Mapping[ShardId, Store]) -> lis
     return states
 
 
-def _has(store: Store, summary: ShardSummary) -> bool:
+def _has_block(store: Store, summary: ShardSummary) -> bool:
+    """Return whether `store` has the shard block that `summary` describes."""
     header = summary.shard_header()
     try:
         return (
@@ -185,19 +193,20 @@ def _has(store: Store, summary: ShardSummary) -> bool:
         return False
 
 
-def _way_back(
+def _root_rollback_batch(
     directory: Directory,
     root: Store,
     block_at: Callable[[Epoch], RootBlock],
     epoch: Epoch,
     amendments: int,
 ) -> WriteBatch:
+    """Build the batch that deletes the root blocks after `epoch`, and all but its first `amendments`."""
     chain = RootStore(root)
     batch = root_rows.head_batch(epoch) | root_rows.forget_gaps_batch(root, epoch)
     for number, _ in chain.rows(epoch + 1, chain.head_number() + 1):
         block = block_at(number)
         batch |= root_rows.forget_batch(block) | directory.forget(block, epoch)
-    return batch | dict.fromkeys(later_keys(root, epoch, amendments))
+    return batch | dict.fromkeys(later_amendment_keys(root, epoch, amendments))
 
 
 def _rewind(store: Store, state: ShardState, summary: ShardSummary, epoch: Epoch) -> None:

@@ -1,4 +1,4 @@
-"""The waiting transactions of all shards, and the order in which a block takes them."""
+"""The txpools of all shards, and the order in which a block takes their transactions."""
 
 from __future__ import annotations
 
@@ -21,31 +21,33 @@ from quarkparsec.types import Epoch, Hash32, Recipient, ShardId, Wei, shard_of
 
 
 class Pools:
-    """One pool for each shard. Nothing expires, so a count of arrivals takes the place of their time."""
+    """One txpool for each shard. Nothing expires, so a sequence number replaces the time of arrival."""
 
     def __init__(self, rules: AdmissionRules, shard_count: int, limits: Limits) -> None:
         self.of_shard: Final = [Pool(rules, limits) for _ in range(shard_count)]
         self._arrivals = 0
 
     def __iter__(self) -> Iterator[Pooled]:
-        """All waiting transactions, in the order of their arrival."""
+        """Iterate over all pooled transactions, in the order of their arrival."""
         return iter(sorted((item for pool in self.of_shard for item in pool), key=_arrival))
 
     def __bool__(self) -> bool:
         return any(self.of_shard)
 
     def shard_of(self, candidate: Candidate) -> ShardId:
-        """The shard of a transaction's sender."""
+        """Return the shard of the sender of `candidate`."""
         return shard_of(candidate.transaction.origin_key, len(self.of_shard))
 
     def add(self, candidate: Candidate, sender: Account | None, epoch: Epoch) -> None:
-        """Put a transaction into the pool of its sender's shard. Raises Rejected."""
+        """Add `candidate` to the txpool of its sender's shard. Raises Rejected."""
         self._arrivals += 1
         self.of_shard[self.shard_of(candidate)].add(candidate, sender, self._arrivals, epoch)
 
     def check_price(self, transaction: Transaction, base_fee: Wei, price_min: int) -> None:
-        """Refuse a transaction that offers too little. With automine, no block would come that lowers the base
-        fee."""
+        """Raise Rejected if `transaction` is inadmissible, or offers less than `base_fee` or `price_min`.
+
+        With automine it can't wait, because no block would be mined that lowers the base fee.
+        """
         check_admissible(transaction, self.of_shard[0].rules)
         if (cap := transaction.max_fee_per_gas) < base_fee:
             raise Rejected(
@@ -56,8 +58,8 @@ class Pools:
                 f"transaction underpriced: its gas price is {price}, and the minimum is {price_min}"
             )
 
-    def wait_for_less_than(self, base_fee: Wei, price_min: int) -> bool:
-        """Whether empty blocks would lower the base fee to what an executable transaction offers."""
+    def has_underpriced(self, base_fee: Wei, price_min: int) -> bool:
+        """Return whether a pending transaction offers less than `base_fee`, but enough after some empty blocks."""
         least = max(BASE_FEE_MIN, price_min)
         return any(
             least <= item.transaction.max_fee_per_gas < base_fee and not pool.is_queued(item)
@@ -66,7 +68,7 @@ class Pools:
         )
 
     def drop(self, transaction_hash: Hash32, reason: str) -> None:
-        """Remove a transaction, if it waits."""
+        """Remove a transaction if it is pooled, and record `reason` for its status."""
         for pool in self.of_shard:
             if (item := pool.find(transaction_hash)) is not None:
                 pool.refusals.note(item, reason)
@@ -75,10 +77,10 @@ class Pools:
     def offer(
         self, run: Callable[[Candidate], Failed | None], base_fee: Wei, price_min: int
     ) -> list[Invalid]:
-        """Let a block try all executable transactions. Returns those that no block can include.
+        """Pass the pending transactions to `run`, in block order. Return those that no block can ever include.
 
-        The highest tip comes first, then the earliest arrival. A sender's come in the order of their nonces, and only
-        until one is left out.
+        The highest tip comes first, then the earliest arrival. A sender's transactions come in the order of their
+        nonces, and stop at the first that is left out.
         """
         queues: dict[tuple[int, Recipient], list[Pooled]] = {}
         for shard_id, pool in enumerate(self.of_shard):
@@ -94,8 +96,8 @@ class Pools:
             )
 
         heads = [
-            entry(sorted(each, key=lambda item: -item.transaction.nonce))
-            for each in queues.values()
+            entry(sorted(queue, key=lambda item: -item.transaction.nonce))
+            for queue in queues.values()
         ]
         heapify(heads)
         invalid = []
@@ -112,19 +114,20 @@ class Pools:
         return invalid
 
     def follow(self, blocks: Mapping[ShardId, BuiltBlock]) -> None:
-        """Forget what committed blocks have made stale."""
+        """Remove the transactions that the committed `blocks` have included or invalidated."""
         for shard_id, built in blocks.items():
             if pool := self.of_shard[shard_id]:
                 pool.follow(built.state.accounts, (), may_have_run=may_have_run(built.block))
                 _drop_unpayable(pool, built.state.accounts)
 
     def update(self, shard_id: ShardId, recipient: Recipient, account: Account) -> None:
-        """Forget what the user's change of an account has made stale."""
+        """Remove the transactions of `recipient` that the user's edit of its `account` has invalidated."""
         if pool := self.of_shard[shard_id]:
             pool.update(recipient, account.nonce, account.balance, lambda _: False)
             _drop_unpayable(pool, {recipient: account})
 
     def refuse(self, invalid: Iterable[Invalid]) -> None:
+        """Drop the `invalid` transactions, recording the reason for each."""
         for transaction_hash, reason in invalid:
             self.drop(transaction_hash, reason)
 
@@ -134,7 +137,10 @@ class Pools:
 
 
 def _drop_unpayable(pool: Pool, accounts: Mapping[Recipient, Account | None]) -> None:
-    """Other chains keep one that waits for an earlier nonce, in case money comes. Hardhat's node doesn't."""
+    """Drop the transactions that cost more than their senders' balances in `accounts`, as hardhat's node does.
+
+    Other chains keep a queued transaction, in case money arrives.
+    """
     for item in list(pool):
         account = accounts.get(item.transaction.sender)
         if account is not None and item.cost > account.balance:

@@ -1,7 +1,7 @@
-"""Answers what gateways ask the master and the slaves of any cluster, from the databases of a development chain.
+"""The read path of a development chain: answers the queries that gateways otherwise send to masters and slaves.
 
-The epoch after the head stands for the pending block: its writes lie over the databases. Calls run in the chain's own
-thread. Gas and a timer limit them, and no stranger can reach such a chain.
+The epoch after the head stands for the pending block, whose writes overlay the databases. Calls run in the chain's
+own thread, without a sandbox: gas and a timer limit them, and untrusted clients can't reach such a chain.
 """
 
 from __future__ import annotations
@@ -39,19 +39,19 @@ ShardMessage = queries.QueryRequest | queries.SearchQuery | ExecutingQuery
 
 
 class Reading:
-    """The answers of one chain. Nothing may change it while a method runs."""
+    """Answers the queries about one development chain. The chain must not change while a method runs."""
 
     def __init__(
         self, chain: DevChain, start_timer: StartTimer, console: Callable[[bytes], None]
     ) -> None:
-        """`console` gets the calls of console.log that read-only calls make."""
+        """`console` receives the console.log calls that read-only calls make."""
         self._chain: Final = chain
         self._parameters: Final = parameters_of(chain.genesis, chain.limits)
         self._start_timer: Final = start_timer
         self._console: Final = console
 
     def answer(self, clock_ms: int, message: ShardMessage) -> Message:
-        """Answer a message for a shard. Raises the errors of a slave."""
+        """Answer `message`, which is addressed to a shard, as a slave would. Raises the same errors."""
         shard_id, chain = ShardId(message.shard_id), self._chain
         if isinstance(message, queries.SearchQuery):
             is_over = self._start_timer(SEARCH_PAGE_MS)
@@ -69,14 +69,14 @@ class Reading:
                 query.handle(self._shard(shard_of(key, message.shard_count), pending))
             )
 
-        # Amendments and reverts are changes that no shard names. So a row serves only its block, in this query.
+        # No shard reports amendments and reverts as changes. So a cached row is valid only for its block and query.
         snapshot, epoch = self._reader(shard_id, pending), message.environment.epoch
         reader = StateReader(snapshot, ask, RowCache(epoch + 1), message.shard_count, epoch)
         timer = self._start_timer(time_ms_of(message, chain.limits))
         return run_query(self._parameters, reader, message, timer, self._console)
 
     def find(self, request: queries.FindTransaction | queries.FindStatus) -> Message:
-        """Look for a transaction in all shards."""
+        """Search all shards for a transaction, and return it or its status."""
         databases, wanted = self._chain.databases, Hash32(request.hash)
         shards = zip(databases.states, self._chain.pools.of_shard, databases.stores, strict=True)
         places = (
@@ -85,21 +85,22 @@ class Reading:
         heads = databases.head.number, databases.head.number, databases.topology.version
         if isinstance(request, queries.FindStatus):
             return queries.StatusResponse(
-                furthest(settled_status(*each) for each in places), *heads
+                furthest(settled_status(*place) for place in places), *heads
             )
-        found = (find_transaction(*each) for each in places)
+        found = (find_transaction(*place) for place in places)
         return queries.TransactionResponse(
-            next((each for each in found if each is not None), None), *heads
+            next((result for result in found if result is not None), None), *heads
         )
 
     def dump(self) -> bytes:
-        """The latest state, as anvil dumps it."""
+        """Return the latest state in the format of `anvil_dumpState`."""
         chain = self._chain
         return dump_state(
             chain.head.header, map(Overlay, chain.databases.stores, chain.amended_rows)
         )
 
     def _query(self, clock_ms: int, shard_id: ShardId, query: Query[Any, Any]) -> bytes:
+        """Answer a typed `query` for `shard_id`, and return the encoded response."""
         pending, chain = self._pending(clock_ms, query.since), self._chain
         if isinstance(query, SumBalances):  # the sum is compared with a block's supply
             store = _ShardReader(
@@ -109,13 +110,16 @@ class Reading:
                 query, Shard(chain.genesis, shard_id, None, store, chain.head.shard_count)
             )
         if pending is not None and isinstance(query, KeyQuery):
-            # no directory knows its contracts yet
-            created = (address for each in pending.root.summaries for address in each.created)
+            # The directory doesn't list the pending block's new contracts yet.
+            created = (
+                address for summary in pending.root.summaries for address in summary.created
+            )
             keys = (key for recipient, key in created if recipient == query.recipient)
             shard_id = next((shard_of(key, chain.head.shard_count) for key in keys), shard_id)
         return encode_response(query, self._shard(shard_id, pending))
 
     def _pending(self, clock_ms: int, epoch: int) -> Sealed | None:
+        """Return the pending block if `epoch` is after the head; otherwise None."""
         return (
             self._chain.pending(clock_ms, is_fresh=False)
             if epoch > self._chain.head.number
@@ -133,6 +137,7 @@ class Reading:
         )
 
     def _reader(self, shard_id: ShardId, pending: Sealed | None) -> _ShardReader:
+        """Return the database of `shard_id`, overlaid with the writes of the `pending` block if one is given."""
         if shard_id >= self._chain.head.shard_count:
             raise InvalidInput(f"there is no shard {shard_id}")
         reader: Reader = self._chain.databases.stores[shard_id]
@@ -142,7 +147,7 @@ class Reading:
 
 
 class _ShardReader(AmendedReader):
-    """A shard's database for one query. The hashes of root blocks come from the root chain."""
+    """A shard's database for one query, with its amendments. The hashes of root blocks come from the root chain."""
 
     def __init__(
         self, chain: DevChain, shard_id: ShardId, reader: Reader, *, is_amended: bool = True

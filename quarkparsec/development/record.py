@@ -1,6 +1,7 @@
-"""What the root chain's database remembers of a development chain, besides its blocks: settings and snapshots.
+"""The stored settings and snapshots of a development chain, which are one row of the root chain's database.
 
-A snapshot names a block, and has what waited then. The history of the shards has the rest (`state/rewinding.py`).
+A snapshot holds a block number and the txpools' contents. The state comes from the shards' history
+(`state/rewinding.py`).
 """
 
 from __future__ import annotations
@@ -30,70 +31,71 @@ from quarkparsec.wire.queries import Submission
 
 
 class Snapshot(Struct, frozen=True, array_like=True):
-    """A block to which the user may go back."""
+    """A point to which the user can revert the chain, as made by `evm_snapshot`."""
 
     number: int
-    """The snapshot's number. They are counted from 1, and no number is used again."""
+    """The snapshot's id. Ids count from 1, and are never reused."""
     epoch: Epoch
     clock_ms: int
-    """The chain's clock at that moment. It goes on from there."""
+    """The chain's clock when the snapshot was taken. A revert continues from that time."""
     next_time: int | None = None
     """The time that was chosen for the next block."""
     amendments: int = 0
-    """How many the user had made after that block."""
+    """How many amendments the user had made after block `epoch`."""
     waiting: tuple[Submission, ...] = ()
+    """The transactions that were in the txpools."""
     next_block: NextBlock = NextBlock()
 
 
 class Record(Struct, frozen=True):
-    """The whole record."""
+    """The settings and the snapshots of a development chain."""
 
     settings: Settings = Settings()
     snapshots: tuple[Snapshot, ...] = ()
     """The snapshots, in the order of their numbers."""
     last_number: int = 0
-    """The number of the last snapshot."""
+    """The highest snapshot number that has been given out."""
 
     def with_snapshot(self, taken: Snapshot) -> Record:
-        """The record with one more snapshot. If there are too many, the oldest is forgotten."""
+        """Return this record with the snapshot `taken` added. Beyond SNAPSHOTS_MAX, the oldest is dropped."""
         snapshots = (*self.snapshots, taken)[-SNAPSHOTS_MAX:]
         return replace(self, snapshots=snapshots, last_number=taken.number)
 
     def find(self, number: int) -> Snapshot | None:
-        """The snapshot with this number, unless it was forgotten."""
-        return next((each for each in self.snapshots if each.number == number), None)
+        """Return the snapshot with `number`; None if it doesn't exist or was dropped."""
+        return next((snapshot for snapshot in self.snapshots if snapshot.number == number), None)
 
     def at(self, time_ms: int, clock_ms: int, next_time: int | None = None) -> Record:
-        """The record with another time. `clock_ms` is the clock on the wall."""
+        """Return this record with the chain's clock set to `time_ms` at the wall time `clock_ms`, and `next_time`."""
         settings = replace(self.settings, ahead_ms=time_ms - clock_ms, next_time=next_time)
         return replace(self, settings=settings)
 
-    def back_at(self, then: Snapshot, clock_ms: int) -> Record:
-        """The record without a snapshot and all later ones, and with its time. `clock_ms` is the clock on the wall.
+    def back_at(self, snapshot: Snapshot, clock_ms: int) -> Record:
+        """Return this record after a revert to `snapshot`: with its time, and without it and all later snapshots.
 
-        Block 0 counts as a snapshot with the number 0, and as a new beginning.
+        `clock_ms` is the wall clock. The snapshot number 0 stands for a restart, which resets all settings.
         """
-        if then.number == 0:
+        if snapshot.number == 0:
             return Record(last_number=self.last_number)
-        kept = tuple([each for each in self.snapshots if each.number < then.number])
-        settings = self.at(then.clock_ms, clock_ms, then.next_time).settings
+        kept = tuple([earlier for earlier in self.snapshots if earlier.number < snapshot.number])
+        settings = self.at(snapshot.clock_ms, clock_ms, snapshot.next_time).settings
         return replace(
-            self, settings=replace(settings, next_block=then.next_block), snapshots=kept
+            self, settings=replace(settings, next_block=snapshot.next_block), snapshots=kept
         )
 
     def up_to(self, epoch: Epoch, amendments: int = 0) -> Record:
-        """The record without the snapshots that need more than this block, and so many amendments after it."""
+        """Return this record without the snapshots taken after block `epoch` and its first `amendments`."""
         last = epoch, amendments
-        kept = [each for each in self.snapshots if (each.epoch, each.amendments) <= last]
+        kept = [taken for taken in self.snapshots if (taken.epoch, taken.amendments) <= last]
         return replace(self, snapshots=tuple(kept))
 
     def batch(self) -> WriteBatch:
-        """The row that stores it."""
+        """Build the batch that stores this record."""
         return {DEVELOPMENT_ROW: msgspec.msgpack.encode(self)}
 
 
 def read_record(reader: Reader) -> Record:
-    """The record in a database. Raises Corrupt."""
+    """Read the record from the root chain's database; the default record if there is none. Raises Corrupt."""
     row = reader.get(DEVELOPMENT_ROW)
     if row is None:
         return Record()
@@ -102,7 +104,7 @@ def read_record(reader: Reader) -> Record:
 
 
 def changed(settings: Settings, head: RootBlock, order: Order) -> Settings:
-    """The settings after an order. Raises Rejected."""
+    """Return `settings` with the command `order` applied. Raises Rejected."""
     match order:
         case SetNextTime():
             last = head.header.timestamp
@@ -128,8 +130,10 @@ def changed(settings: Settings, head: RootBlock, order: Order) -> Settings:
         case Impersonate(recipient, is_allowed):
             if recipient is None:
                 return replace(settings, impersonates_all=is_allowed)
-            known, one = settings.impersonated, frozenset[bytes]((recipient,))
+            known, account = settings.impersonated, frozenset[bytes]((recipient,))
             if is_allowed and len(known) >= IMPERSONATED_MAX:
                 raise Rejected(f"{IMPERSONATED_MAX} accounts are impersonated already")
-            return replace(settings, impersonated=known | one if is_allowed else known - one)
+            return replace(
+                settings, impersonated=known | account if is_allowed else known - account
+            )
     raise InvariantBroken(f"{type(order).__name__} changes no setting")

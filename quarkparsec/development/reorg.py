@@ -1,10 +1,11 @@
-"""Rollbacks and reorgs: the chain drops its last blocks, and in a reorg makes as many others.
+"""Rollbacks and reorgs: the chain drops its last blocks, and in a reorg mines as many others.
 
-Both go back as a revert does, and the new blocks are committed one by one like any others. So a chain that is killed
-meanwhile opens at one of its blocks. The dropped transactions are gone, as in anvil; those that wait keep waiting.
+Both roll back as a revert does, and the new blocks are committed one by one like any others. So a chain that is
+killed meanwhile reopens at one of its blocks. As in anvil, the dropped transactions are discarded, and pooled ones
+stay.
 
-Whether the new transactions are valid only shows when they run. So they run on a scratch copy of the databases first,
-and a refusal changes nothing.
+Only execution shows whether the new transactions are valid. So they run on a scratch copy of the databases first, and
+a rejected reorg changes nothing.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ from quarkparsec.wire.root_queries import RemovedLogs, notification_bytes
 
 
 def reorganize(chain: DevChain, clock_ms: int, order: Reorg) -> None:
-    """Carry out a rollback or a reorg. Raises Rejected."""
+    """Carry out the rollback or the reorg that `order` describes. Raises Rejected."""
     if chain.head.number - order.depth < (start := chain.genesis.empty_until):
         raise Rejected(f"the chain starts at block {start}, and can't go back further")
     if not order.depth:
@@ -41,28 +42,31 @@ def reorganize(chain: DevChain, clock_ms: int, order: Reorg) -> None:
 
 
 def _replace_blocks(chain: DevChain, clock_ms: int, order: Reorg) -> None:
-    """Jumps of the clock after the last kept block are undone, too."""
+    """Drop the last `order.depth` blocks, undo the clock's jumps since then, and in a reorg mine the new blocks."""
     head, waiting, blocks = chain.head, chain.waiting(), chain.databases.chain
     kept = Epoch(head.number - order.depth)
     lead_ms = max(0, 1_000 * blocks.require(kept).header.timestamp - clock_ms)
     ahead_ms = min(chain.settings.ahead_ms, lead_ms)
     settings = replace(chain.settings, ahead_ms=ahead_ms, next_time=None)
-    # A gap's blocks name its end, so a shorter one is made anew.
-    gap = next((each for each in blocks.gaps(kept) if each.first <= kept), None)
+    # The blocks of a gap depend on its end, so a gap that is cut must be mined again.
+    gap = next((found for found in blocks.gaps(kept) if found.first <= kept), None)
     chain.roll_back(Epoch(gap.first - 1) if gap else kept, _removed_logs(chain, kept))
     if gap:
         chain.mine_up_to(clock_ms, kept, gap.interval_s)
     if order.keeps_height:
         # With the usual seed, the same transactions at the same time would give the dropped blocks again.
-        chain.go_on(replace(settings, next_block=NextBlock(seed=keccak(head.hash))), ())
+        chain.reset_settings_and_pools(
+            replace(settings, next_block=NextBlock(seed=keccak(head.hash))), ()
+        )
         _mine_new_blocks(chain, clock_ms, order)
-    chain.go_on(settings, waiting)
+    chain.reset_settings_and_pools(settings, waiting)
 
 
 def _mine_new_blocks(chain: DevChain, clock_ms: int, order: Reorg) -> None:
+    """Mine `order.depth` blocks, each with the transactions that `order` assigns to it."""
     kept, index_of = chain.head.number, attrgetter("index")
     in_order = groupby(sorted(order.transactions, key=index_of), index_of)
-    chosen = {index: [each.submission for each in some] for index, some in in_order}
+    chosen = {index: [item.submission for item in group] for index, group in in_order}
     for index in sorted({0, *chosen}):
         chain.mine_up_to(clock_ms, kept + index, 1)
         chain.mine_exactly(clock_ms, chosen.get(index, ()))
@@ -70,7 +74,10 @@ def _mine_new_blocks(chain: DevChain, clock_ms: int, order: Reorg) -> None:
 
 
 def _removed_logs(chain: DevChain, kept: Epoch) -> list[RemovedLogs]:
-    """The logs after a block. They end once there are more than a gateway keeps, which it notices."""
+    """Collect the logs after block `kept`.
+
+    Stop just past the size that a gateway keeps, so that it notices the cut.
+    """
     blocks, size_bytes = chain.databases.chain, 0
     found: list[RemovedLogs] = []
     for number, _ in blocks.rows(kept + 1, chain.head.number + 1):
@@ -86,10 +93,11 @@ def _removed_logs(chain: DevChain, kept: Epoch) -> list[RemovedLogs]:
 
 
 def _logs_of(chain: DevChain, block: RootBlock) -> Iterator[LogRow]:
-    """The logs of a block, with their places as clients see them."""
+    """Yield the logs of `block`, with the indexes that clients see."""
     stores, order = chain.databases.stores, block.order
     stored = {
-        each: [*BlockStore(stores[each]).transactions(block.number)] for each in order.shards
+        shard_id: [*BlockStore(stores[shard_id]).transactions(block.number)]
+        for shard_id in order.shards
     }
     logs = (
         (index, keccak(transaction.entry.raw), log)

@@ -1,7 +1,8 @@
-"""Runs the transactions of one block one after the other, over all shards.
+"""Serial execution of one block's transactions across all shards.
 
-Each is an execution leg, so its position alone is its place in the block. It runs in the shard of its target, and
-borrows from the other shards' drafts directly. Nothing else runs meanwhile, so it needs no locks and no second run.
+Each transaction is one execution leg, so its position alone orders it in the block. It runs in the shard of its
+target, and borrows directly from the other shards' drafts. Nothing else runs meanwhile, so it needs no locks, and no
+second run for missing accounts.
 """
 
 from __future__ import annotations
@@ -53,24 +54,24 @@ from quarkparsec.wire.borrowing import EntryCopy
 from quarkparsec.wire.epoch import Tickets
 
 RUNS_MAX: Final = 4
-"""A transaction runs again only if an account isn't under the shard key that it names."""
+"""The most runs of one transaction. It only runs again if an account isn't under the shard key that it names."""
 
 _NO_TICKETS: Final = {ShardId(0): Tickets(0, 1, 0)}
 
 
 class Sealed(NamedTuple):
-    """A block that hasn't been committed."""
+    """A block that is built, but not yet committed."""
 
     root: RootBlock
     shards: Mapping[ShardId, BuiltBlock]
     failures: Mapping[Hash32, Done]
-    """The results of the transactions that have failed."""
+    """The results of the block's failed transactions, by hash."""
     printed: Sequence[bytes]
-    """The calls of console.log."""
+    """The call data of the block's console.log calls."""
 
 
 class Sequencer:
-    """One block in the making. It changes nothing."""
+    """Builds one block. It changes neither the databases nor the shards' states."""
 
     def __init__(
         self,
@@ -88,27 +89,32 @@ class Sequencer:
             context=opening.context._replace(console=self._printed.append)
         )
         self._drafts: Final[dict[ShardId, BlockDraft]] = {}
-        self._participants: Final = {each.shard_id for each in states if each.sweep}
+        self._participants: Final = {state.shard_id for state in states if state.sweep}
         self._failures: Final[dict[Hash32, Done]] = {}
         self._position = 0
         self._gas_left: int = opening.context.header_gas_limit
         self.count = 0
-        """The transactions so far."""
+        """The number of transactions included so far."""
 
     def amend(self, amendments: Iterable[Amendment]) -> None:
-        """Take in the user's changes. They come before all transactions."""
-        for each in amendments:
+        """Include `amendments` as interventions. Call this before any transaction runs."""
+        for amendment in amendments:
             self._position += 1
             intervene(
-                self._draft_at(each.shard_key), Intervention(self._position, 0, (each.copy,))
+                self._draft_at(amendment.shard_key),
+                Intervention(self._position, 0, (amendment.copy,)),
             )
-            self._participants.add(self._shard_of(each.shard_key))
+            self._participants.add(self._shard_of(amendment.shard_key))
 
     def run(self, candidate: Candidate) -> Failed | None:
-        """Add a transaction. Returns why that isn't possible, if it isn't."""
+        """Execute `candidate` and include it. Return None, or why it can't be included."""
         return self._run(candidate.transaction, self._frame_key(candidate))
 
     def _run(self, transaction: Transaction, key: ShardKey) -> Failed | None:
+        """Execute `transaction` in the shard of `key`, or again under the right key.
+
+        Return why it failed, or None.
+        """
         if transaction.gas_limit > self._gas_left:
             return Failed("gas limit reached", False)
         shard_id, draft, places = self._shard_of(key), self._draft_at(key), dict(transaction.named)
@@ -116,7 +122,7 @@ class Sequencer:
         for _ in range(RUNS_MAX):
             del self._printed[printed:]
             lender = _Lender(self._draft_at, draft.state.shard.owns, places)
-            # The sender's account stands in for whatever this shard has of the same recipient.
+            # The sender's account replaces any entry that this shard has for the same recipient.
             sender = lender.account(transaction.sender, transaction.origin_key)
             try:
                 outcome = run_in_leg(
@@ -140,7 +146,7 @@ class Sequencer:
         self._position += 1
         include_in_leg(draft, transaction, outcome)
         end_leg(draft, ExecutionLeg(self._position, self._position, lender.borrowed()))
-        self._give_back(lender, draft.state.borrowed.returned())
+        self._apply_write_sets(lender, draft.state.borrowed.returned())
         self._participants.add(shard_id)
         self._gas_left, self.count = self._gas_left - outcome.gas_used, self.count + 1
         if not outcome.status:
@@ -150,10 +156,10 @@ class Sequencer:
     def seal(
         self, *, upcoming: tuple[RuleChange, ...] | None = None, splits: bool = False
     ) -> Sealed:
-        """Pay the coinbase, and build the blocks."""
+        """Pay the coinbase, and build the shard blocks and the root block."""
         parent = self._parent
         self._send_row_credits()
-        fees = Wei(parent.fees_pending + sum(each.tips for each in self._drafts.values()))
+        fees = Wei(parent.fees_pending + sum(draft.tips for draft in self._drafts.values()))
         paid = self._coinbase_shard() if fees else None
         participants = tuple(sorted(self._participants))
         built = {}
@@ -164,12 +170,13 @@ class Sequencer:
                 self._states[shard_id], draft, fees if shard_id == paid else Wei(0), opening
             )
         outlines = {
-            shard_id: each.summary.outline for shard_id, each in built.items() if each.receipts
+            shard_id: block.summary.outline for shard_id, block in built.items() if block.receipts
         }
         roots = list_roots(
-            self.count, [with_list_parts(built[each], outlines).list_parts for each in outlines]
+            self.count,
+            [with_list_parts(built[shard_id], outlines).list_parts for shard_id in outlines],
         )
-        summaries = {shard_id: each.summary for shard_id, each in built.items()}
+        summaries = {shard_id: block.summary for shard_id, block in built.items()}
         plan = self._plan._replace(participants=participants)
         root = build_root_block(
             parent, plan, summaries, fees, splits=splits, roots=roots, upcoming=upcoming
@@ -177,7 +184,10 @@ class Sequencer:
         return Sealed(root, built, self._failures, self._printed)
 
     def _frame_key(self, candidate: Candidate) -> ShardKey:
-        """The target may have been created since the transaction was sent. Then its home knows where it lives."""
+        """Return the key under which `candidate` runs.
+
+        Its target may be newer than it, so the home is checked, too.
+        """
         key = candidate.frame_key
         better = FrameKeys(self._draft_at(key)).true_key(candidate.transaction, key)
         if (
@@ -190,7 +200,8 @@ class Sequencer:
             )
         return better
 
-    def _give_back(self, lender: _Lender, returned: Iterable[EntryCopy]) -> None:
+    def _apply_write_sets(self, lender: _Lender, returned: Iterable[EntryCopy]) -> None:
+        """Write the `returned` copies back to the shards that lent them, and make all lenders participants."""
         by_shard: dict[ShardId, list[EntryCopy]] = {
             self._shard_of(key): [] for key in lender.keys.values()
         }
@@ -204,7 +215,10 @@ class Sequencer:
         self._participants.update(by_shard)
 
     def _send_row_credits(self) -> None:
-        """Do what lane 3 would. Only a chain that isn't for development leaves credits to the end of a block."""
+        """Deliver the drafts' row credits, as lane 3 would.
+
+        Only non-development chains defer any to a block's end.
+        """
         for source, draft in sorted(self._drafts.items()):
             for credit in draft.sent_row_credits:
                 arrived = self._draft_at(credit.need.shard_key).credits
@@ -212,7 +226,10 @@ class Sequencer:
                 self._participants.add(self._shard_of(credit.need.shard_key))
 
     def _coinbase_shard(self) -> ShardId:
-        """The shard where the coinbase lives. Its home takes part, too, because only that can tell an audit so."""
+        """Return the shard where the coinbase lives.
+
+        Make it a participant, and also the home, which an audit reads.
+        """
         coinbase = self._opening.context.coinbase
         contract = self._draft_at(home_key(coinbase)).state.shard.contract(coinbase)
         shard_id = self._shard_of(home_key(coinbase) if contract is None else contract.shard_key)
@@ -220,6 +237,10 @@ class Sequencer:
         return shard_id
 
     def _draft_at(self, key: ShardKey) -> BlockDraft:
+        """Return the draft of the shard that owns `key`.
+
+        On first use, create it and do its garbage collection step.
+        """
         shard_id = self._shard_of(key)
         draft = self._drafts.get(shard_id)
         if draft is None:
@@ -235,7 +256,7 @@ class Sequencer:
 
 
 class _Lender:
-    """Gives one run of a transaction whatever it touches in other shards."""
+    """Lends one run of a transaction the accounts that it touches in other shards, and records the loan."""
 
     def __init__(
         self,
@@ -243,10 +264,10 @@ class _Lender:
         is_own: Callable[[ShardKey], bool],
         places: Mapping[Recipient, ShardKey],
     ) -> None:
-        """`places`: the keys of accounts that aren't to be looked for at home."""
+        """`places`: the shard keys of accounts that must not be looked up at their homes."""
         self._draft_at, self._is_own, self._places = draft_at, is_own, places
         self.keys: Final[dict[Recipient, ShardKey]] = {}
-        """Where each account was borrowed."""
+        """The shard key under which each account was borrowed."""
         self._copies: Final[dict[Recipient, EntryCopy]] = {}
         self._words: Final[dict[Recipient, dict[Slot, bytes]]] = {}
 
@@ -266,7 +287,7 @@ class _Lender:
         return found.copy
 
     def has_word(self, recipient: Recipient, slot: Slot) -> bool:
-        """Always true, so that a row credit is added at once, and the next transaction sees it."""
+        """Return True, so that a row credit is added at once, and the next transaction sees it."""
         return True
 
     def word(self, recipient: Recipient, slot: Slot) -> int | None:
@@ -282,7 +303,7 @@ class _Lender:
         return code
 
     def borrowed(self) -> tuple[EntryCopy, ...]:
-        """What the transaction has taken, as it was before."""
+        """Return the copies that the transaction borrowed, with the words that it read, as they were before it."""
         return tuple(
             [
                 replace(copy, slots=tuple(sorted(self._words[recipient].items())))

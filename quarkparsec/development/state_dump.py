@@ -1,6 +1,6 @@
-"""The latest state of all shards in the format of `anvil_dumpState`: JSON in gzip.
+"""Dumps the latest state of all shards in the format of `anvil_dumpState`: gzipped JSON.
 
-anvil only takes a block's number together with the block. So the number and the time have a field of their own.
+anvil only accepts a block number together with its block. So the number and the time are in an extra field, `head`.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from quarkparsec.types import Epoch, ShardId
 
 
 def dump_state(head: Header, shards: Iterable[Reader]) -> bytes:
-    """The dump of the state after a block. The format has no place for users' accounts under other keys than home."""
+    """Dump the state of `shards` after `head`. The format can't hold users' accounts under keys other than home."""
     by_id = {ShardId(shard_id): shard for shard_id, shard in enumerate(shards)}
     dump: dict[str, Any] = {
         "block": None,
@@ -37,8 +37,10 @@ def _accounts(
 ) -> Iterator[tuple[str, dict[str, Any]]]:
     accounts = AllAccounts(shards, epoch)
     for shard_id in shards:
-        for recipient, account, code, storage, is_main, is_part in accounts.of_shard(shard_id):
-            if is_main and (account.balance or not is_part):
+        for recipient, account, code, storage, is_main, is_partition in accounts.of_shard(
+            shard_id
+        ):
+            if is_main and (account.balance or not is_partition):
                 words = {data(slot): f"{word:#066x}" for slot, word in sorted(storage.items())}
                 view = {"nonce": account.nonce, "balance": quantity(account.balance)}
                 yield data(recipient), view | {"code": data(code), "storage": words}

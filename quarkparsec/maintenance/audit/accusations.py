@@ -1,4 +1,4 @@
-"""Checks a follower's evidence against a producer, with nothing but this node's own chain.
+"""Fraud proof verification: checks a follower's evidence against a producer, using only this node's own chain.
 
 An accused block is executed on this node's state before it, by the code with which a follower imports it.
 """
@@ -26,7 +26,7 @@ from quarkparsec.errors import (
 from quarkparsec.maintenance.audit.findings import Findings
 from quarkparsec.maintenance.audit.importing import EpochImport
 from quarkparsec.maintenance.audit.replaying import ClusterReplay
-from quarkparsec.maintenance.audit.tables import oldest_shown
+from quarkparsec.maintenance.audit.tables import oldest_readable_state
 from quarkparsec.network.block_range import BlockRange, authenticate, range_bytes_max, vouch
 from quarkparsec.network.evidence import Evidence, common_signer, invalid_block, two_histories
 from quarkparsec.primitives.progress import Track
@@ -41,7 +41,7 @@ from quarkparsec.types import Epoch, Recipient, ShardId
 
 
 class Accusations:
-    """The judgement of one node. Its shards must be at the head of its root chain."""
+    """Verifies evidence against a producer. The node's shards must be at the head of its root chain."""
 
     def __init__(
         self,
@@ -55,9 +55,10 @@ class Accusations:
         self._root, self._empty_store, self._track = root, empty_store, track
 
     def check(self, evidence: Evidence, trusted: Recipient | None = None) -> Evidence:
-        """The evidence as this node finds it. `trusted` signs the blocks whose rules name no producer.
+        """Verify `evidence`, and return it as rebuilt from this node's own results.
 
-        Raises Rejected if it proves nothing, and Unavailable if this node can't tell.
+        `trusted` is the signer of the blocks whose rules name no producer. Raises Rejected if the evidence proves
+        nothing, and Unavailable if this node can't decide.
         """
         if evidence.chain != data(self._genesis.hash):
             raise Unavailable("the evidence is about another chain than this node's")
@@ -84,6 +85,7 @@ class Accusations:
             raise Rejected(str(error)) from error
 
     def _check_block(self, block_range: BlockRange, trusted: Recipient) -> Evidence:
+        """Return the evidence that the first block of `block_range` is invalid. Raises Rejected, Unavailable."""
         header = vouch(self._genesis, block_range).headers[0]
         parent = self._chain.block_by_hash(header.parent_hash)
         if parent is None or parent.number < self._chain.oldest():
@@ -91,27 +93,26 @@ class Accusations:
                 f"this node doesn't have the block before the accused block {header.number}"
             )
         blocks = authenticate(self._genesis, trusted, parent, block_range, with_bodies=1)
-        fault = root_fault(self._genesis, blocks[0].root, parent)
-        if not fault and not is_bound(blocks[0].root):
+        violation: str | None = root_fault(self._genesis, blocks[0].root, parent)
+        if not violation and not is_bound(blocks[0].root):
             raise Rejected(f"block {header.number} names no producer, so its bodies aren't signed")
-        fault = fault or self._execute(blocks[0], parent)
-        if not fault:
+        violation = violation or self._find_execution_error(blocks[0], parent)
+        if not violation:
             raise Rejected(f"block {header.number} is valid")
-        return invalid_block(self._genesis, blocks, fault)
+        return invalid_block(self._genesis, blocks, violation)
 
-    def _execute(self, given: SignedBlock, parent: RootBlock) -> str:
-        """Why the block is invalid; "" if it isn't."""
+    def _find_execution_error(self, given: SignedBlock, parent: RootBlock) -> str | None:
+        """Execute `given` on the state after `parent`. Return why it is invalid, or None if it is valid."""
         try:
             epoch = EpochImport(self._genesis, self._chain, given.root, parent, given.bodies)
         except InvalidInput as error:
             return str(error)
-        return epoch.verdict(self._states_after(parent))
+        return epoch.execute_and_find_error(self._states_after(parent))
 
     def _states_after(self, block: RootBlock) -> Mapping[ShardId, ShardState]:
-        """The shards' states after a block: from the history of the shards if they show that block, and otherwise by
-        running all blocks again."""
+        """Return the shards' states after `block`: from their history if that is kept, or else by a full replay."""
         chain, findings = self._chain, Findings()
-        oldest = oldest_shown(chain, self._shards)
+        oldest = oldest_readable_state(chain, self._shards)
         first = (
             block.number
             if is_swept(block) and oldest <= block.number
@@ -125,5 +126,5 @@ class Accusations:
         for number in self._track("blocks run again", range(first + 1, block.number + 1)):
             replay.follow(chain.require(number), chain.require(number - 1))
         if findings.count:
-            raise Corrupt(f"this node's own chain is faulty {findings.first()}")
+            raise Corrupt(f"this node's own chain is corrupt {findings.first()}")
         return replay.states

@@ -1,4 +1,4 @@
-"""Walks over the accounts of all shards after a block, as one chain: for an export, and for a dump."""
+"""Iterates over the accounts of all shards after a block, as if they were one chain: for exports and dumps."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _SLOT_START: Final = len(STORAGE) + RECIPIENT_BYTES
 
 
 class WholeAccount(NamedTuple):
-    """An account with its code and its storage. A spread contract has its parts' storage, and they have none."""
+    """An account with its code and storage. A spread contract gets its partitions' storage, and they get none."""
 
     recipient: Recipient
     account: Account
@@ -29,7 +29,8 @@ class WholeAccount(NamedTuple):
     storage: dict[Slot, int]
     is_main: bool
     """Whether this is the account that wallets see under the recipient's 20 bytes."""
-    is_part: bool
+    is_partition: bool
+    """Whether this is a storage partition of a spread contract, or of one that is being spread, or its outbox."""
 
 
 class AllAccounts:
@@ -38,13 +39,13 @@ class AllAccounts:
     def __init__(
         self, shards: Mapping[ShardId, Reader], epoch: Epoch, spreading: Spreading | None = None
     ) -> None:
-        """`spreading`: the block's progress. The parts and the outbox of that contract have only copies."""
+        """`spreading`: the live spreading under way in that block. Its partitions and its outbox hold only copies."""
         self._shards: Final = shards
         self._epoch: Final = epoch
         self._at_home: Final[dict[Recipient, ShardKey]] = {}
-        """The keys of contracts without code. Only their homes know that they are contracts."""
+        """The shard keys of contracts without code. Only their homes record that they are contracts."""
         self.spread_prefixes: Final[set[bytes]] = set()
-        """For each spread contract, how the addresses of its parts begin."""
+        """The address prefix of each spread contract's storage partitions."""
         self._copy_prefixes: Final[set[bytes]] = set()
         if spreading is not None:
             outbox = outbox_of(spreading.contract, spreading.shard_key)
@@ -59,9 +60,9 @@ class AllAccounts:
                     self.spread_prefixes.add(prefix_of(recipient))
 
     def of_shard(self, shard_id: ShardId) -> Iterator[WholeAccount]:
-        """The accounts that live in one shard, in the order of their recipients."""
+        """Yield the accounts that live in `shard_id`, ordered by recipient."""
         reader = self._shards[shard_id]
-        # Both tables are in that order, so they are read side by side.
+        # Both tables are ordered by recipient, so this is a merge join.
         place, rows = read_place(reader), table_as_of(reader, STORAGE, self._epoch)
         groups = groupby(rows, key=lambda row: row[0][len(STORAGE) : _SLOT_START])
         group = next(groups, None)
@@ -71,17 +72,17 @@ class AllAccounts:
             if not place.owns(account.shard_key):
                 continue
             prefix, storage = recipient[:PREFIX_BYTES], {}
-            is_part = prefix in self.spread_prefixes or prefix in self._copy_prefixes
+            is_partition = prefix in self.spread_prefixes or prefix in self._copy_prefixes
             if account.spread is Spread.STORAGE:
                 storage = gather(recipient, len(self._shards), self.storage_in)
-            elif group and group[0] == recipient and not is_part:
+            elif group and group[0] == recipient and not is_partition:
                 storage = _storage(group[1])
             code = read_code(reader, account.code_hash) if account.has_code else b""
             is_main = self._is_main(reader, recipient, account)
-            yield WholeAccount(recipient, account, code, storage, is_main, is_part)
+            yield WholeAccount(recipient, account, code, storage, is_main, is_partition)
 
     def under_other_keys(self) -> Iterator[tuple[Recipient, Account]]:
-        """The accounts of users under other shard keys than their homes'."""
+        """Yield the users' accounts that are under another shard key than their home key."""
         for reader in self._shards.values():
             place = read_place(reader)
             for recipient, account in self._entries(reader):
@@ -89,12 +90,13 @@ class AllAccounts:
                     yield recipient, account
 
     def storage_in(self, shard_id: ShardId, recipient: Recipient) -> dict[Slot, int]:
-        """The words that one shard has under an address."""
+        """Return the storage words that `shard_id` holds for `recipient`."""
         return _storage(
             table_as_of(self._shards[shard_id], storage_prefix(recipient), self._epoch)
         )
 
     def _is_main(self, reader: Reader, recipient: Recipient, account: Account) -> bool:
+        """Return whether `account` is the one that wallets see: a contract, or the account under the home key."""
         is_home = account.shard_key == self._at_home.get(recipient, home_key(recipient))
         return is_home or is_contract(account, partial(read_code, reader))
 

@@ -1,25 +1,24 @@
-"""A whole audit: which checks are made for a range of epochs.
+"""Runs an audit: selects the checks for a range of epochs.
 
 The root chain is always checked from genesis to the last of these epochs, because only then does its supply mean
 genesis supply + minted − burned. In each epoch of the range, every shard block is compared with its header, and the
 state of every shard is either
 
-- rebuilt from the flat tables, back to the oldest epoch that all shards can still show, or
-- recomputed by running every block since genesis again, for older epochs and on request.
+- rebuilt from the flat tables, back to the oldest epoch that all shards still keep, or
+- recomputed by re-executing every block since genesis, for older epochs and on request.
 
-Either way, all own balances and the pending fees must be the supply, to the wei. Between two consecutive epochs, each
+Either way, the balances and the pending fees must equal the supply, to the wei. Between two consecutive epochs, each
 shard's balances must change by what its legs say. If a root block splits the shards, its blocks and legs belong to
 the old number of shards, and the states after it to the new one.
 
-A migrated chain is run again from its first block (`Genesis.first_block`). Of earlier blocks, the hashes, the roots
+A migrated chain is replayed from its first block (`Genesis.first_block`). Of earlier blocks, the hashes, the roots
 of transactions and receipts, and the states that are still kept are checked.
 
-A pruned chain is checked from its first kept block, and run again from the oldest state that all shards show. What
+A pruned chain is checked from its first kept block, and replayed from the oldest state that all shards keep. What
 was burned before is taken from the root chain.
 
-If a shard has several replicas, the blocks and the state of each are checked. Whatever is summed, compared or run
-again comes from the first one, because the others have the same hashes. A replica that lags is checked up to its last
-block.
+If a shard has several replicas, the blocks and the state of each are checked. Sums, comparisons and replays use the
+first replica, because the others have the same hashes. A lagging replica is checked up to its last block.
 
 The databases are copies. A shard that was killed is first brought to the end of its last epoch.
 """
@@ -50,7 +49,7 @@ from quarkparsec.maintenance.audit.root_chain import (
     check_root_chain,
     fees_allowed,
 )
-from quarkparsec.maintenance.audit.tables import TableAudit, check_codes_and_diffs, is_shown
+from quarkparsec.maintenance.audit.tables import TableAudit, check_codes_and_diffs, has_state_at
 from quarkparsec.network.certified_chain import check_certified
 from quarkparsec.primitives.progress import Track, untracked
 from quarkparsec.primitives.store import Store
@@ -70,22 +69,22 @@ class Databases(NamedTuple):
     genesis: Genesis
     master: Store
     shards: Mapping[ShardId, Mapping[str, Store]]
-    """The replicas of each shard, by slave. The leader's comes first, if it is there."""
+    """The replicas of each shard, by slave. The leader's replica comes first, if it is available."""
     missing: Sequence[tuple[ShardId, str]]
-    """Further replicas that aren't here, with their slaves."""
+    """The replicas that aren't available here, as (shard, slave)."""
     at_rest: bool
     """Whether nothing was written while the databases were copied, so no shard may be ahead of the root chain."""
     empty_store: Callable[[ShardId], Store]
-    """Makes an empty store, in which a shard's blocks are run again."""
+    """Creates an empty store, in which a shard's blocks are replayed."""
 
 
 class Auditor:
-    """One audit of one cluster."""
+    """One audit of one cluster. Its results accumulate in `findings` and the other public attributes."""
 
     def __init__(self, databases: Databases, track: Track) -> None:
         self.findings: Final = Findings()
         self.checked: Final[Counter[str]] = Counter()
-        """How many of each kind were checked."""
+        """The number of checked items, by kind."""
         self.missing: Final = databases.missing
         self._genesis: Final = databases.genesis
         self._replicas: Final = databases.shards
@@ -97,9 +96,9 @@ class Auditor:
         self.lagging: Final[dict[tuple[ShardId, str], Epoch]] = {}
         """Replicas that lack blocks, with the last root block that each has applied."""
         self.unreplayable = range(0)
-        """The epochs that should have been run again, but are from before a migration or the oldest kept state."""
+        """The epochs that needed a replay, but precede a migration or the oldest kept state."""
         self.has_proved_landmarks = True
-        """False if the chain has members, who haven't certified what it keeps of pruned blocks."""
+        """False if the chain has members, and they haven't certified the landmarks that it keeps of pruned blocks."""
         self._empty_store: Final = databases.empty_store
         self._at_rest: Final = databases.at_rest
         self._master: Final = databases.master
@@ -113,12 +112,15 @@ class Auditor:
         return self._money.latest
 
     def head(self) -> Epoch:
-        """The last root block. Raises Corrupt if there is none."""
+        """Return the number of the last root block. Raises Corrupt if there is none."""
         return self._chain.head().number
 
     @cached_property
     def first_kept(self) -> Epoch:
-        """The first block that no database has pruned; 0 if none has. Running shards were copied later."""
+        """The first block that no database has pruned, or 0.
+
+        Running shards were copied later, so may have pruned more.
+        """
         found = [self._chain.first_kept()]
         for shard_id, slave, store in self._all_replicas():
             with self.findings.at(self.head(), shard_id, "state", slave) as report:
@@ -132,7 +134,7 @@ class Auditor:
     def check(self, first: Epoch, last: Epoch, *, replay: bool) -> None:
         """Check root blocks `first` to `last`, at most the head, and everything that they commit to.
 
-        With `replay`, or if the state of `first` is no longer kept, every block up to `last` is run again.
+        With `replay`, or if the state of `first` is no longer kept, every block up to `last` is re-executed.
         """
         if last < self.first_kept:
             raise PrunedHistory(
@@ -143,7 +145,7 @@ class Auditor:
         if self.first_kept:
             self._check_kept_states(first, last, replay=replay)
             return
-        oldest = self._oldest_shown(first, last)
+        oldest = self._oldest_readable(first, last)
         replay |= first < oldest
         first_block = self._genesis.first_block
         if replay and first < first_block:
@@ -155,8 +157,8 @@ class Auditor:
             self._replay(first_block, first, last)
 
     def _check_kept_states(self, first: Epoch, last: Epoch, *, replay: bool) -> None:
-        """Check the states of a pruned chain, where a replay can only begin with what the tables still show."""
-        oldest = self._oldest_shown(Epoch(first - 1), last)
+        """Check the states `first` to `last` of a pruned chain, where a replay can only start from a kept state."""
+        oldest = self._oldest_readable(Epoch(first - 1), last)
         checkable = oldest + 1 if replay else oldest
         self.unreplayable = range(first, min(last + 1, checkable))
         self._check_tables(max(oldest, last if replay else first), last)
@@ -164,36 +166,43 @@ class Auditor:
             self._replay(oldest, first, last)
 
     def check_stored(self, *, builds_genesis: bool = True) -> None:
-        """Check every kept block, and the last state. That needs no block to be run again."""
+        """Check every kept block and the latest state, without re-executing any block."""
         self._check_blocks(self.first_kept, self.head(), builds_genesis=builds_genesis)
         self.check_last_state()
         if (first_block := self._genesis.first_block) and not self.first_kept:
             self._replay(first_block, first_block, first_block)
 
     def can_replay_after(self, trusted: Epoch) -> bool:
-        """Whether a state is kept from which the blocks after a trusted one can be run again."""
-        return not self.first_kept or self._shows(trusted) or self._is_idle_after(trusted)
+        """Return whether a state is kept from which the blocks after `trusted` can be replayed."""
+        return (
+            not self.first_kept or self._all_have_state_at(trusted) or self._is_idle_after(trusted)
+        )
 
     def replay_after(self, trusted: Epoch) -> bool:
-        """Run the blocks after a trusted one again, and check its state. Returns `can_replay_after`."""
+        """Replay the blocks after `trusted`, and check that block's state. Return `can_replay_after(trusted)`."""
         for shard_id, store in self._stores.items():
             with self.findings.at(trusted, shard_id, "state") as report:
                 check_codes_and_diffs(store, trusted, report)
         if not self.can_replay_after(trusted):
             return False
         is_idle = self._is_idle_after(trusted)
-        first = trusted if is_idle or self._shows(trusted) else self._genesis.first_block
-        if not first:  # a shard without blocks is compared with nothing else
+        first = (
+            trusted if is_idle or self._all_have_state_at(trusted) else self._genesis.first_block
+        )
+        if not first:  # nothing else checks a shard that has no blocks
             check_root_chain(self._chain, self._genesis, [0], self.findings)
         if not is_idle:
             self._replay(first, self.head(), self.head())
         return True
 
-    def _shows(self, epoch: Epoch) -> bool:
+    def _all_have_state_at(self, epoch: Epoch) -> bool:
         return epoch >= max(self._genesis.first_block, *map(read_oldest, self._stores.values()))
 
     def _is_idle_after(self, epoch: Epoch) -> bool:
-        return all(each.shard_header().number <= epoch for each in self._chain.head().summaries)
+        """Return whether no shard has made a block after `epoch`."""
+        return all(
+            summary.shard_header().number <= epoch for summary in self._chain.head().summaries
+        )
 
     def check_last_state(self) -> None:
         """Check only the state of all shards at the head, and the supply."""
@@ -207,59 +216,66 @@ class Auditor:
                 yield shard_id, slave, store
 
     def _catch_up(self, shard_id: ShardId, slave: str, store: Store) -> None:
+        """Complete the last commit of one replica, and report if it is then behind or ahead of the root chain."""
         head = self._chain.head()
         number = head.summaries[shard_id].shard_header().number
         with self.findings.at(head.number, shard_id, "state", slave) as report:
             if not catch_up(self._genesis, self._chain, shard_id, store, report):
                 if store is self._stores[shard_id]:
                     report(
-                        f"the root chain holds block {number} of this shard, which the shard has lost"
+                        f"the root chain holds block {number} of this shard, but the shard's database lacks it"
                     )
                 else:
-                    self._note_lag(shard_id, slave, store, report)
+                    self._record_lag(shard_id, slave, store, report)
             ahead = read_head(store).epoch - number
             if self._at_rest and ahead > 0:
                 report(f"the shard is {ahead} epochs ahead of the root chain")
 
-    def _note_lag(
+    def _record_lag(
         self, shard_id: ShardId, slave: str, store: Store, report: ReportFinding
     ) -> None:
-        """The other replicas have more blocks. That is no error, if this one has the same root block as they had."""
+        """Record a replica that lacks blocks.
+
+        That is an error only if its last root block isn't on the root chain.
+        """
         epoch, root_hash = BlockStore(store).last_root() or (Epoch(0), None)
         self.lagging[shard_id, slave] = epoch
-        root = self._root(epoch)
+        root = self._usable_root(epoch)
         if epoch < self._chain.oldest():
             return  # it will be copied anew
         if root is None or (root_hash is not None and root.hash != root_hash):
-            report(f"the replica has applied another root block {epoch} than the root chain has")
+            report(
+                f"the replica has applied a root block {epoch} that differs from the root chain's"
+            )
 
-    def _has(self, shard_id: ShardId, slave: str, epoch: Epoch) -> bool:
-        """Whether a replica has got as far as this root block."""
+    def _has_applied(self, shard_id: ShardId, slave: str, epoch: Epoch) -> bool:
+        """Return whether the replica of `shard_id` on `slave` has applied root block `epoch`."""
         return epoch <= self.lagging.get((shard_id, slave), epoch)
 
-    def _oldest_shown(self, first: Epoch, last: Epoch) -> Epoch:
-        """The oldest of these epochs whose state every shard can show; if there is none, the epoch after them."""
+    def _oldest_readable(self, first: Epoch, last: Epoch) -> Epoch:
+        """Return the oldest epoch from `first` to `last` whose state all shards keep, or else `last` + 1."""
         oldest = first
         for shard_id, store in self._stores.items():
             with self.findings.at(self.head(), shard_id, "state"):
-                oldest = max(oldest, self._first_shown(shard_id, store, range(first, last + 1)))
+                oldest = max(oldest, self._first_readable(shard_id, store, range(first, last + 1)))
         return oldest
 
-    def _first_shown(self, shard_id: ShardId, store: Store, epochs: range) -> Epoch:
-        """A shard that can show an epoch can show all later ones."""
+    def _first_readable(self, shard_id: ShardId, store: Store, epochs: range) -> Epoch:
+        """Find the first of `epochs` whose state `store` keeps, by bisection: it then keeps all later states."""
 
-        def shows(epoch: int) -> bool:
-            root = self._root(epoch)
-            return root is None or is_shown(store, shard_id, root)
+        def has_state(epoch: int) -> bool:
+            root = self._usable_root(epoch)
+            return root is None or has_state_at(store, shard_id, root)
 
-        return Epoch(epochs.start + bisect_left(epochs, True, key=shows))
+        return Epoch(epochs.start + bisect_left(epochs, True, key=has_state))
 
     # --- blocks
 
     def _check_blocks(self, first: Epoch, last: Epoch, *, builds_genesis: bool = True) -> None:
+        """Check the root chain up to `last`, its certificates, and the shard blocks from `first` to `last`."""
         for shard_id, slave, store in self._all_replicas():
             self._catch_up(shard_id, slave, store)
-        numbers = self._track("root blocks", self._stored(self._chain.oldest(), last))
+        numbers = self._track("root blocks", self._stored_numbers(self._chain.oldest(), last))
         check_root_chain(
             self._chain, self._genesis, numbers, self.findings, builds_genesis=builds_genesis
         )
@@ -270,14 +286,17 @@ class Auditor:
         self._check_bodies(first, last)
 
     def _check_bodies(self, first: Epoch, last: Epoch) -> None:
+        """Check the shard blocks of the epochs `first` to `last`, and that the legs of each epoch agree."""
         rows = self._chain.rows(max(first, 1), last + 1)
         was_empty = False
         for _, (number, row) in zip(
-            self._track("shard blocks", self._stored(max(first, 1), last)), rows, strict=False
+            self._track("shard blocks", self._stored_numbers(max(first, 1), last)),
+            rows,
+            strict=False,
         ):
             # Two empty blocks have no bodies, and the root chain's check has compared their money.
             is_skipped, was_empty = was_empty and row[:1] == EMPTY, row[:1] == EMPTY
-            epoch = None if is_skipped else self._epoch(number)
+            epoch = None if is_skipped else self._block_and_parent(number)
             if epoch is not None:
                 self._check_epoch(*epoch)
                 root, parent = epoch
@@ -289,9 +308,10 @@ class Auditor:
                         check_spreading(root, parent, blocks, report)
 
     def _check_epoch(self, root: RootBlock, parent: RootBlock) -> None:
+        """Check each replica's block of the epoch of `root`, and the root block's transaction and receipt roots."""
         summaries = undivided(root, parent)
         for shard_id, slave, store in self._all_replicas():
-            if shard_id in root.participants and self._has(shard_id, slave, root.number):
+            if shard_id in root.participants and self._has_applied(shard_id, slave, root.number):
                 with self.findings.at(root.number, shard_id, "block", slave) as report:
                     self.checked["shard blocks"] += 1
                     audit = BodyAudit(
@@ -300,11 +320,14 @@ class Auditor:
                     audit.check(fees_allowed(root, parent, shard_id), root.rules)
         if root.is_true:
             with self.findings.at(root.number, None, "root chain") as report:
-                stores = {each: BlockStore(self._stores[each]) for each in root.participants}
+                stores = {
+                    participant: BlockStore(self._stores[participant])
+                    for participant in root.participants
+                }
                 check_list_roots(root, stores, report)
 
     def _legs(self, root: RootBlock, shard_count: int) -> EpochLegs:
-        """The legs of an epoch that had `shard_count` shards. Raises Corrupt."""
+        """Read the legs of the epoch of `root`, which had `shard_count` shards. Raises Corrupt."""
         return EpochLegs(self._blocks(root), shard_count)
 
     def _blocks(self, root: RootBlock) -> dict[ShardId, ShardBlock]:
@@ -316,36 +339,40 @@ class Auditor:
     # --- states
 
     def _check_tables(self, first: Epoch, last: Epoch) -> None:
-        for number in self._track("states", self._stored(first, last)):
-            root = self._root(number)
+        """Check the states after the epochs `first` to `last`, their money, and the heads of lagging replicas."""
+        for number in self._track("states", self._stored_numbers(first, last)):
+            root = self._usable_root(number)
             if root is not None:
-                # a bar for each block would cost more
+                # A progress bar for every block would cost more than the check.
                 track = self._track if number == last else untracked
                 sums = {
-                    each.shard_id: self._check_replicas(root, each.shard_id)
-                    for each in track("shards of the state", root.summaries)
+                    summary.shard_id: self._check_replicas(root, summary.shard_id)
+                    for summary in track("shards of the state", root.summaries)
                 }
                 self._money.check(root, sums)
         for (shard_id, slave), epoch in self.lagging.items():
-            root = self._root(epoch)
+            root = self._usable_root(epoch)
             if root is not None and epoch < first and shard_id < root.shard_count:
                 self._table_sum(root, shard_id, slave)
 
     def _check_replicas(self, root: RootBlock, shard_id: ShardId) -> Wei | None:
-        """Check the state of all replicas that still show it. Returns the sum of the first one."""
+        """Check the state at `root` in each replica of `shard_id` that keeps it.
+
+        Return the first one's balance sum.
+        """
         first, *others = self._replicas[shard_id]
         for slave in others:
             with self.findings.at(root.number, shard_id, "state", slave):
                 store = self._replicas[shard_id][slave]
                 is_latest = root.number == self.head()
-                if self._has(shard_id, slave, root.number) and (
-                    is_latest or is_shown(store, shard_id, root)
+                if self._has_applied(shard_id, slave, root.number) and (
+                    is_latest or has_state_at(store, shard_id, root)
                 ):
                     self._table_sum(root, shard_id, slave)
         return self._table_sum(root, shard_id, first)
 
     def _table_sum(self, root: RootBlock, shard_id: ShardId, slave: str) -> Wei | None:
-        """Check a replica's state and return the sum of its own balances; None if they can't be read."""
+        """Check one replica's state at `root`. Return the sum of the balances that it owns, or None if unreadable."""
         self.checked["states"] += 1
         with self.findings.at(root.number, shard_id, "state", slave) as report:
             summary, store = root.summaries[shard_id], self._replicas[shard_id][slave]
@@ -355,14 +382,14 @@ class Auditor:
         return None
 
     def _replay(self, first_block: Epoch, first: Epoch, last: Epoch) -> None:
-        """Run the blocks after `first_block` again, and check the money from `first` on."""
+        """Replay the blocks after `first_block` up to `last`, and check the money from `first` on."""
         replay = ClusterReplay(
             self._genesis, self._chain, self._stores, self._empty_store, self.findings, first_block
         )
-        if first_block and (begun := self._root(first_block)) is not None:
-            self._money.check(begun, replay.sums)
-        for number in self._track("blocks run again", self._stored(first_block + 1, last)):
-            epoch = self._epoch(number)
+        if first_block and (first_root := self._usable_root(first_block)) is not None:
+            self._money.check(first_root, replay.sums)
+        for number in self._track("blocks run again", self._stored_numbers(first_block + 1, last)):
+            epoch = self._block_and_parent(number)
             if epoch is None:
                 return
             root, parent = epoch
@@ -372,20 +399,21 @@ class Auditor:
             else:
                 self._money.check(root, replay.sums)
 
-    def _stored(self, first: int, last: int) -> Collection[int]:
+    def _stored_numbers(self, first: int, last: int) -> Collection[int]:
+        """Return the block numbers from `first` to `last`, without those in a development chain's gaps."""
         return self._chain.outside_gaps(range(first, last + 1))
 
-    def _epoch(self, number: int) -> tuple[RootBlock, RootBlock] | None:
-        """A root block and its parent; None if one of them is unusable, or they don't fit together."""
-        root, parent = self._root(number), self._root(number - 1)
+    def _block_and_parent(self, number: int) -> tuple[RootBlock, RootBlock] | None:
+        """Return root block `number` and its parent; None if either is unusable, or if they aren't linked."""
+        root, parent = self._usable_root(number), self._usable_root(number - 1)
         if root is None or parent is None or not is_successor(root, parent):
             return None
         return root, parent
 
-    def _root(self, number: int) -> RootBlock | None:
-        """A root block; None if it is unusable, which the check of the root chain reports.
+    def _usable_root(self, number: int) -> RootBlock | None:
+        """Return root block `number`; None if it is missing, unreadable, or has more shards than the cluster.
 
-        It is missing or unreadable, or has more shards than there are even now.
+        The check of the root chain reports such a block.
         """
         try:
             root = self._chain.block(Epoch(number))

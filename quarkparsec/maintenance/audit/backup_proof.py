@@ -1,10 +1,11 @@
-"""Proves a backup without believing its maker, who may have the producer's key.
+"""Verifies a backup without trusting its creator, who may have the producer's key.
 
-The audit has shown that the backup fits its last block, and that the members have approved its rules. Their last
-certificate vouches for the blocks up to there, or else the operator's anchor does. The later ones are executed again.
+The audit has shown that the backup is consistent with its last block, and that the members have approved its rules.
+The blocks up to the members' last certificate, or up to the operator's anchor, are trusted. Later blocks are
+re-executed.
 
-Release 0.9.0 didn't keep all that this needs, and neither does a chain that prunes before it has members. Such
-backups must open, so without an anchor, they get a warning in place of a refusal.
+Release 0.9.0 didn't keep all data that this needs, and neither does a chain that prunes before it has members. Such
+backups must still open, so without an anchor they get a warning instead of a refusal.
 """
 
 from __future__ import annotations
@@ -26,50 +27,51 @@ from quarkparsec.types import Epoch, Hash32
 def prove_backup(
     genesis: Genesis, reader: Reader, anchor: Hash32 | None, replay_after: Callable[[Epoch], bool]
 ) -> list[str]:
-    """Notes and warnings on who vouches for an audited root chain. Raises Rejected if it should prove more.
+    """Verify an audited backup against its certificates and `anchor`, and return notes and warnings for the operator.
 
-    `replay_after` executes the blocks after one, and returns False if it lacks the state to begin with.
+    `replay_after(block)` re-executes the later blocks, and returns False if the state to start from is missing.
+    Raises Rejected if a proof is missing that the backup ought to have.
     """
     chain, stored = RootStore(reader), Certificates(genesis, reader)
     if not (stored.has_members or anchor):
         return []
-    anchored = _number_of(anchor, chain, stored) if anchor else Epoch(0)
+    anchored = _anchor_number(anchor, chain, stored) if anchor else Epoch(0)
     first = stored.authority.introduction
     knows_members = first is None or anchored >= first.number
     trusted = max(stored.certified, anchored) if knows_members or not anchor else anchored
-    lacks = [*_lacks(reader, stored, trusted, replay_after)]
+    missing = [*_missing_proofs(reader, stored, trusted, replay_after)]
     must_prove = chain.require(max(trusted, chain.oldest())).revision >= CERTIFIED_LANDMARKS
-    # Before the first certificate, nobody but the producer can vouch for pruned blocks.
+    # Before the first certificate, only the producer attests to pruned blocks.
     needs_landmarks = stored.last or (stored.has_members and anchored > stored.certified)
     if needs_landmarks and chain.oldest() and not has_provable_landmarks(genesis, chain):
-        must_prove = must_prove and bool(lacks or _always_certifies_landmarks(genesis, chain))
-        lacks.append("no certificate vouches for what it keeps of pruned blocks")
-    doubt = f"the backup isn't proved: {', and '.join(lacks)}"
-    if lacks and anchor and not knows_members:
+        must_prove = must_prove and bool(missing or _always_certifies_landmarks(genesis, chain))
+        missing.append("no certificate covers what it keeps of pruned blocks")
+    problem = f"the backup isn't proved: {', and '.join(missing)}"
+    if missing and anchor and not knows_members:
         raise Rejected(
-            f"--anchor is from before the members, so their certificates don't count, and {doubt}. "
+            f"--anchor is from before the members, so their certificates don't count, and {problem}. "
             "Name a recent finalized block"
         )
-    if lacks and (anchor or must_prove):
+    if missing and (anchor or must_prove):
         raise Rejected(
-            f"{doubt}. Join with --sync snap, or restore it with --force if you trust its maker"
+            f"{problem}. Join with --sync snap, or restore it with --force if you trust its maker"
         )
     lines = (
         [f"Note: the members have certified its blocks up to {stored.certified:,}"]
         if stored.last
         else []
     )
-    if lacks:
+    if missing:
         lines.append(
-            f"Warning: {doubt}. An honest one may lack that; use it only if you trust its maker"
+            f"Warning: {problem}. An honest backup may lack that proof; use it only if you trust its maker"
         )
     elif stored.has_members and stored.certified < chain.head_number():
         lines.append(f"Note: its blocks after {stored.certified:,} are valid, but not certified")
     inherited = InheritedChanges(reader, stored)
     lines += (
-        f"Warning: {inherited.description(each)}. A member signs that only if its operator accepts it"
-        for each in inherited.due()
-        if not inherited.replaces_members(each)
+        f"Warning: {inherited.description(change)}. A member signs that only if its operator accepts it"
+        for change in inherited.due()
+        if not inherited.replaces_members(change)
     )
     if not knows_members:
         lines.append(f"Warning: {LATE_MEMBERS}")
@@ -77,27 +79,28 @@ def prove_backup(
 
 
 def _always_certifies_landmarks(genesis: Genesis, chain: RootStore) -> bool:
-    """Whether no cluster can have pruned this chain before its members have certified the landmarks."""
+    """Return whether this chain's landmarks were always certified before any cluster could prune it."""
     return (
         bool(genesis.members)
         and next(chain.landmarks(1), chain.head()).revision >= CERTIFIED_LANDMARKS
     )
 
 
-def _lacks(
+def _missing_proofs(
     reader: Reader, stored: Certificates, trusted: Epoch, replay_after: Callable[[Epoch], bool]
 ) -> Iterator[str]:
-    """Why the blocks after the trusted one aren't proved."""
+    """Yield the reasons why the backup's blocks after `trusted` aren't proved. This re-executes them if it can."""
     if trusted < RootStore(reader).oldest():
-        yield "no certificate vouches for its state"
+        yield "no certificate covers its state"
     elif not replay_after(trusted):
         yield f"it lacks the state of block {trusted:,}, so the later blocks can't be executed again"
     inherited = InheritedChanges(reader, stored)
     for block in filter(inherited.replaces_members, inherited.due()):
-        yield f"the members have neither approved nor certified those of block {block.number + 1:,}"
+        yield f"the members have neither approved nor certified the new members of block {block.number + 1:,}"
 
 
-def _number_of(anchor: Hash32, chain: RootStore, stored: Certificates) -> Epoch:
+def _anchor_number(anchor: Hash32, chain: RootStore, stored: Certificates) -> Epoch:
+    """Return the number of the block with the hash `anchor`. Raises Rejected if the backup doesn't have it."""
     block = chain.block_by_hash(anchor)
     if block is None or not has_anchor(chain, stored.authority, block):
         raise Rejected(

@@ -1,8 +1,8 @@
-"""Does the body of a shard block fit its header, and the root block?
+"""Checks the body of a shard block against its header and its root block.
 
-Roots, bloom, gas and counts are computed again from the stored transactions and receipts. Each sender is recovered
-from its signature, and the block's rules must admit the transaction. Tips and burned base fees are computed from the
-receipts. Only execution can show the rest (the content of receipts, balances that self-destruction burned), so
+Roots, bloom, gas and counts are recomputed from the stored transactions and receipts. Each sender is recovered from
+its signature, and the block's rules must admit the transaction. Tips and burned base fees are computed from the
+receipts. Only execution can verify the rest (the content of receipts, balances that self-destruction burned), so
 `replaying` checks that.
 """
 
@@ -32,7 +32,7 @@ from quarkparsec.types import Epoch, ShardId, Wei
 
 
 def read_block(blocks: BlockStore, epoch: Epoch) -> ShardBlock:
-    """Block `epoch`. Raises Corrupt if it is missing, or has fewer transactions than its legs count."""
+    """Read block `epoch`. Raises Corrupt if it is missing, or has fewer transactions than its legs count."""
     block = blocks.block(epoch)
     if block is None:
         raise Corrupt(f"the shard has no block {epoch}")
@@ -42,7 +42,7 @@ def read_block(blocks: BlockStore, epoch: Epoch) -> ShardBlock:
 
 
 def check_fees(due: Wei, blocks: Iterable[ShardBlock], report: ReportFinding) -> None:
-    """The blocks of an epoch together credit the coinbase once."""
+    """Report unless the `blocks` of one epoch together credit the coinbase exactly `due`."""
     credited = sum(block.fees for block in blocks)
     if credited != due:
         report(f"all shards together credited the coinbase {credited}, but {due} was due")
@@ -55,26 +55,38 @@ def check_spreading(
     step = step_of(root, parent)
     for shard_id, block in blocks.items():
         if block.legs.spreading != step_for(step, shard_id, parent.shard_count):
-            report(f"shard {shard_id} has another step of spreading than the root chain")
+            report(f"shard {shard_id} has a step of spreading that differs from the root chain's")
 
 
 def check_list_roots(
     root: RootBlock, stores: Mapping[ShardId, BlockStore], report: ReportFinding
 ) -> None:
-    """Compute the roots of a true block's transactions and receipts from the whole lists. Raises Corrupt."""
-    stored = {each: list(stores[each].transactions(root.number)) for each in root.order.shards}
-    if any(len(stored[each]) != root.order.runs_of(each)[-1].positions.stop for each in stored):
+    """Recompute the transaction and receipt roots of `root`, which is in execution order, and report a mismatch.
+
+    Raises Corrupt.
+    """
+    stored = {
+        shard_id: list(stores[shard_id].transactions(root.number))
+        for shard_id in root.order.shards
+    }
+    if any(
+        len(stored[shard_id]) != root.order.runs_of(shard_id)[-1].positions.stop
+        for shard_id in stored
+    ):
         return  # the check of that shard's block reports it
     transactions = root.order.merge(stored)
-    receipts = in_one_block([each.receipt() for each in transactions])
-    if ordered_root([each.entry.raw for each in transactions]) != root.header.transactions_root:
-        report("transactions_root isn't that of the shards' transactions")
+    receipts = in_one_block([transaction.receipt() for transaction in transactions])
+    if (
+        ordered_root([transaction.entry.raw for transaction in transactions])
+        != root.header.transactions_root
+    ):
+        report("transactions_root doesn't match the shards' transactions")
     if ordered_root(receipts) != root.header.receipts_root:
-        report("receipts_root isn't that of the shards' receipts")
+        report("receipts_root doesn't match the shards' receipts")
 
 
 class BodyAudit:
-    """The audit of one block of one shard. `summary` is what the root block says about it."""
+    """The audit of one block of one shard. `summary` is the block's summary in its root block."""
 
     def __init__(
         self, genesis: Genesis, blocks: BlockStore, summary: ShardSummary, report: ReportFinding
@@ -86,9 +98,9 @@ class BodyAudit:
         self._report: Final = report
 
     def check(self, fees: Set[Wei], rules: ChainRules | None) -> None:
-        """Note every difference. `fees` is what the coinbase may have been credited here.
+        """Report every inconsistency of the block.
 
-        `rules` are those of the root block.
+        `fees` are the amounts that this shard may have credited to the coinbase. `rules` are those of the root block.
         """
         epoch = self._header.number
         block = self._blocks.block(epoch)
@@ -96,23 +108,23 @@ class BodyAudit:
             self._report(f"the shard has no block {epoch}")
             return
         if block.hash != self._summary.block_hash:
-            self._report("the shard's header isn't the one in the root block")
+            self._report("the shard's header doesn't match the root block")
         if block.rules != rules:
-            self._report("the block has other rules than its root block")
+            self._report("the block's rules differ from its root block's")
         if block.fees not in fees:
             self._report(f"the coinbase was credited {block.fees}, but {max(fees)} was due")
         due = extra_data_of(block.entries, block.legs, block.fees, block.sweep, block.rules)
         if self._header.extra_data != due:
-            self._report("the legs, the sweep or the rules in the body don't fit the header")
+            self._report("the legs, the sweep or the rules in the body don't match the header")
         if block.legs.original and block.legs != current_legs(block.legs.original):
-            self._report("the legs aren't those that the block had before the migration")
+            self._report("the legs differ from those that the block had before the migration")
         if self._summary.sweep != block.sweep:
-            self._report("the block's sweep isn't the one in the root block")
+            self._report("the block's sweep cursor doesn't match the root block")
         transactions = tuple(self._blocks.transactions(epoch))
         receipts = [transaction.receipt() for transaction in transactions]
         self._check_commitments(transactions, receipts)
         if rules is not None and self._summary.outline != outline_of(block.serial_order, receipts):
-            self._report("the outline in the root block isn't that of the body")
+            self._report("the order metadata in the root block doesn't match the body")
         self._check_gas(transactions, receipts)
         for position, transaction in enumerate(transactions):
             self._check_transaction(transaction, TransactionPlace(epoch, position), rules)
@@ -120,15 +132,16 @@ class BodyAudit:
     def _check_commitments(
         self, transactions: tuple[StoredTransaction, ...], receipts: list[Receipt]
     ) -> None:
+        """Compare the roots, the bloom and the counts of the body with the header and the summary."""
         logs = sum(len(receipt.logs) for receipt in receipts)
         header, summary = self._header, self._summary
         blooms = [receipt.bloom for receipt in receipts if receipt.logs]
-        raws = [each.entry.raw for each in transactions]
+        raws = [transaction.entry.raw for transaction in transactions]
         for name, have, want in (
             ("transactions root", ordered_root(raws), header.transactions_root),
             (
                 "receipts root",
-                ordered_root([each.encode() for each in receipts]),
+                ordered_root([receipt.encode() for receipt in receipts]),
                 header.receipts_root,
             ),
             ("bloom", union(blooms) if blooms else EMPTY_BLOOM, header.logs_bloom),
@@ -136,23 +149,22 @@ class BodyAudit:
             ("number of logs", logs, summary.log_count),
         ):
             if have != want:
-                self._report(f"the {name} of the body isn't that of the block")
+                self._report(f"the {name} of the body doesn't match the block")
 
     def _check_gas(
         self, transactions: tuple[StoredTransaction, ...], receipts: list[Receipt]
     ) -> None:
+        """Check the receipts' running totals, and the block's gas used, tips and burned base fees."""
         gas_used = tips = logs = 0
         for position, (stored, receipt) in enumerate(zip(transactions, receipts, strict=True)):
             gas_used += receipt.gas_used
             tips += receipt.gas_used * (receipt.effective_gas_price - self._header.base_fee)
             if receipt.cumulative_gas_used != gas_used or stored.logs_before != logs:
-                self._report(
-                    f"transaction {position} doesn't continue the totals of the one before"
-                )
+                self._report(f"transaction {position} has a wrong cumulative gas or log index")
             logs += len(receipt.logs)
         if gas_used != self._header.gas_used:
             self._report(
-                f"the receipts used {gas_used} gas, but the block {self._header.gas_used}"
+                f"the receipts used {gas_used} gas, but the header says {self._header.gas_used}"
             )
         if tips != self._summary.tips:
             self._report(
@@ -164,6 +176,7 @@ class BodyAudit:
     def _check_transaction(
         self, stored: StoredTransaction, place: TransactionPlace, rules: ChainRules | None
     ) -> None:
+        """Check that a stored transaction is valid under `rules`, signed by its sender, and indexed by hash."""
         if reason := abandonment_fault(stored.entry.abandoned_gas, rules):
             self._report(f"transaction {place.position} {reason}")
         raw = stored.entry.raw
@@ -181,4 +194,4 @@ class BodyAudit:
         if transaction.sender != stored.entry.sender:
             self._report(f"transaction {place.position} was signed by another sender")
         if self._blocks.place(transaction.hash) != place:
-            self._report(f"the index doesn't lead to transaction {place.position}")
+            self._report(f"the hash index doesn't point to transaction {place.position}")

@@ -1,8 +1,8 @@
-"""Brings a shard that was killed to the end of its last epoch, as its next start would.
+"""Crash recovery: brings a shard that was killed to the end of its last epoch, as its next start would.
 
 After a crash, the last block may be sealed but not applied. A running shard applies it once the master confirms that
-the root chain holds it; here the root chain itself confirms that. Likewise, a shard may not know yet that the root
-chain has split it, and its other half may still be a copy of the whole.
+it is committed; here the root chain is read directly. Likewise, a shard may not have applied its last split yet, and
+its other half may still be a copy of the whole shard.
 """
 
 from __future__ import annotations
@@ -26,14 +26,14 @@ from quarkparsec.types import Epoch, ShardId
 def catch_up(
     genesis: Genesis, chain: RootStore, shard_id: ShardId, store: Store, report: ReportFinding
 ) -> bool:
-    """Apply what the root chain holds of the shard. Returns False if the database lacks some of it.
+    """Apply the committed block and the split that `store` hasn't applied yet. Return False if it still lags.
 
     Raises Corrupt if a block can't be run.
     """
     head = chain.head()
     whole = read_place(store)
     is_split = head.shard_count == 2 * whole.shard_count
-    is_half = is_split and shard_id in [each.shard_id for each in whole.halves()]
+    is_half = is_split and shard_id in [half.shard_id for half in whole.halves()]
     if not _apply_sealed(genesis, chain, whole.shard_id if is_half else shard_id, store):
         return False
     born = Epoch(0) if shard_id < genesis.shard_count else chain.birth_of(shard_id)
@@ -41,19 +41,25 @@ def catch_up(
         is_parent = shard_id == whole.shard_id
         batch = parent_batch(whole) if is_parent else child_batch(whole, born)
         store.write(batch, sync=False)
-    said = BlockStore(store).born
-    if said < born or any(shard_id in block.participants for block in _blocks(chain, born, said)):
-        report(f"the shard's blocks begin after {born}, but it shows those after {said}")
+    recorded = BlockStore(store).born
+    if recorded < born or any(
+        shard_id in block.participants for block in _blocks(chain, born, recorded)
+    ):
+        report(f"the shard's blocks begin after {born}, but its database says after {recorded}")
     return True
 
 
-def _blocks(chain: RootStore, born: Epoch, said: Epoch) -> Iterator[RootBlock]:
-    """A shard that was away at its split counts from its return, and must have no block of its own before that."""
-    return map(chain.require, range(max(born + 1, chain.oldest()), said + 1))
+def _blocks(chain: RootStore, born: Epoch, recorded: Epoch) -> Iterator[RootBlock]:
+    """Yield the root blocks after `born`, up to the birth `recorded` that the shard's database records.
+
+    A shard that was unreachable at its split records the epoch of its reconnection, and must have no block before
+    that.
+    """
+    return map(chain.require, range(max(born + 1, chain.oldest()), recorded + 1))
 
 
 def _apply_sealed(genesis: Genesis, chain: RootStore, shard_id: ShardId, store: Store) -> bool:
-    """Apply the block that was sealed last, if the root chain holds it. Returns whether that was enough."""
+    """Apply the last sealed block, if it is committed. Return whether the shard has then reached the root chain."""
     state = open_shard(store, genesis, shard_id)
     summary = chain.head().summaries[shard_id]
     number = summary.shard_header().number

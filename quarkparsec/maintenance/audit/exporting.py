@@ -1,7 +1,7 @@
-"""The state of all shards after one block, as the fields and the accounts of a genesis file.
+"""State export: turns the state of all shards after one block into the fields and accounts of a genesis file.
 
-In our format, every account keeps its shard key. geth's has one account for each recipient. So there, what a user
-holds under other keys is added to the balance at home. In both, the coinbase gets the tips that are still pending.
+In QuarkParsec's format, every account keeps its shard key. geth's has one account for each recipient. So there, what
+a user holds under other keys is added to the balance at home. In both, the coinbase gets the pending tips.
 
 geth and Besu call Ethereum's system contracts in every block, and fail or log errors if those have no code. So a file
 for them gets the ones that the chain lacks.
@@ -31,7 +31,7 @@ from quarkparsec.chain.rules import USUAL_PERMISSIONS, rules_in_force
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Corrupt, InvalidInput, PrunedHistory
 from quarkparsec.maintenance.audit.all_accounts import AllAccounts
-from quarkparsec.maintenance.audit.tables import oldest_shown
+from quarkparsec.maintenance.audit.tables import oldest_readable_state
 from quarkparsec.primitives.progress import Track
 from quarkparsec.primitives.store import Reader
 from quarkparsec.root.store import RootStore
@@ -56,7 +56,7 @@ _OLD_FORKS: Final = (
 
 
 class Export:
-    """One export. The shards must be at the head of the root chain."""
+    """One export of the state. The shards must be at the head of the root chain."""
 
     def __init__(
         self,
@@ -67,59 +67,64 @@ class Export:
         *,
         for_geth: bool,
     ) -> None:
-        """`number`: the block, by default the last one. Raises InvalidInput, PrunedHistory, Corrupt."""
+        """`number`: the block to export, by default the head. Raises InvalidInput, PrunedHistory, Corrupt."""
         head = chain.head().number
         if number is not None and number > head:
             raise InvalidInput(f"there is no block {number:,}; the latest is {head:,}")
-        oldest = max(genesis.first_block, oldest_shown(chain, shards))
+        oldest = max(genesis.first_block, oldest_readable_state(chain, shards))
         if number is not None and number < oldest:
             raise PrunedHistory(
                 f"the state of block {number:,} can't be exported: only those from block {oldest:,} on are kept whole"
             )
         self.block: Final = chain.require(head if number is None else number)
         self.count = 0
-        """The accounts that have been written."""
+        """The number of accounts that have been written."""
         self._genesis: Final = genesis
         self._rules: Final = rules_in_force(self.block.next_rules, genesis.rules)
         self._shards: Final = shards
         self._for_geth: Final = for_geth
         self._added: Final = Counter({self._rules.coinbase: self.block.fees_pending})
-        """Wei that a recipient gets on top of its balance."""
+        """By recipient, the wei that still have to be added to its exported balance."""
         self._accounts: Final = AllAccounts(
             shards, self.block.number, self.block.spreading_under_way
         )
         self._written: Final[set[Recipient]] = set()
-        """Well-known contracts that have their own section."""
+        """The predeploys that were written to the section `well_known`, and so are left out of `alloc`."""
         self._forks: Final = FORKS[: FORKS.index(self._rules.fork) + 1]
         self._system: Final = {
-            each.address: each
-            for each in SYSTEM_CONTRACTS
-            if for_geth and each.since in self._forks
+            contract.address: contract
+            for contract in SYSTEM_CONTRACTS
+            if for_geth and contract.since in self._forks
         }
-        """The system contracts that the file needs."""
-        self._supplied: Final[list[str]] = []
-        """The EIPs of those whose code wasn't in the state."""
+        """The system contracts that the file needs, and that haven't been written yet."""
+        self._added_eips: Final[list[str]] = []
+        """The EIPs of the system contracts whose code had to be added."""
         self._has_minter = False
-        self._supply = self._joined = self._in_lua = 0
+        self._supply = self._merged_accounts = self._lua_contracts = 0
         for recipient, account in self._accounts.under_other_keys() if for_geth else ():
             self._added[recipient] += account.balance
-            self._joined += 1
+            self._merged_accounts += 1
 
     def fields(self, template: Mapping[str, Any]) -> dict[str, Any]:
-        """All but `alloc`. `template` has the fields of the chain's own genesis file."""
+        """Return all fields of the genesis file except `alloc`. `template` is the chain's own genesis file."""
         return self._fields_of_geth() if self._for_geth else self._own_fields(template)
 
     def accounts(self, track: Track) -> Iterator[tuple[str, object]]:
-        """The members of `alloc`. Raises Corrupt unless they hold all the money."""
+        """Yield the (address, fields) items of `alloc`. Raises Corrupt unless their balances add up to the supply."""
         for shard_id in track("exporting shards", list(self._shards)):
-            for recipient, account, code, storage, is_main, is_part in self._accounts.of_shard(
-                shard_id
-            ):
+            for (
+                recipient,
+                account,
+                code,
+                storage,
+                is_main,
+                is_partition,
+            ) in self._accounts.of_shard(shard_id):
                 if recipient in self._written or (self._for_geth and not is_main):
                     continue
-                if is_part and not (account.balance or self._added[recipient]):
+                if is_partition and not (account.balance or self._added[recipient]):
                     continue
-                entry = self._entry(recipient if is_main else None, account, code, storage)
+                entry = self._count_entry(recipient if is_main else None, account, code, storage)
                 fields = write_account(self._with_system_code(recipient, entry))
                 if account.spread is Spread.STORAGE and entry.code and not self._for_geth:
                     fields["spread"] = True
@@ -140,7 +145,7 @@ class Export:
             )
 
     def notes(self) -> Iterator[str]:
-        """What the file doesn't say."""
+        """Yield notes for the operator on what the file omits or changes. Call this after `accounts`."""
         for change in self.block.upcoming:
             if change.block > self.block.number + 1:
                 names = ", ".join(change.values)
@@ -155,10 +160,12 @@ class Export:
     def _notes_for_geth(self) -> Iterator[str]:
         if self.block.number:
             yield "the new chain begins at block 0, so contracts that have stored block numbers may fail"
-        if self._supplied:
-            names = ", ".join(sorted(self._supplied))
+        if self._added_eips:
+            names = ", ".join(sorted(self._added_eips))
             empty = (
-                "; the history contract has no hashes yet" if HISTORY.eip in self._supplied else ""
+                "; the history contract has no hashes yet"
+                if HISTORY.eip in self._added_eips
+                else ""
             )
             yield f"the system contracts of {names} were added, because other nodes call them{empty}"
         if spread := len(self._accounts.spread_prefixes):
@@ -167,13 +174,14 @@ class Export:
             yield "only Besu keeps gas free: geth ignores zeroBaseFee"
         if self._rules.code_size_limit != USUAL_PERMISSIONS.code_size_limit:
             yield "only Besu keeps the code size limit: geth ignores contractSizeLimit"
-        if self._joined:
-            yield f"{self._joined:,} accounts under other shard keys were added to those at home"
-        if self._in_lua:
-            yield f"{self._in_lua:,} contracts are in Lua, which no other node runs"
-        yield from self._lost_rules()
+        if self._merged_accounts:
+            yield f"{self._merged_accounts:,} accounts under other shard keys were added to those at home"
+        if self._lua_contracts:
+            yield f"{self._lua_contracts:,} contracts are in Lua, which no other node runs"
+        yield from self._notes_on_dropped_rules()
 
-    def _lost_rules(self) -> Iterator[str]:
+    def _notes_on_dropped_rules(self) -> Iterator[str]:
+        """Yield a note for each of the chain's rules that geth's format can't express."""
         if self._rules.senders or self._rules.deployers or self._rules.permissions.role_lists:
             yield "the format has no allow-lists, so everybody may send and deploy"
         if self._rules.denied_senders:
@@ -202,7 +210,7 @@ class Export:
             "transaction_gas_limit": hex(rules.transaction_gas_limit),
             "base_fee": hex(base_fee_after(self.block, rules)),
             "coinbase": data(rules.coinbase),
-            "well_known": dict(self._well_known(template["well_known"])),
+            "well_known": dict(self._predeploys(template["well_known"])),
         }
         if rules.spread_contracts or "spread_contracts" in fields:
             fields["spread_contracts"] = rules.spread_contracts
@@ -215,7 +223,7 @@ class Export:
                 fields[name] = list(map(data, sorted(accounts)))
         flags = "sender_roles", "deployer_roles", "children_at_home", "live_spreading"
         fields |= {name: True for name in flags if getattr(rules, name)}
-        # A development chain ignores the doubling time of its file, but the new chain is none.
+        # A development chain ignores the doubling time in its genesis file, but the new chain will apply it.
         if seconds := (self._genesis if self._genesis.development else rules).base_fee_doubling_s:
             fields["base_fee_doubling_s"] = seconds
         for name in ("min_base_fee", "fixed_base_fee"):
@@ -223,9 +231,8 @@ class Export:
                 fields[name] = hex(wei)
         return fields
 
-    def _well_known(self, section: Mapping[str, Any]) -> Iterator[tuple[str, object]]:
-        """The well-known contracts that still have their code. The user of a development chain may have changed
-        it."""
+    def _predeploys(self, section: Mapping[str, Any]) -> Iterator[tuple[str, object]]:
+        """Yield the predeploys of `section` that still have their code. A development chain's user can replace it."""
         for name in (name for name in section if name != COMMENT):
             recipient = read_address(name)
             shard_id = shard_of(home_key(recipient), self.block.shard_count)
@@ -239,7 +246,7 @@ class Export:
                 yield (
                     name,
                     write_well_known(
-                        section[name], self._entry(recipient, account, code, storage)
+                        section[name], self._count_entry(recipient, account, code, storage)
                     ),
                 )
 
@@ -249,7 +256,7 @@ class Export:
         config: dict[str, Any] = {
             "chainId": self._genesis.chain_id,
             **{f"{fork}Block": 0 for fork in _OLD_FORKS},
-            "ethash": {},  # Besu demands a consensus, even if the merge ends it in block 0
+            "ethash": {},  # Besu requires a consensus engine, even if the merge ends it in block 0
             "terminalTotalDifficulty": 0,
             **{f"{fork}Time": 0 for fork in ("shanghai", *forks)},
             "blobSchedule": {  # geth refuses a fork without it
@@ -286,17 +293,22 @@ class Export:
     # --- the accounts
 
     def _with_system_code(self, recipient: Recipient, entry: GenesisEntry) -> GenesisEntry:
-        """An account as it is written. At the address of a system contract, it keeps its ether, and any code."""
+        """Return `entry` with the code of the system contract at `recipient`, if there is one and `entry` has no
+        code.
+        """
         contract = self._system.pop(recipient, None)
         if contract is None or entry.code:
             return entry
-        self._supplied.append(contract.eip)
+        self._added_eips.append(contract.eip)
         return entry._replace(nonce=entry.nonce or 1, code=contract.code)
 
-    def _entry(
+    def _count_entry(
         self, recipient: Recipient | None, account: Account, code: bytes, storage: dict[Slot, int]
     ) -> GenesisEntry:
-        """Count an account that is written. With its `recipient`, it gets what is to be added."""
+        """Build an account's genesis entry, and add it to the totals.
+
+        With `recipient`, also add the wei in `_added`.
+        """
         balance = account.balance + (0 if recipient is None else self._added.pop(recipient, 0))
         self.count += 1
         self._supply += balance
@@ -304,5 +316,5 @@ class Export:
             self._has_minter = True
             storage.pop(REFILL_SLOT, None)  # the new chain counts its own refills
         if is_portable(code):
-            self._in_lua += 1
+            self._lua_contracts += 1
         return GenesisEntry(account.shard_key, account.nonce, balance, code, storage)

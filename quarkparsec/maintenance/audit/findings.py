@@ -1,7 +1,7 @@
-"""What an audit finds: each finding names the place, the check, and what is wrong.
+"""The results of an audit: each finding names a block, a shard, the check, and what is wrong.
 
 Where possible, a check continues after a finding, so that one audit reports everything. Stored bytes that can't be
-read (Corrupt, InvalidInput) are a finding like any other: the audit reports what would stop a shard.
+decoded (Corrupt, InvalidInput) are a finding like any other: the audit reports what would stop a shard.
 """
 
 from __future__ import annotations
@@ -13,13 +13,13 @@ from quarkparsec.errors import Corrupt, InvalidInput, PrunedHistory, ReportFindi
 from quarkparsec.types import Epoch, ShardId
 
 AUDIT_FINDINGS_MAX: Final = 1_000
-"""Findings that an audit lists. One flipped byte early in a chain can contradict every later block."""
+"""The most findings that an audit lists. One flipped byte early in a chain can contradict every later block."""
 
 Check = Literal["root chain", "block", "legs", "state", "supply", "replay"]
 
 
 class Finding(NamedTuple):
-    """One contradiction."""
+    """One inconsistency that an audit has found."""
 
     epoch: Epoch
     shard_id: ShardId | None
@@ -31,7 +31,7 @@ class Finding(NamedTuple):
 
 
 class Findings:
-    """All findings of an audit. Above a limit they are only counted."""
+    """All findings of an audit. Invariant: `noted` holds the first min(`count`, AUDIT_FINDINGS_MAX) of them."""
 
     def __init__(self) -> None:
         self.noted: Final[list[Finding]] = []
@@ -39,9 +39,9 @@ class Findings:
 
     def at(
         self, epoch: Epoch, shard_id: ShardId | None, check: Check, slave: str = ""
-    ) -> CheckedPlace:
-        """A place to check: a context that provides the `ReportFinding` for its findings."""
-        return CheckedPlace(self, Finding(epoch, shard_id, check, "", slave))
+    ) -> CheckScope:
+        """Return a context manager that yields a `ReportFinding`, which files findings under these arguments."""
+        return CheckScope(self, Finding(epoch, shard_id, check, "", slave))
 
     def add(self, finding: Finding) -> None:
         self.count += 1
@@ -49,18 +49,18 @@ class Findings:
             self.noted.append(finding)
 
     def first(self) -> str:
-        """The first finding as text, and how many more there are. There must be one."""
+        """Describe the first finding, and how many more there are. There must be at least one."""
         first, more = self.noted[0], self.count - 1
         shard = "" if first.shard_id is None else f" of shard {first.shard_id}"
         others = f" (and {more:,} more)" if more else ""
         return f"at block {first.epoch}{shard}: {first.reason}{others}"
 
 
-class CheckedPlace:
-    """Where something is checked. Data that can't be read there becomes a finding and ends the check."""
+class CheckScope:
+    """The scope of one check. An error from unreadable or pruned data ends the scope, and becomes a finding."""
 
     def __init__(self, findings: Findings, where: Finding) -> None:
-        """`where` is a finding that has no reason yet."""
+        """`where` is the template of this scope's findings, with an empty reason."""
         self._findings: Final = findings
         self._where: Final = where
 

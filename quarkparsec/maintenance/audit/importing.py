@@ -1,11 +1,14 @@
-"""A follower's epoch without its messages. So audits, accusations and followers have one definition of a valid block.
+"""Validates an epoch with a follower's code, but without its messages. So audits, accusations and followers share one
+definition of a valid block.
 
-    root.importing.importer.root_fault     the root block follows from its parent
-    shard.checks.importing               each shard's block is valid, and executes to its header
-    lane_fault and result_fault there    the tips are paid as due, and the shards' results give the root block
+Three checks apply:
 
-Nobody can follow a development chain. Its user may choose a block's base fee and seed, and who is paid, so only the
-first two apply to it.
+1. The root block follows from its parent (`root_fault` in `root.importing.importer`). Callers check this.
+2. Each shard's block is valid, and executes to its header (`shard.checks.importing`).
+3. The tips are paid as due, and the shards' results give the root block (`lane_fault`, `result_fault`).
+
+A development chain can't be followed. Its user may choose a block's base fee, seed and coinbase, so only the first
+two checks apply to it.
 """
 
 from __future__ import annotations
@@ -34,7 +37,7 @@ from quarkparsec.wire.epoch import Round
 
 
 class EpochImport:
-    """One root block with the bodies of its participants."""
+    """The validation of one root block with the bodies of its participants."""
 
     def __init__(
         self,
@@ -51,10 +54,10 @@ class EpochImport:
         self._genesis, self._chain, self._root, self._parent = genesis, chain, root, parent
         self._lane: Final = AwaitingLane(plan, Lane.IN_SHARD, {})
         self.built: Final[dict[ShardId, BuiltBlock]] = {}
-        """The blocks that have been executed to their headers."""
+        """The shard blocks that have been executed so far, and match their headers."""
 
     def execute(self, state: ShardState) -> BuiltBlock | str:
-        """Execute a participant's block on its state, which doesn't change. Returns it, or why it is invalid.
+        """Execute a participant's block on `state`, without changing that. Return the block, or why it is invalid.
 
         Raises ExecutionFault.
         """
@@ -69,8 +72,11 @@ class EpochImport:
             self.built[shard_id] = outcome
         return outcome
 
-    def verdict(self, states: Mapping[ShardId, ShardState]) -> str:
-        """Execute all participants' blocks, and return `fault`. Raises ExecutionFault, unless a shard finds a lie."""
+    def execute_and_find_error(self, states: Mapping[ShardId, ShardState]) -> str | None:
+        """Execute all participants' blocks on `states`. Return why the epoch is invalid, or None if it is valid.
+
+        Raises ExecutionFault if this node fails to execute a block, unless a shard has found a violation anyway.
+        """
         failure: ExecutionFault | None = None
         for shard_id in self._root.participants:
             try:
@@ -78,23 +84,27 @@ class EpochImport:
             except ExecutionFault as error:
                 failure = error
         if failure is None:
-            return self.fault()
-        if fault := named_fault(self._lane):
-            return fault
+            return self.find_error()
+        if violation := named_fault(self._lane):
+            return violation
         raise failure
 
-    def fault(self) -> str:
-        """Why the epoch is invalid; "" if it isn't. All participants have executed, and the root block is right."""
+    def find_error(self) -> str | None:
+        """Return why the shards' results don't give the root block, or None if they do.
+
+        All participants' blocks must have been executed, and the root block must follow from its parent.
+        """
         if self._genesis.development:
-            return ""
+            return None
         seals = awaiting_seals(self._parent, self._lane)
-        if fault := lane_fault(self._lane, seals):
-            return fault
+        if violation := lane_fault(self._lane, seals):
+            return violation
         for shard_id, block in self.built.items():
             seals.summaries[shard_id] = block.summary
             seals.list_parts[shard_id] = with_list_parts(block, seals.outlines).list_parts
-        return result_fault(
-            self._root, self._parent, seals.summaries, seals.credited, seals.roots()
+        return (
+            result_fault(self._root, self._parent, seals.summaries, seals.credited, seals.roots())
+            or None
         )
 
     def _earlier_hash(self, number: int) -> Hash32 | None:

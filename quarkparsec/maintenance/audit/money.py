@@ -1,8 +1,8 @@
-"""Checks the money at each root block of an audit, to the wei.
+"""Conservation of money: checks the supply at each root block of an audit, to the wei.
 
-All own balances and the pending fees must be the supply that the root block names. If the epoch before was summed,
-too, each shard's balances must have changed by what its legs and fees say. If the epoch ends with a split, the old
-shard is compared with the sum of its two halves.
+The balances that the shards own, plus the pending fees, must equal the supply in the root block. If the previous
+epoch was summed, too, each shard's balances must have changed by what its legs and fees say. If the epoch ends with a
+split, the old shard is compared with the sum of its two halves.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from quarkparsec.types import Epoch, ShardId, Wei
 from quarkparsec.wire.borrowing import EntryCopy
 
 Sums = Mapping[ShardId, Wei | None]
-"""The own balances of each shard; None if they couldn't be summed."""
+"""By shard, the sum of the balances that it owns; None if they couldn't be read."""
 
 
 class Money(NamedTuple):
@@ -30,7 +30,7 @@ class Money(NamedTuple):
 
     epoch: Epoch
     balances: Wei
-    """The sum of all own entries of all shards."""
+    """The sum of the balances that all shards own."""
     fees_pending: Wei
     supply: Wei
     """According to the root block: genesis supply + minted − burned."""
@@ -38,12 +38,12 @@ class Money(NamedTuple):
 
     @property
     def surplus(self) -> int:
-        """How much money there is too much; negative if money is missing."""
+        """The wei by which balances and pending fees exceed the supply; negative if money is missing."""
         return self.balances + self.fees_pending - self.supply
 
 
 class MoneyAudit:
-    """The sums, one epoch after the other."""
+    """Checks the sums of balances, one epoch after the other."""
 
     def __init__(
         self,
@@ -51,7 +51,7 @@ class MoneyAudit:
         legs_of: Callable[[RootBlock, int], EpochLegs],
         findings: Findings,
     ) -> None:
-        """`legs_of`: the legs of an epoch with the given number of shards."""
+        """`legs_of(root, shard_count)` returns the legs of the epoch of `root`, which had that many shards."""
         self.latest: Money | None = None
         """The sums at the last epoch for which every shard could be summed."""
         self._genesis_supply: Final = genesis.supply
@@ -59,13 +59,14 @@ class MoneyAudit:
         self._legs_of: Final = legs_of
         self._findings: Final = findings
         self._before: tuple[int, Sums] = (-1, {})
+        """The last epoch that was summed, and its sums."""
 
     def remember(self, epoch: Epoch, sums: Sums) -> None:
-        """Keep these sums for the check of the next epoch."""
+        """Store the `sums` after `epoch` for the check of the next epoch, without checking them."""
         self._before = epoch, sums
 
     def check(self, root: RootBlock, sums: Sums) -> None:
-        """Note everything that doesn't add up at `root`."""
+        """Report if the `sums` after `root` don't match the supply, or the previous sums and the epoch's legs."""
         self._check_supply(root, sums)
         epoch, before = self._before
         if self._first_block <= epoch == root.number - 1:
@@ -74,7 +75,7 @@ class MoneyAudit:
         self.remember(root.number, sums)
 
     def _check_supply(self, root: RootBlock, sums: Sums) -> None:
-        known = [each for each in sums.values() if each is not None]
+        known = [total for total in sums.values() if total is not None]
         if len(known) < len(sums):
             return
         self.latest = Money(
@@ -86,9 +87,10 @@ class MoneyAudit:
                 report(f"balances and pending fees differ from the supply by {surplus:+} wei")
 
     def _check_gains(self, root: RootBlock, before: Sums, sums: Sums) -> None:
+        """Report each shard whose balances changed from `before` to `sums` by another amount than its legs say."""
         legs = self._legs_of(root, len(before))
         for shard_id in legs.shards:
-            then, now = before[shard_id], _with_half(sums, shard_id, len(before))
+            then, now = before[shard_id], _sum_with_successors(sums, shard_id, len(before))
             if then is None or now is None:
                 continue
             surplus = now - then - legs.gain(shard_id, root.summaries[shard_id])
@@ -97,33 +99,21 @@ class MoneyAudit:
                     report(f"the balances differ by {surplus:+} wei from what the legs say")
 
 
-def _with_half(sums: Sums, shard_id: ShardId, shard_count: int) -> Wei | None:
-    """The balance of one of `shard_count` shards, including the half that may have been split off."""
-    parts = [sums[ShardId(each)] for each in range(shard_id, len(sums), shard_count)]
+def _sum_with_successors(sums: Sums, shard_id: ShardId, shard_count: int) -> Wei | None:
+    """Return the balance sum of `shard_id` of `shard_count`, including a half split off since; None if unknown."""
+    parts = [sums[ShardId(successor)] for successor in range(shard_id, len(sums), shard_count)]
     known = [part for part in parts if part is not None]
     return Wei(sum(known)) if len(known) == len(parts) else None
 
 
-# The money of a shard in an epoch follows from its legs:
-#
-#     gain = fees − tips − burned + minted
-#          + credits that arrived − credits that left
-#          + what its calls took out of accounts that they borrowed
-#          − what calls in other shards took out of its accounts
-#
-# What a call took out of an account is the balance that it borrowed less the balance that it returned. It can be
-# negative. A reference has no balance: the account's money moved to the new contract. An account that isn't returned
-# is unchanged.
-#
-# So if a shard creates or loses a single wei, the audit finds it in that shard, and not only in the sum of all.
-
-
 class EpochLegs(LegAgreement):
-    """The blocks of all participants of one epoch. Raises Corrupt if they can't be read."""
+    """The legs of all participants of one epoch. The constructor raises Corrupt if they can't be read."""
 
     def __init__(self, blocks: Mapping[ShardId, ShardBlock], shard_count: int) -> None:
         legs = {shard_id: block.legs for shard_id, block in blocks.items()}
-        super().__init__(legs, {each: _transfers(blocks[each]) for each in blocks}, shard_count)
+        super().__init__(
+            legs, {shard_id: _transfers(blocks[shard_id]) for shard_id in blocks}, shard_count
+        )
         self._blocks: Final = blocks
 
     @property
@@ -132,25 +122,37 @@ class EpochLegs(LegAgreement):
         return tuple(self._blocks)
 
     def gain(self, shard_id: ShardId, summary: ShardSummary) -> Wei:
-        """How much the legs and fees add to a participant's own balances."""
+        """Return the wei by which the epoch's legs and fees change the balances that `shard_id` owns.
+
+            gain = fees − tips − burned + minted
+                 + credits that arrived − credits that left
+                 + what its calls withdrew from accounts that they borrowed
+                 − what calls in other shards withdrew from its accounts
+
+        A call's withdrawal is the balance that it borrowed less the balance that it returned, and can be negative. A
+        forwarding pointer has no balance: the account's money moved to the new contract. An account that isn't
+        returned is unchanged.
+
+        So if a shard creates or loses a single wei, the audit finds it in that shard, and not only in the total.
+        """
         block = self._blocks[shard_id]
         gain = block.fees - summary.tips - summary.burned + summary.minted
-        received = [credit for each in block.legs.credits for credit in each.credits]
+        received = [credit for arrived in block.legs.credits for credit in arrived.credits]
         gain += sum(credit.amount for credit in received if isinstance(credit, Credit))
         for (source, _), shipped in self._shipped.items():
             if source == shard_id:
                 gain -= sum(credit.amount for credit in shipped if isinstance(credit, Credit))
-        for taken_back in self._write_sets:
-            executed = self._executed.get(taken_back.leg.ticket)
+        for write_set in self._write_sets:
+            executed = self._executed.get(write_set.leg.ticket)
             if executed is not None:
-                taken = _taken_out(executed, taken_back.leg)
+                taken = _withdrawn(executed, write_set.leg)
                 gain += taken if executed.shard_id == shard_id else 0
-                gain -= taken if taken_back.shard_id == shard_id else 0
+                gain -= taken if write_set.shard_id == shard_id else 0
         return Wei(gain)
 
 
-def _taken_out(executed: Executed, leg: WriteSet) -> int:
-    """How much money a call took out of the accounts that it returned to one shard."""
+def _withdrawn(executed: Executed, leg: WriteSet) -> int:
+    """Return the wei that `executed` withdrew from the borrowed accounts that the write set `leg` returns."""
     lent = executed.lent
     return sum(
         _balance(lent[copy.recipient]) - _balance(copy)
@@ -165,7 +167,7 @@ def _balance(copy: EntryCopy) -> int:
 
 
 def _transfers(block: ShardBlock) -> Iterator[Credit]:
-    """The credits from the transfers of lane 3, which are the last entries of a block."""
+    """Yield the credits that the lane 3 transfers of `block` send. Raises Corrupt for a malformed transfer."""
     for entry in block.transfers:
         try:
             transaction = decode_transaction(entry.raw, entry.sender)

@@ -1,14 +1,14 @@
-"""Runs the blocks of all shards again, from the first block along the root chain: each must reproduce its header.
+"""Full replay: re-executes the blocks of all shards along the root chain. Each must reproduce its header.
 
-Everything that a block depends on comes from the root chain. Each state is built in a store of its own, so only the
-bodies are taken from the shard's database. Each epoch is checked as a follower checks it (`importing`). If one of
-its bodies can't be read, the others are only executed, so that their shards can go on.
+Everything that a block depends on comes from the root chain. Each state is built in a separate store, so only the
+bodies are taken from the shard's database. Each epoch is validated as a follower does it (`importing`). If one of its
+bodies can't be read, the others are only executed, so that their shards can continue.
 
-Where the root chain splits a shard, its replay divides, too: the other half's blocks continue on a copy of the state,
-and both halves are swept as their blocks say.
+Where the root chain splits a shard, its replay splits, too: the other half's blocks continue on a copy of the state,
+and both halves collect garbage as their blocks say.
 
-If the replay of a shard can't continue, it is given up, together with the shards that are later split off from it.
-The others continue. If this node itself fails to execute a block, that is no finding, but an ExecutionFault.
+If the replay of a shard can't continue, it is aborted, together with the shards that are later split off from it. The
+others continue. If this node itself fails to execute a block, that is an ExecutionFault, and not a finding.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ def replay_block(
     state: ShardState,
     block: ShardBlock,
 ) -> BuiltBlock:
-    """Build `block` again on `state`. Raises Corrupt if its header differs."""
+    """Re-execute `block` on `state`, and return the result. Raises Corrupt if its header differs."""
     header = block.header
 
     def block_hash(number: int) -> Hash32 | None:
@@ -57,7 +57,7 @@ def replay_block(
     return replay(state, block, opening)
 
 
-def begin_state(
+def init_state(
     genesis: Genesis,
     chain: RootStore,
     shard_id: ShardId,
@@ -66,10 +66,10 @@ def begin_state(
     epoch: Epoch,
     split_off: Sequence[Reader] = (),
 ) -> None:
-    """Fill an empty store with a shard's state after a block. Raises Corrupt.
+    """Fill the empty `store` with the state of `shard_id` after block `epoch`. Raises Corrupt.
 
-    Unless the genesis file gives it, it is taken from `source`, a database of the shard: from the copy that a
-    migration has made, or from its history and that of the shards that were `split_off` since.
+    The state of block 0 comes from the genesis file. Any other comes from `source`, a database of the shard: from the
+    copy that a migration saved, or from its history and that of the shards that were `split_off` since.
     """
     if epoch != genesis.first_block:
         block = chain.require(epoch)
@@ -87,7 +87,7 @@ def begin_state(
         store, genesis.hash, Place(shard_id, first.shard_count), accounts, first.number
     )
     if root != first.summaries[shard_id].shard_header().state_root:
-        raise Corrupt(f"the state that is kept for block {first.number} has another root")
+        raise Corrupt(f"the state that is kept for block {first.number} has a wrong state root")
     write_in_pieces(store, first_codes(source))
 
 
@@ -102,19 +102,19 @@ class ShardReplay:
         blocks: BlockStore,
         store: Store,
     ) -> None:
-        """`blocks` are those that the shard has stored; its state is built in `store`.
+        """`blocks` are the shard's stored blocks. Its state is built in `store`.
 
-        The store was filled by `begin_state`, or by `divide`.
+        `store` must have been filled by `init_state` or by `divide`.
         """
         self._genesis: Final = genesis
         self._chain: Final = chain
         self._blocks: Final = blocks
         self._store: Final = store
         self.state: Final = open_shard(store, genesis, shard_id, saves_tries=False)
-        # Nobody reads a replay's earlier states, so they needn't wait for the members.
+        # A replay's earlier states are never read, so they needn't be kept until the members certify them.
         store.write({FINALIZED_KEY: encode_epoch(chain.head_number())}, sync=False)
         self.balances = self.state.own_supply()
-        """The sum of all own entries, as of the last root block that was followed."""
+        """The sum of the balances that the shard owns, after the last replayed block."""
 
     def follow(
         self,
@@ -123,9 +123,9 @@ class ShardReplay:
         checks: EpochImport | None,
         report: ReportFinding,
     ) -> None:
-        """Run the shard's block of an epoch in which it took part. Raises Corrupt if it is invalid.
+        """Re-execute and apply the shard's block of `epoch`. Raises Corrupt if it is invalid.
 
-        `summary` is what the shard reported about the block. `checks` is None if the epoch isn't whole.
+        `summary` is the block's summary in the root block. `checks` is None if a body of the epoch is unreadable.
         """
         block = read_block(self._blocks, epoch)
         if checks is None:
@@ -135,17 +135,17 @@ class ShardReplay:
         else:
             built = outcome
         if built.block != block:
-            report("the replayed block isn't the stored one")
+            report("the replayed block differs from the stored block")
         if built.summary != summary:
-            report("the replayed block has another summary than the root block")
+            report("the replayed block has a summary that differs from the root block's")
         if built.receipts != self._blocks.receipts(epoch):
-            report("the replayed block has other receipts")
-        self.balances = Wei(self.balances + self._gained(built.state))
+            report("the replayed block has receipts that differ from the stored ones")
+        self.balances = Wei(self.balances + self._balance_change(built.state))
         self._store.write(built.state.batch, sync=False)
         self.state.commit(built.state)
 
     def divide(self, born: Epoch, blocks: BlockStore, store: Store) -> ShardReplay:
-        """Follow the split in root block `born`. Returns the replay of the other half, built in the empty `store`."""
+        """Apply the split in root block `born`. Return the replay of the other half, built in the empty `store`."""
         whole = self.state.place
         own, other = whole.halves()
         write_in_pieces(store, self._store.scan(b"", b"\xff"))
@@ -155,8 +155,8 @@ class ShardReplay:
         self.balances = self.state.own_supply()
         return ShardReplay(self._genesis, self._chain, other.shard_id, blocks, store)
 
-    def _gained(self, sealed: SealedState) -> int:
-        """How much `sealed` adds to the own balances."""
+    def _balance_change(self, sealed: SealedState) -> int:
+        """Return the wei by which applying `sealed` changes the balances that the shard owns."""
         return sum(
             self._own_balance(after) - self._own_balance(self.state.account(recipient))
             for recipient, after in sealed.accounts.items()
@@ -178,71 +178,86 @@ class ClusterReplay:
         findings: Findings,
         epoch: Epoch,
     ) -> None:
-        """`stores` hold the blocks; `empty_store` makes a store in which a shard's blocks after `epoch` are run
-        again."""
+        """Start from the states after `epoch`.
+
+        `stores` hold the blocks, and `empty_store` creates a store for each replayed state.
+        """
         self._genesis: Final = genesis
         self._chain: Final = chain
         self._stores: Final = stores
         self._empty_store: Final = empty_store
         self._findings: Final = findings
         self._replays: dict[ShardId, ShardReplay | None] = {}
+        """The replay of each shard; None once it has been aborted."""
         count = chain.require(epoch).shard_count if epoch else genesis.shard_count
         for shard_id in map(ShardId, range(count)):
             self._replays[shard_id] = None
             with findings.at(epoch, shard_id, "replay"):
                 store, blocks = empty_store(shard_id), BlockStore(stores[shard_id])
-                split_off = [it for at, it in stores.items() if at != shard_id == at % count]
-                begin_state(genesis, chain, shard_id, stores[shard_id], store, epoch, split_off)
+                split_off = [
+                    reader
+                    for other_id, reader in stores.items()
+                    if other_id != shard_id == other_id % count
+                ]
+                init_state(genesis, chain, shard_id, stores[shard_id], store, epoch, split_off)
                 self._replays[shard_id] = ShardReplay(genesis, chain, shard_id, blocks, store)
 
     @property
     def sums(self) -> Sums:
-        """The own balances of each shard, as of the last root block that was followed."""
+        """The sum of the balances that each shard owns, after the last replayed root block."""
         return {
-            each: None if replay is None else replay.balances
-            for each, replay in self._replays.items()
+            shard_id: None if replay is None else replay.balances
+            for shard_id, replay in self._replays.items()
         }
 
     @property
     def states(self) -> Mapping[ShardId, ShardState]:
-        """The state of each shard whose replay has got that far."""
-        return {each: replay.state for each, replay in self._replays.items() if replay is not None}
+        """The state of each shard whose replay hasn't been aborted."""
+        return {
+            shard_id: replay.state
+            for shard_id, replay in self._replays.items()
+            if replay is not None
+        }
 
     def follow(self, root: RootBlock, parent: RootBlock) -> int:
-        """Run the blocks of all shards in the epoch of `root`. Returns how many there were."""
-        summaries, checks = undivided(root, parent), self._checks(root, parent)
-        replayed = [each for each in root.participants if self._replays[each]]
-        failures = [self._follow(root.number, summaries[each], checks) for each in replayed]
+        """Re-execute all shard blocks in the epoch of `root`, and apply its split. Return how many blocks ran."""
+        summaries, checks = undivided(root, parent), self._epoch_import(root, parent)
+        replayed = [shard_id for shard_id in root.participants if self._replays[shard_id]]
+        failures = [
+            self._replay_shard(root.number, summaries[shard_id], checks) for shard_id in replayed
+        ]
         if not self._findings.count:
-            # otherwise a failure may stem from those, and must not hide them
+            # After a finding, a failure may be its consequence, and must not hide it.
             for failure in filter(None, failures):
                 raise failure
-        if checks is not None and all(self._replays[each] for each in root.participants):
+        if checks is not None and all(self._replays[shard_id] for shard_id in root.participants):
             with self._findings.at(root.number, None, "replay") as report:
                 # The check of the root chain reports a root block that is wrong by itself.
-                if not root_fault(self._genesis, root, parent) and (reason := checks.fault()):
+                if not root_fault(self._genesis, root, parent) and (reason := checks.find_error()):
                     report(reason)
         if root.shard_count != parent.shard_count:
             for shard_id in map(ShardId, range(parent.shard_count)):
                 self._split(root.number, shard_id, ShardId(shard_id + parent.shard_count))
         return len(replayed)
 
-    def _checks(self, root: RootBlock, parent: RootBlock) -> EpochImport | None:
-        """A follower's checks of an epoch; None if it has no blocks, or one that can't be read, which its own replay
-        reports."""
-        stores = (BlockStore(self._stores[each]) for each in root.participants)
+    def _epoch_import(self, root: RootBlock, parent: RootBlock) -> EpochImport | None:
+        """Prepare a follower's validation of the epoch of `root`.
+
+        Return None if it has no shard blocks, or an unreadable one, which that shard's replay reports.
+        """
+        stores = (BlockStore(self._stores[shard_id]) for shard_id in root.participants)
         try:
-            bodies = [read_block(each, root.number).body for each in stores]
+            bodies = [read_block(store, root.number).body for store in stores]
             return (
                 EpochImport(self._genesis, self._chain, root, parent, bodies) if bodies else None
             )
         except (Corrupt, InvalidInput):
             return None
 
-    def _follow(
+    def _replay_shard(
         self, epoch: Epoch, summary: ShardSummary, checks: EpochImport | None
     ) -> ExecutionFault | None:
-        """Run a shard's block. Returns the error if this node fails to."""
+        """Replay one shard's block, and abort that shard's replay on an error. Return an ExecutionFault, or None."""
         replay, self._replays[summary.shard_id] = self._replays[summary.shard_id], None
         try:
             with self._findings.at(epoch, summary.shard_id, "replay") as report:

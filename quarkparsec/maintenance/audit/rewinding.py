@@ -1,10 +1,11 @@
-"""Takes the databases of a stopped cluster back to an earlier block, like geth's `debug_setHead`.
+"""Rewinds the databases of a stopped cluster to an earlier block, like geth's `debug_setHead`.
 
-A cluster with lost blocks can then follow the new producer. What it knows of tenures stays, even if its own chain had
-the proof. The shards are written first and the root chain last, so the same rewind completes an interrupted one.
+A cluster with orphaned blocks can then follow the new producer. Its knowledge of tenures is kept, even if the proof
+was in the dropped blocks. The shards are written first and the root chain last, so repeating an interrupted rewind
+completes it.
 
-A key must never sign two histories. So the present producer can't go back, and a deposed one needs a new key.
-No cluster goes back beyond a certified block.
+A key must never sign two histories. So the current producer can't rewind, and a replaced producer needs a new key. No
+cluster rewinds past a certified block.
 """
 
 from __future__ import annotations
@@ -37,14 +38,14 @@ from quarkparsec.types import Epoch, ShardId
 
 
 class Dropped(NamedTuple):
-    """A transaction whose receipt goes."""
+    """A transaction in a block that the rewind drops."""
 
     block: Epoch
     raw: bytes
 
 
 class Rewind:
-    """The way back to one block. Nothing is lost before `write`."""
+    """A rewind to one block. Nothing is deleted before `write`."""
 
     def __init__(
         self,
@@ -54,7 +55,10 @@ class Rewind:
         settings: NetworkSettings,
         number: int | None,
     ) -> None:
-        """`number`: by default the block from which the appointed producer has gone on. Raises Rejected, Corrupt."""
+        """`number`: the last block to keep; by default the last that is known to be canonical.
+
+        Raises Rejected, Corrupt.
+        """
         self._genesis, self._root, self._shards, self._settings = genesis, root, shards, settings
         self._chain: Final = RootStore(root)
         self._directory: Final = Directory(root, genesis)
@@ -62,20 +66,20 @@ class Rewind:
         self._certificates: Final = Certificates(genesis, root)
         self._role: Final = StoredRole.read(root)
         self.head: Final = self._chain.head()
-        self._check_signs_once()
-        self.block: Final = self._target(self._last_common() if number is None else number)
+        self._check_cannot_equivocate()
+        self.block: Final = self._checked_target(self._last_common() if number is None else number)
 
     @property
     def needs_new_key(self) -> bool:
-        """Whether the key with which this cluster would produce again may have signed a block that goes."""
+        """Whether the key with which this cluster would produce again may have signed a dropped block."""
         later = self._directory.successions(self.block.number)
         blocks = self.block, *map(self._chain.require, later)
-        signers = {rules_after(self._genesis, each).producer for each in blocks}
+        signers = {rules_after(self._genesis, block).producer for block in blocks}
         return not signers.isdisjoint(list(self._settings.keys)[-1:])
 
     @property
     def keeps_lost_from(self) -> int:
-        """The first of the blocks that stay although they are known to be lost; 0 if there is none."""
+        """The first block that the rewind keeps although it is known to be orphaned; 0 if there is none."""
         return self._tenures.lost_from(self.block)
 
     def complete_commits(self) -> None:
@@ -87,28 +91,29 @@ class Rewind:
                 raise Corrupt(f"shard {shard_id} lacks blocks of the root chain; repair it first")
 
     def dropped(self) -> Iterator[Dropped]:
-        """The transactions of the blocks that go, block by block."""
+        """Yield the transactions of the dropped blocks, in block order."""
         for number in map(Epoch, range(self.block.number + 1, self.head.number + 1)):
             for shard_id in self._chain.require(number).participants:
                 for entry in BlockStore(self._shards[shard_id]).entries(number) or ():
                     yield Dropped(number, entry.raw)
 
     def check_has_states(self) -> None:
-        """Raise Rejected unless every shard can go back that far."""
+        """Raise Rejected unless every shard still keeps the state of the target block."""
         for shard_id in self._shards:
             self._shard_batch(shard_id)
 
     def write(self) -> None:
-        """Take the databases back to the block."""
+        """Rewind all databases to the target block, durably."""
         for shard_id, store in self._shards.items():
             store.write(self._shard_batch(shard_id), sync=True)
         self._root.write(self._root_batch(), sync=True)
 
-    # --- how far
+    # --- the target block
 
-    def _check_signs_once(self) -> None:
+    def _check_cannot_equivocate(self) -> None:
+        """Raise Rejected for a development chain, or if this cluster is still the producer, as far as it knows."""
         if self._genesis.development:
-            raise Rejected("a development chain goes back with evm_snapshot and evm_revert")
+            raise Rejected("a development chain is rewound with evm_snapshot and evm_revert")
         producer = self._tenures.highest.producer
         if producer is None or self._tenures.ahead or self._certificates.missed:
             return
@@ -119,6 +124,7 @@ class Rewind:
             )
 
     def _contradicts_certificate(self) -> bool:
+        """Return whether the members have certified a block that differs from this chain's block of that number."""
         missed = self._certificates.missed
         return missed is not None and self._chain.hash_of(missed.number) not in (
             None,
@@ -126,24 +132,26 @@ class Rewind:
         )
 
     def _last_common(self) -> int:
+        """Return the last block that this chain is known to share with the canonical chain. Raises Rejected."""
         certificates = self._certificates
-        knows_no_better = certificates.has_members and not self._tenures.lost_from(self.head)
-        if knows_no_better or self._contradicts_certificate():
-            return certificates.certified  # every history that goes on has it
+        has_only_certificates = certificates.has_members and not self._tenures.lost_from(self.head)
+        if has_only_certificates or self._contradicts_certificate():
+            return certificates.certified  # every valid history contains it
         if not self._tenures.lost_from(self.head):
             raise Rejected(
-                "no block of this cluster is known to be lost; to drop blocks all the same, "
+                "no block of this cluster is known to be orphaned; to drop blocks anyway, "
                 "name the last block to keep"
             )
         for block, _, _ in reversed(self._tenures.ahead):
             if self._chain.hash_of(block.number - 1) == block.header.parent_hash:
                 return block.number - 1
         raise Rejected(
-            "this cluster doesn't know from which of its blocks another producer has gone on; "
+            "this cluster doesn't know from which of its blocks the new producer continued; "
             "name the last block to keep"
         )
 
-    def _target(self, number: int) -> RootBlock:
+    def _checked_target(self, number: int) -> RootBlock:
+        """Return root block `number`. Raises Rejected unless the cluster may be rewound to it."""
         head, oldest = self.head, max(self._chain.oldest(), self._genesis.first_block)
         if number >= head.number:
             raise Rejected(f"the last block is {head.number}, so none comes after block {number}")
@@ -157,7 +165,7 @@ class Rewind:
         if block.shard_count != head.shard_count or not is_swept(block):
             raise Rejected(
                 f"the shards have been split or swept since block {number}, which can't be undone; "
-                "begin in another --data-dir with --sync snap"
+                "resync in another --data-dir with --sync snap"
             )
         return block
 
@@ -168,21 +176,22 @@ class Rewind:
             return shard_batch(self._genesis, self._shards[shard_id], shard_id, self.block)
         except PrunedHistory as error:
             raise Rejected(
-                f"shard {shard_id}: {error}; begin in another --data-dir with --sync snap"
+                f"shard {shard_id}: {error}; resync in another --data-dir with --sync snap"
             ) from error
 
     def _root_batch(self) -> WriteBatch:
+        """Build the batch that deletes the dropped root blocks, and keeps their signer changes as known tenures."""
         chain, last = self._chain, self.block.number
         batch = root_rows.head_batch(last) | root_rows.forget_signatures_batch(self._root, last)
         for block in map(chain.require, range(last + 1, self.head.number + 1)):
             batch |= root_rows.forget_batch(block) | self._directory.forget(block, last)
         tenures = Tenures(self._genesis, self._root, last)
         tenures.replace_ahead([*self._later_successions(), *self._tenures.ahead])
-        # It may read its own past again, so a handover in there mustn't make it produce.
+        # The cluster may import its dropped blocks again, and a handover among them must not make it the producer.
         return batch | tenures.batch() | replace(self._role, since_s=0).batch()
 
     def _later_successions(self) -> Iterator[SignedBlock]:
-        """The successions among the blocks that go, unless a later appointment has made them void."""
+        """Yield the dropped blocks that are signer changes, except those that a later appointment has voided."""
         appointed = [root.number for root, _, _ in self._tenures.ahead if is_appointed(root)]
         for block in map(self._chain.require, self._directory.successions(self.block.number)):
             if appointed and block.number >= min(appointed):
@@ -190,13 +199,13 @@ class Rewind:
             producer = rules_in_force(block.rules, self._genesis.rules).producer
             key = self._settings.keys.get(producer) if producer else None
             signature = self._chain.signature(block.number)
-            if signature is None and isinstance(key, bytes):  # a remote signer isn't asked
+            if signature is None and isinstance(key, bytes):  # a remote signer isn't called
                 signature = BlockSignature.make(self._genesis, block, key)
             yield SignedBlock(block, (), signature)
 
 
 def shard_batch(genesis: Genesis, store: Store, shard_id: ShardId, block: RootBlock) -> WriteBatch:
-    """The rows that take a shard back to a root block. Raises PrunedHistory, Corrupt."""
+    """Build the batch that rewinds `shard_id` to the root `block`. Raises PrunedHistory, Corrupt."""
     state = open_shard(store, genesis, shard_id)
     batch = rewind_shard(store, state, block.summaries[shard_id], block.number)
     for table in (rows.ROOT, rows.LISTS):

@@ -1,10 +1,10 @@
-"""Is the stored root chain whole, and does every block follow from the one before?
+"""Checks that the stored root chain is complete, and that every block follows from its parent.
 
-`root.importing.successor` checks each block against its parent. `bodies` checks what the shards reported, and the
-roots of transactions and receipts in a true block.
+`root.importing.successor` checks each block against its parent. `bodies` checks the shards' summaries, and the
+transaction and receipt roots of a block in execution order.
 
-Of a pruned chain, the oldest kept block and the landmarks before it are only checked against their own headers here.
-`network.certified_chain` checks what members have signed of them.
+In a pruned chain, the oldest kept block and the landmarks before it are only checked against their own headers here.
+`network.certified_chain` checks the members' certificates of them.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ from quarkparsec.root.store import RootStore
 from quarkparsec.types import Demand, Epoch, Hash32, ShardId, Wei
 
 _PARENT, _NUMBER, _TIMESTAMP, _EXTRA, _SEED, _BASE_FEE = 0, 8, 11, 12, 13, 15
-"""Positions in a header."""
+"""The indexes of fields in an RLP-encoded header."""
 
 
 def check_root_chain(
@@ -41,17 +41,17 @@ def check_root_chain(
     *,
     builds_genesis: bool = True,
 ) -> None:
-    """Check root blocks `numbers`, which are consecutive but for gaps, and start at the oldest one that is kept.
+    """Check the root blocks `numbers`, which start at the oldest kept block and are consecutive except for gaps.
 
-    `builds_genesis`: block 0 is made again from the accounts of the genesis file, which takes long if they are many.
+    With `builds_genesis`, block 0 is rebuilt from the accounts of the genesis file, which is slow if there are many.
     """
     for epoch, row in chain.rows(0, chain.oldest()):
         with findings.at(epoch, None, "root chain") as report:
             if is_landmark(row):
-                _check_alone(chain.require(epoch), genesis, report)
+                _check_without_parent(chain.require(epoch), genesis, report)
     if (gap := next(chain.gaps(), None)) and not genesis.development:
         with findings.at(gap.first, None, "root chain") as report:
-            report("blocks are left out, as only a development chain may")
+            report("the chain has a gap, which only a development chain may have")
     parent: RootBlock | None = None
     empty, is_skipped = EmptyBlocks(chain), False
     last = -1
@@ -69,26 +69,27 @@ def check_root_chain(
             elif block is not None and parent is not None:
                 check_successor(block, parent, genesis, report)
             elif block is not None:
-                _check_alone(block, genesis, report)
+                _check_without_parent(block, genesis, report)
         parent = block
         empty.begin(block)
 
 
-def _check_alone(block: RootBlock, genesis: Genesis, report: ReportFinding) -> None:
-    """What can be checked without the parent: that the header commits to the rest."""
+def _check_without_parent(block: RootBlock, genesis: Genesis, report: ReportFinding) -> None:
+    """Check that the header of `block` commits to the rest of it, and that block 0 matches the genesis file."""
     money = block.fees_pending, block.supply
     if block.header.state_root != root_state_root(
         block.summaries, *money, block.rules, block.upcoming
     ):
-        report("the state root isn't that of the block's summaries")
+        report("the state root doesn't match the block's summaries")
     if not block.number and (block.header.prevrandao, block.supply) != (
         genesis.hash,
         genesis.supply,
     ):
-        report("root block 0 isn't what the genesis file gives")
+        report("root block 0 doesn't match the genesis file")
 
 
 def _stored_block(chain: RootStore, number: Epoch, report: ReportFinding) -> RootBlock | None:
+    """Read root block `number`, and report if it is missing, misplaced or not indexed by its hash."""
     block = chain.block(number)
     if block is None:
         report("the root block is missing")
@@ -98,17 +99,21 @@ def _stored_block(chain: RootStore, number: Epoch, report: ReportFinding) -> Roo
     elif block.is_true:
         chain.check_kind(block)
     if chain.epoch_of(block.hash) != number:
-        report(f"the index doesn't lead from hash {block.hash.hex()} to this block")
+        report(f"the index doesn't map hash {block.hash.hex()} to this block")
     return block
 
 
 def _check_genesis(block: RootBlock, genesis: Genesis, report: ReportFinding) -> None:
     if block != genesis_root_block(genesis):
-        report("root block 0 isn't what the genesis file gives")
+        report("root block 0 doesn't match the genesis file")
 
 
 def fees_allowed(block: RootBlock, parent: RootBlock, shard_id: ShardId) -> set[Wei]:
-    """What one shard may have credited. In a true block, only a replay shows where the coinbase lives."""
+    """Return the amounts that `shard_id` may have credited to the coinbase in the epoch of `block`.
+
+    For a block in execution order, only a replay shows where the coinbase lives, so the fees due and 0 are both
+    allowed.
+    """
     due = fees_credited(block, parent)
     if block.is_true:
         return {Wei(0), due}
@@ -116,20 +121,23 @@ def fees_allowed(block: RootBlock, parent: RootBlock, shard_id: ShardId) -> set[
 
 
 class EmptyBlocks:
-    """Checks a run of empty blocks without decoding them: each is its parent, but for six fields of the header."""
+    """A fast check of consecutive empty blocks, without decoding them: each equals its parent but for six header
+    fields.
+    """
 
     def __init__(self, chain: RootStore) -> None:
         self._chain: Final = chain
         self._rows: Iterator[tuple[Epoch, bytes]] = iter(())
         self._first: RootBlock | None = None
-        """The first block of the run."""
+        """The block that started the current run; None if the last checked block can't start one."""
         self._fields: list[bytes] = []
+        """The encoded header fields of the last block in the run."""
         self._rest = self._hash = b""
         self._timestamp, self._base_fee = 0, Wei(0)
         self._record = LoadRecord()
 
     def begin(self, block: RootBlock | None) -> None:
-        """A block has been checked in the usual way."""
+        """Start a new run at `block`, which has had the full check, if that block is empty."""
         self._first = None
         if block is None or block.participants or block.demand or block.rules != block.next_rules:
             return
@@ -143,7 +151,7 @@ class EmptyBlocks:
             self._record = record_of(block.header) or LoadRecord()
 
     def follows(self, number: int) -> bool:
-        """Whether the next block is right. If not, the usual check must say why."""
+        """Return whether block `number` is the run's next empty block. If not, it needs the full check."""
         first = self._first
         if first is None or (first.upcoming and first.upcoming[0].block <= number + 1):
             return False
@@ -157,6 +165,7 @@ class EmptyBlocks:
         return is_right and self._chain.epoch_of(Hash32(self._hash)) == number
 
     def _advance(self, number: int, body: bytes, first: RootBlock) -> bool:
+        """Advance to the expected empty block `number`, and return whether the stored `body` equals it."""
         fields, parent_hash = self._fields, Hash32(self._hash)
         fields[_PARENT], fields[_NUMBER] = b"\xa0" + parent_hash, rlp.encode_scalar(number)
         # after the prefixes of the block and the header

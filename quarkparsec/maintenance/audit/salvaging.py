@@ -1,12 +1,12 @@
-"""Brings the databases of one surviving host to the last root block that they all have.
+"""Disaster recovery: cuts the databases of one surviving host to the last root block that they all have.
 
-A block counts once a majority has it, so on any one host the root chain and each shard may end at different blocks.
-A shard goes forward by its sealed record, if the root chain holds that, and back by its history. The transactions of
-what is left over can be sent again.
+A block is committed once a majority has it, so on any one host the root chain and each shard may end at different
+blocks. A shard is rolled forward by its sealed record, if the root chain contains that block, and rolled back by its
+history. The transactions of later blocks can be sent again.
 
-The root chain may end with *doubtful* blocks: the host's etcd member has their entries, but hasn't noted whether a
-majority has. Clients may have their receipts, so they are kept, unless a replica shows that the chain went on without
-them. Keeping one that was never committed does what a new leader of etcd could have done.
+The root chain may end with in-doubt blocks: the host's etcd member has their entries, but hasn't recorded whether
+they are committed. Clients may have their receipts, so they are kept, unless a replica shows that the chain continued
+without them. Keeping an uncommitted block is safe, because a new etcd leader could have committed it.
 """
 
 from __future__ import annotations
@@ -29,23 +29,23 @@ from quarkparsec.types import Epoch, ShardId
 
 
 class Salvaged(NamedTuple):
-    """What a host had."""
+    """The data that was recovered from one host."""
 
     head: RootBlock
-    """The last block that it had entirely."""
+    """The last root block of which the host had all shard blocks."""
     shards: Mapping[ShardId, Store]
     committed: int
-    """The last block that it knows to be committed. A later `head` is doubtful."""
+    """The last block that the host knows to be committed. If `head` is later, it is in doubt."""
     later: Sequence[bytes]
-    """The signed transactions that it had of later blocks, committed or not, in the order of those blocks."""
+    """The host's raw transactions of blocks after `head`, committed or not, in block order."""
 
 
 def salvage(
     genesis: Genesis, root: Store, replicas: Mapping[ShardId, Sequence[Store]], doubtful: int = 0
 ) -> Salvaged:
-    """Cut copies of the root chain and of each shard's best replica to one block. Raises Rejected, Corrupt.
+    """Cut `root` and each shard's most advanced replica, which are copies, to their last common block.
 
-    `doubtful`: the number of such blocks at the root chain's end.
+    `doubtful` is the number of in-doubt blocks at the end of the root chain. Raises Rejected, Corrupt.
     """
     chain = RootStore(root)
     best = {
@@ -54,23 +54,23 @@ def salvage(
     }
     ends = {shard_id: _last_committed(chain, store) for shard_id, store in best.items()}
     applied = [read_head(store).epoch for stores in replicas.values() for store in stores]
-    committed, head = max(chain.head_number() - doubtful, *applied), _last_whole(chain, ends)
+    committed, head = max(chain.head_number() - doubtful, *applied), _last_complete(chain, ends)
     if (certificate := last_certificate(root)) is not None and certificate.number > head.number:
         raise Rejected(
             f"this host has all blocks only up to {head.number}, but the members have certified those up to "
             f"{certificate.number}; back up a member's cluster instead"
         )
-    later = [each for store in best.values() for each in _transactions_after(store, head.number)]
-    later.sort(key=lambda each: each[0])
+    later = [item for store in best.values() for item in _transactions_after(store, head.number)]
+    later.sort(key=lambda item: item[0])
     root.write(head_batch(head.number) | forget_signatures_batch(root, head.number), sync=False)
     shards = {shard_id: store for shard_id, store in best.items() if shard_id < head.shard_count}
     for shard_id, store in shards.items():
-        _cut(genesis, chain, shard_id, store)
+        _align_shard(genesis, chain, shard_id, store)
     return Salvaged(head, shards, committed, [*dict.fromkeys(raw for _, raw in later)])
 
 
 def is_overtaken(root: Store, replicas: Mapping[ShardId, Sequence[Store]]) -> bool:
-    """Whether a replica has applied another block in the place of the root chain's last one."""
+    """Return whether one of the `replicas` has applied a block that contradicts the head of `root`."""
     head = RootStore(root).head()
     for shard_id, summary in enumerate(head.summaries):
         named = summary.shard_header()
@@ -87,16 +87,16 @@ def is_overtaken(root: Store, replicas: Mapping[ShardId, Sequence[Store]]) -> bo
 
 
 def _last_committed(chain: RootStore, store: Store) -> int:
-    """The last block of a replica that is applied, or sealed and on the root chain."""
+    """Return the number of the last block in `store` that is applied, or is sealed and on the root chain."""
     applied, record = read_head(store).epoch, BlockStore(store).sealed_record()
     if record is None or (block := chain.block(record.block.header.number)) is None:
         return applied
-    is_committed = any(each.block_hash == record.block.hash for each in block.summaries)
+    is_committed = any(summary.block_hash == record.block.hash for summary in block.summaries)
     return max(applied, block.number) if is_committed else applied
 
 
-def _last_whole(chain: RootStore, ends: Mapping[ShardId, int]) -> RootBlock:
-    """The last root block that names no later block of a shard than the one with which its replica ends."""
+def _last_complete(chain: RootStore, ends: Mapping[ShardId, int]) -> RootBlock:
+    """Return the last root block whose shard blocks are all available. `ends` has each shard's last block."""
     block = chain.head()
     while lacking := [
         (number, shard_id)
@@ -111,6 +111,7 @@ def _last_whole(chain: RootStore, ends: Mapping[ShardId, int]) -> RootBlock:
 
 
 def _transactions_after(store: Store, last: Epoch) -> Iterator[tuple[int, bytes]]:
+    """Yield (block number, raw transaction) for the applied and sealed blocks of `store` after block `last`."""
     blocks = BlockStore(store)
     for number in range(last + 1, read_head(store).epoch + 1):
         yield from ((number, entry.raw) for entry in blocks.entries(Epoch(number)) or ())
@@ -118,14 +119,15 @@ def _transactions_after(store: Store, last: Epoch) -> Iterator[tuple[int, bytes]
         yield from ((record.block.header.number, entry.raw) for entry in record.block.entries)
 
 
-def _cut(genesis: Genesis, chain: RootStore, shard_id: ShardId, store: Store) -> None:
+def _align_shard(genesis: Genesis, chain: RootStore, shard_id: ShardId, store: Store) -> None:
+    """Roll the shard in `store` forward or back to the head of `chain`. Raises Rejected, Corrupt."""
     head = chain.head()
-    refusal = f"this host has all blocks only up to {head.number}, but shard {shard_id} can't go back there"
+    refusal = f"this host has all blocks only up to {head.number}, but shard {shard_id} can't be rewound to it"
     is_ahead = read_head(store).epoch > head.number
     if read_place(store).shard_count > head.shard_count or (is_ahead and not is_swept(head)):
         raise Rejected(f"{refusal}: it has been split or swept since")
     if not catch_up(genesis, chain, shard_id, store, lambda _: None):
-        raise Corrupt(f"shard {shard_id} doesn't fit root block {head.number}")
+        raise Corrupt(f"shard {shard_id} doesn't match root block {head.number}")
     try:
         store.write(shard_batch(genesis, store, shard_id, head), sync=False)
     except PrunedHistory as error:

@@ -1,13 +1,13 @@
-"""Do a shard's flat tables, as of an epoch, give the state root? They also hold the money.
+"""Checks a shard's flat tables, as of an epoch, against the state root, and sums their balances.
 
 The tries are rebuilt from the flat tables alone, storage before accounts, and compared with the roots in the accounts
 and the header. At the shard's head, the stored trie nodes must be exactly the rebuilt ones: none missing, different
-or left over. That takes memory for all accounts. So the head is first compared with its stored tries in a single
-pass (`trie.checking`), and only rebuilt if there is a difference to describe.
+or left over. That takes memory for all accounts. So the head is first compared with its stored tries in a single pass
+(`trie.checking`), and only rebuilt if there is a difference to describe.
 
-Entries that a split leaves behind stay until they are swept, with everything that belongs to them. Up to the sweep's
-cursor, entries must look as they are seen from here; after it, they may still be whole. Storage that is listed as
-garbage belongs to nothing any more, however much of it is left. Swept storage has no history, so the past can be read
+The other half's entries stay after a split, with all their data, until garbage collection (the *sweep*) reaches them.
+Before the sweep's cursor, they must have their reduced form; after it, they may still be complete. Storage that is
+listed as garbage is ignored, however much of it is left. Collected storage has no history, so past states can be read
 only back to the end of the last sweep.
 """
 
@@ -60,30 +60,30 @@ from quarkparsec.types import RECIPIENT_BYTES, SLOT_BYTES, Epoch, Hash32, Recipi
 _SLOT_START: Final = len(STORAGE) + RECIPIENT_BYTES
 
 
-def is_shown(reader: Reader, shard_id: ShardId, root: RootBlock) -> bool:
-    """Whether the tables still show the state of a shard as of `root`. Raises Corrupt."""
+def has_state_at(reader: Reader, shard_id: ShardId, root: RootBlock) -> bool:
+    """Return whether the tables in `reader` can still give the state of `shard_id` as of `root`. Raises Corrupt."""
     if root.number < read_oldest(reader) or root.shard_count != read_place(reader).shard_count:
         return False
     summary = root.summaries[shard_id]
     return summary.sweep == SWEPT or summary.shard_header().number == read_head(reader).epoch
 
 
-def oldest_shown(chain: RootStore, shards: Mapping[ShardId, Reader]) -> Epoch:
-    """The oldest root block whose state all shards show. They then show all later ones. Raises Corrupt."""
+def oldest_readable_state(chain: RootStore, shards: Mapping[ShardId, Reader]) -> Epoch:
+    """Return the oldest root block whose state all `shards` keep. They keep all later ones, too. Raises Corrupt."""
 
-    def are_shown(number: int) -> bool:
+    def all_have_state(number: int) -> bool:
         root = chain.require(number)
-        return all(is_shown(reader, shard_id, root) for shard_id, reader in shards.items())
+        return all(has_state_at(reader, shard_id, root) for shard_id, reader in shards.items())
 
     numbers = range(chain.oldest(), chain.head_number())
-    return Epoch(numbers.start + bisect_left(numbers, True, key=are_shown))
+    return Epoch(numbers.start + bisect_left(numbers, True, key=all_have_state))
 
 
 def check_codes_and_diffs(reader: Reader, epoch: Epoch, report: ReportFinding) -> None:
-    """Check what reads use, but a rebuilt state doesn't: codes without an account, and the diffs after an epoch."""
+    """Check the rows that reads use but no state root covers: all stored codes, and the diffs after `epoch`."""
     for key, code in reader.scan(CODE, prefix_stop(CODE)):
         if key != code_key(keccak(code)):
-            report(f"the code {key[len(CODE) :].hex()} has another hash")
+            report(f"the code {key[len(CODE) :].hex()} doesn't match its hash")
     after = max(epoch, read_oldest(reader))
     listed = sum(
         reader.get(diff) is not None
@@ -101,7 +101,7 @@ def check_codes_and_diffs(reader: Reader, epoch: Epoch, report: ReportFinding) -
 
 
 class TableAudit:
-    """The tables of one shard as they were after `epoch`, swept up to `sweep`."""
+    """The audit of one shard's tables as of `epoch`. `sweep` is the cursor of its garbage collection then."""
 
     def __init__(
         self, reader: Reader, place: Place, epoch: Epoch, sweep: bytes, report: ReportFinding
@@ -112,33 +112,33 @@ class TableAudit:
         self._sweep: Final = sweep
         self._report = report
         self._is_head: Final = epoch >= read_head(reader).epoch
-        self._garbage: Final = set(_listed(reader))
-        """Recipients whose storage no longer counts, whatever is left of it."""
+        self._garbage: Final = set(_garbage_recipients(reader))
+        """The recipients whose storage is listed for deletion. What is left of it is ignored."""
         self._nodes = self._balances = 0
         self._codes: Final[set[Hash32]] = set()
-        """The codes that were checked."""
+        """The hashes of the codes that have been checked."""
 
     def check(self, state_root: Hash32) -> Wei:
-        """Note every difference from what `state_root` commits to. Returns the sum of all own balances."""
-        self._check_marks()
-        if self._is_head and self._fits_stored_tries(state_root):
+        """Report every difference from what `state_root` commits to. Return the sum of the shard's own balances."""
+        self._check_metadata()
+        if self._is_head and self._matches_stored_tries(state_root):
             return Wei(self._balances)
         self._balances = 0
         storage_roots = dict(self._storage_roots())
         leaves = list(self._leaves(storage_roots))
         for recipient in storage_roots:
             self._report(f"{recipient.hex()} has storage but no account")
-        root = rebuild(leaves, self._visit(ACCOUNT_NODE))
+        root = rebuild(leaves, self._node_checker(ACCOUNT_NODE))
         if root != state_root:
             self._report(f"the accounts give state root {root.hex()}, not {state_root.hex()}")
         if self._is_head:
             self._check_node_count()
         return Wei(self._balances)
 
-    def _fits_stored_tries(self, state_root: Hash32) -> bool:
-        """Whether the head has no fault at all."""
-        quiet: list[str] = []
-        report, self._report = self._report, quiet.append
+    def _matches_stored_tries(self, state_root: Hash32) -> bool:
+        """Return whether the head passes all checks against its stored tries, in one pass that reports nothing."""
+        errors: list[str] = []
+        report, self._report = self._report, errors.append
         try:
             total = self._sum_of_accounts()
         finally:
@@ -146,10 +146,13 @@ class TableAudit:
             self._codes.clear()
         nodes = self._reader.scan(ACCOUNT_NODE, prefix_stop(ACCOUNT_NODE))
         paths = ((key[len(ACCOUNT_NODE) :], encoded) for key, encoded in nodes)
-        return not quiet and total is not None and total == sum_of_leaves(state_root, paths)
+        return not errors and total is not None and total == sum_of_leaves(state_root, paths)
 
     def _sum_of_accounts(self) -> int | None:
-        """The multiset hash of the accounts; None if the storage of one doesn't fit. Three tables go side by side."""
+        """Return the multiset hash of all accounts, or None if some storage doesn't match its stored trie.
+
+        This is a merge join of the accounts, the storage words and the storage trie nodes. It also sums the balances.
+        """
         words, nodes = self._by_recipient(STORAGE), self._by_recipient(STORAGE_NODE)
         total, owns = 0, self._place.owns
         for key, encoded in self._reader.scan(ACCOUNT, prefix_stop(ACCOUNT)):
@@ -161,7 +164,7 @@ class TableAudit:
                 continue
             account = decode_account(encoded)
             self._balances += account.balance if owns(account.shard_key) else 0
-            self._check_swept(recipient, account)
+            self._check_collected(recipient, account)
             self._check_code(recipient, account)
             if account.storage_root != EMPTY_TRIE_ROOT:
                 (stored_under, slots), (holder, trie) = (
@@ -184,36 +187,42 @@ class TableAudit:
     def _by_recipient(
         self, table: bytes
     ) -> Iterator[tuple[Recipient, Iterator[tuple[bytes, bytes]]]]:
+        """Yield the rows of `table` grouped by recipient, without those that are listed as garbage."""
         groups = groupby(self._reader.scan(table, prefix_stop(table)), key=_recipient_of)
         return (group for group in groups if group[0] not in self._garbage)
 
-    def _check_marks(self) -> None:
+    def _check_metadata(self) -> None:
+        """Check the shard id, the shard count and the sweep cursor that the database records."""
         if read_place(self._reader) != self._place:
             self._report("the database belongs to another shard")
         if self._is_head and read_sweep(self._reader) != self._sweep:
-            self._report("the database's sweep isn't the one in the root block")
+            self._report("the database's sweep cursor doesn't match the root block")
 
     def _rows(self, table: bytes) -> Iterator[tuple[bytes, bytes]]:
-        """A shard reads its head without the history, so a false diff must not hide a false row."""
+        """Yield the rows of `table` as of the epoch.
+
+        The head is read without history, so no bad diff hides a bad row.
+        """
         if self._is_head:
             return self._reader.scan(table, prefix_stop(table))
         return table_as_of(self._reader, table, self._epoch)
 
     def _storage_roots(self) -> Iterator[tuple[Recipient, Hash32]]:
+        """Rebuild each account's storage trie from its words, and yield the roots."""
         rows = self._rows(STORAGE)
         for recipient, slots in groupby(rows, key=_recipient_of):
             if recipient in self._garbage:
                 continue
             leaves = ((keccak(key[_SLOT_START:]), rlp.encode_bytes(word)) for key, word in slots)
-            yield recipient, rebuild(leaves, self._visit(storage_node_prefix(recipient)))
+            yield recipient, rebuild(leaves, self._node_checker(storage_node_prefix(recipient)))
 
     def _leaves(self, storage_roots: dict[Recipient, Hash32]) -> Iterator[tuple[bytes, bytes]]:
-        """The account trie's leaves. Removes from `storage_roots` those that have an account."""
+        """Check each account, and yield its leaf of the account trie. Remove its entry from `storage_roots`."""
         for key, encoded in self._rows(ACCOUNT):
             recipient = _recipient_of((key, encoded))
             account = decode_account(encoded)
             self._balances += account.balance if self._place.owns(account.shard_key) else 0
-            self._check_swept(recipient, account)
+            self._check_collected(recipient, account)
             storage_root = storage_roots.pop(recipient, EMPTY_TRIE_ROOT)
             is_discarded = recipient in self._garbage and not self._place.owns(account.shard_key)
             if account.storage_root != storage_root and not is_discarded:
@@ -224,7 +233,8 @@ class TableAudit:
             self._check_code(recipient, account)
             yield keccak(recipient), encoded
 
-    def _check_swept(self, recipient: Recipient, account: Account) -> None:
+    def _check_collected(self, recipient: Recipient, account: Account) -> None:
+        """Report an entry of the other half that the sweep has passed, but not reduced."""
         if self._sweep != SWEPT and recipient >= self._sweep:
             return
         if seen_in(self._place, account, partial(read_code, self._reader)) != account:
@@ -235,10 +245,10 @@ class TableAudit:
             return
         self._codes.add(account.code_hash)
         if keccak(read_code(self._reader, account.code_hash)) != account.code_hash:
-            self._report(f"the code of {recipient.hex()} has another hash")
+            self._report(f"the code of {recipient.hex()} doesn't match its hash")
 
-    def _visit(self, prefix: bytes) -> Visit:
-        """Compares the nodes of a trie with the stored ones. Only those of the head are stored."""
+    def _node_checker(self, prefix: bytes) -> Visit:
+        """Return a visitor that counts rebuilt nodes, and at the head compares each with the node under `prefix`."""
 
         def visit(path: bytes, encoded: bytes) -> None:
             self._nodes += 1
@@ -248,6 +258,7 @@ class TableAudit:
         return visit
 
     def _check_node_count(self) -> None:
+        """Report if more trie nodes are stored than the rebuilt tries have."""
         stored = sum(
             1
             for table in (ACCOUNT_NODE, STORAGE_NODE)
@@ -258,11 +269,11 @@ class TableAudit:
             self._report(f"{stored - self._nodes} stored trie nodes belong to no trie")
 
 
-def _listed(reader: Reader) -> Iterator[Recipient]:
+def _garbage_recipients(reader: Reader) -> Iterator[Recipient]:
     for key, _ in reader.scan(GARBAGE_STORAGE, prefix_stop(GARBAGE_STORAGE)):
         yield Recipient(key[len(GARBAGE_STORAGE) :])
 
 
 def _recipient_of(row: tuple[bytes, bytes]) -> Recipient:
-    """The recipient of a row. Its key is the table's letter, the recipient, and for storage the slot."""
+    """Return the recipient in the key of `row`, which follows the table's one-byte prefix."""
     return Recipient(row[0][len(ACCOUNT) : len(ACCOUNT) + RECIPIENT_BYTES])

@@ -1,4 +1,4 @@
-"""Continuous backup: full backups and all blocks between them, in a repository. That is a folder or a bucket.
+"""Continuous backup: full backups and all blocks between them, in a repository, which is a folder or a bucket.
 
     settings       where the repository is, and how often full backups are made
     layout         the names of a repository's files, and its records
@@ -8,7 +8,8 @@
     block_writer   stores a cluster's new blocks
     retention      when a full backup is due, and what may be deleted
     restore_plan   the full backup and the block files that lead to a block or a time
-    roll_forward   checks and executes those blocks on the databases of the full backup
+    roll_forward   reads those blocks, and checks their signatures and certificates
+    block_import   validates and executes them on the databases of the full backup
 
 cluster/backups/ has the folders, the buckets and the encryption. docs/specification/repository.md has the format.
 """

@@ -1,4 +1,4 @@
-"""A block file: some block ranges in a row, as followers get them, and the members' certificates.
+"""The format of a block file: consecutive block ranges, as followers get them, and the members' certificates.
 
     QuarkParsec blocks 1    a line with the version of this format
     contents                `BlockFile` as msgpack
@@ -31,7 +31,7 @@ FILE_BYTES: Final = 8 * 2**20
 """A block file ends with the range that brings it to this size, so the writer and a restore need little memory."""
 
 FILE_BLOCKS: Final = 4_096
-"""A block file also ends with the range that brings it to so many blocks."""
+"""A block file also ends with the range that brings it to this many blocks."""
 
 FORMAT_VERSION: Final = 1
 
@@ -39,7 +39,7 @@ _TITLE: Final = b"QuarkParsec blocks "
 
 
 class BlockFile(msgspec.Struct, frozen=True):
-    """The contents of a block file. Nothing in it has been checked."""
+    """The contents of a block file. Its blocks and certificates haven't been verified."""
 
     genesis_hash: bytes
     ranges: list[bytes]
@@ -50,15 +50,15 @@ class BlockFile(msgspec.Struct, frozen=True):
     """Whether the cluster that wrote the file was a follower."""
 
     def encode(self) -> bytes:
-        """The file before any encryption."""
+        """Encode the file, unencrypted."""
         return b"%b%d\n%b" % (_TITLE, FORMAT_VERSION, msgspec.msgpack.encode(self))
 
     @classmethod
     def decode(cls, encoded: bytes, genesis: Genesis) -> BlockFile:
-        """Read a file of this chain. Raises InvalidInput, Incompatible."""
+        """Decode a block file, which must belong to the chain of `genesis`. Raises InvalidInput, Incompatible."""
         title = re.match(_TITLE + rb"([0-9]{1,9})\n", encoded)
         if title is None:
-            raise InvalidInput("it is no block file")
+            raise InvalidInput("it isn't a block file")
         if int(title[1]) != FORMAT_VERSION:
             raise Incompatible(
                 f"a block file has format {int(title[1])}, and this release reads format "
@@ -71,8 +71,10 @@ class BlockFile(msgspec.Struct, frozen=True):
         return file
 
     def ranges_after(self, first: int, parent: RootBlock) -> Iterator[BlockRange]:
-        """The file's ranges, without `parent` and earlier blocks. `first`: the file's first block. Raises
-        InvalidInput."""
+        """Yield the file's ranges, cut to the blocks after `parent`.
+
+        `first` is its first block. Raises InvalidInput.
+        """
         skipped = parent.number + 1 - first
         for packed in self.ranges:
             whole = BlockRange.unpack(packed, file_bytes_max(parent.shard_count))
@@ -82,12 +84,12 @@ class BlockFile(msgspec.Struct, frozen=True):
 
 
 def file_bytes_max(shard_count: int) -> int:
-    """The largest block file after a block with so many shards. They may be split in its course."""
+    """Return the size limit of a block file that starts with `shard_count` shards, allowing for a split in it."""
     return 2 * (FILE_BYTES + range_bytes_max(shard_count))
 
 
 def blocks_in(genesis: Genesis, parent: RootBlock, block_range: BlockRange) -> list[SignedBlock]:
-    """The blocks of a range, if they follow `parent` and fit their hashes. Raises InvalidInput.
+    """Decode the blocks of `block_range`, and verify their hashes and their link to `parent`. Raises InvalidInput.
 
     A signature must be the producer's, as for a follower. While the chain has no producer, it is ignored.
     """

@@ -1,5 +1,4 @@
-"""Adds blocks to the databases of a stopped chain, if they pass a follower's checks
-(`maintenance.audit.importing`)."""
+"""Offline block import: appends blocks to a stopped chain, with a follower's checks (`audit.importing`)."""
 
 from __future__ import annotations
 
@@ -26,7 +25,7 @@ from quarkparsec.types import Epoch, ShardId, Wei
 
 
 class BlockImport:
-    """The databases of one chain, which are all at its head."""
+    """Appends blocks to the databases of one chain, which must all be at its head."""
 
     def __init__(
         self,
@@ -35,7 +34,7 @@ class BlockImport:
         shards: Mapping[ShardId, Store],
         new_shard: Callable[[ShardId], Store],
     ) -> None:
-        """`new_shard` makes the empty database of a shard that is split off. Raises Corrupt."""
+        """`new_shard` creates the empty database for a shard that is split off. Raises Corrupt."""
         self.genesis: Final = genesis
         self.root: Final = root
         self.chain: Final = RootStore(root)
@@ -48,15 +47,14 @@ class BlockImport:
         }
 
     def add(self, given: SignedBlock) -> None:
-        """Execute the next block, and store it. Raises InvalidInput if it is invalid, and ExecutionFault."""
+        """Execute and store `given` as the next block. Raises InvalidInput if it is invalid, and ExecutionFault."""
         block, parent = given.root, self.head
         for shard_id, built in self._execute(given).items():
             store = self._stores[shard_id]
             # `finish` writes the hashes of the root blocks, which only a running shard reads.
             batch = commit_batch(store, block.number, (), built, goes_on=True)
-            if (
-                self.certificates.has_members
-            ):  # as a running shard, keep the states after a certificate
+            # Like a running shard, keep the states after the last certificate.
+            if self.certificates.has_members:
                 batch[FINALIZED_KEY] = encode_epoch(Epoch(max(0, self.certificates.certified - 1)))
             store.write(batch, sync=False)
             self._states[shard_id].commit(built.state)
@@ -68,7 +66,10 @@ class BlockImport:
                 self._split(shard_id, block)
 
     def certify(self, certificate: Certificate) -> None:
-        """Store the certificate of a block up to the head, unless a later one is stored. Raises InvalidInput."""
+        """Verify and store the `certificate` of an imported block, unless a later one is stored.
+
+        Raises InvalidInput.
+        """
         certificates = self.certificates
         if certificate.number <= certificates.certified:
             return
@@ -79,23 +80,25 @@ class BlockImport:
             self.root.write(certificates.add(certificate), sync=False)
 
     def finish(self) -> None:
-        """Let all shards know the root chain's head. Raises Corrupt."""
+        """Record the root chain's head and its recent hashes in every shard. Raises Corrupt."""
         for store in self._stores.values():
             detach(store, self.chain, self.head.number)
 
     def _execute(self, given: SignedBlock) -> Mapping[ShardId, BuiltBlock]:
+        """Validate `given` on the current states, and return its executed shard blocks. Raises InvalidInput."""
         block, parent, built = given.root, self.head, {}
-        fault = root_fault(self.genesis, block, parent)
-        if not fault and block.participants:
+        violation: str | None = root_fault(self.genesis, block, parent)
+        if not violation and block.participants:
             epoch = EpochImport(self.genesis, self.chain, block, parent, given.bodies)
-            fault, built = epoch.verdict(self._states), epoch.built
-        elif not fault:
-            fault = result_fault(block, parent, {}, Wei(0))
-        if fault:
-            raise InvalidInput(f"block {block.number} is invalid: {fault}")
+            violation, built = epoch.execute_and_find_error(self._states), epoch.built
+        elif not violation:
+            violation = result_fault(block, parent, {}, Wei(0))
+        if violation:
+            raise InvalidInput(f"block {block.number} is invalid: {violation}")
         return built
 
     def _split(self, shard_id: ShardId, block: RootBlock) -> None:
+        """Apply the split in `block` to `shard_id`: copy its database, and make each copy one half."""
         store, state = self._stores[shard_id], self._states[shard_id]
         whole = state.place
         half_id = whole.halves()[1].shard_id

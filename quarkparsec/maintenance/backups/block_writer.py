@@ -1,8 +1,8 @@
-"""Stores a cluster's new blocks in its timeline, one block file at a time.
+"""Log shipping: stores a cluster's new blocks in its timeline, one block file at a time.
 
-The writer keeps nothing that it can't read again from the timeline's head. So it may be killed at any moment, and a
-second one, as after a failover, only stores some blocks twice. A file counts once it has passed a restore's checks of
-hashes and signatures, and has been read back.
+The writer has no state that it can't read again from the timeline's head. So it may be killed at any moment, and a
+second writer, as after a failover, only stores some blocks twice. A file counts as stored once it has passed a
+restore's checks of hashes and signatures, and has been read back.
 """
 
 from __future__ import annotations
@@ -38,41 +38,44 @@ from quarkparsec.maintenance.backups.timelines import (
     KeptBlocks,
     RootBlocks,
     begin_timeline,
-    can_go_on,
-    find_own,
+    can_continue,
+    find_own_timeline,
 )
 from quarkparsec.network.block_range import BlockRange
 
 COMPRESSED_BODY_BYTES_MAX: Final = 2**17
-"""A range with more in its bodies comes from a chain under load, which needs the processor. Signatures hardly shrink,
-and compressing them would take as long as all else that the writer does."""
+"""The largest bodies of a range that are compressed.
+
+More means a chain under load, which needs the CPU. Signatures hardly shrink, and compressing them would take as long
+as all the writer's other work.
+"""
 
 Encrypt = Callable[[bytes], bytes]
 
 
 class BlockSource(RootBlocks, Protocol):
-    """A running cluster, as its backup reads it. All methods raise Unavailable."""
+    """The interface through which a backup reads a running cluster. All methods raise Unavailable."""
 
     def block_range(self, first: int, count: int, *, is_signed: bool) -> BlockRange | None:
-        """About `count` blocks from `first` on. None if they are to be signed, and the cluster can't give that."""
+        """Return about `count` blocks from `first` on; None if `is_signed`, and no signature is available."""
 
     def certificate(self, block: int) -> Certificate | None:
-        """The first stored certificate that vouches for a block; for block 0, the last one."""
+        """Return the first stored certificate that covers `block`; for block 0, the latest certificate."""
 
 
 class StoredEnd(NamedTuple):
-    """How far the repository is."""
+    """The progress of the backup after one `store_next`."""
 
     timeline: int
     head: TimelineHead
     is_behind: bool
-    """Whether the next file should follow at once."""
+    """Whether more blocks are ready, so that the next file should be written at once."""
     opening: int
-    """How often the writer has looked for its timeline. A deleted timeline's number is given to a new one."""
+    """How often the writer has opened a timeline. The number alone is ambiguous: a deleted timeline's is reused."""
 
 
 class BlockWriter:
-    """The writer of one cluster."""
+    """Writes the blocks of one cluster to a repository."""
 
     def __init__(
         self,
@@ -84,9 +87,10 @@ class BlockWriter:
         *,
         has_begun: bool = False,
     ) -> None:
-        """`marks`: those of the cluster's present secret, and then of its other ones.
+        """`marks` returns the cluster's identifiers: first that of its current secret, then those of its other
+        secrets.
 
-        `has_begun`: whether the cluster has written to this place before.
+        `has_begun`: whether the cluster has written to this repository before.
         """
         self._has_begun: Final = has_begun
         self._genesis: Final = genesis
@@ -96,63 +100,71 @@ class BlockWriter:
         self._encrypt: Final = encrypt
         self._timeline: int | None = None
         self._openings = 0
-        self._is_waiting = False
-        """Whether the last file has ended early, for lack of a signature."""
-        self._goes_unsigned = False
-        """Whether such a wait was in vain, and no signature has come since."""
+        self._awaits_signature = False
+        """Whether the last file ended early, because a signature was missing."""
+        self._writes_unsigned = False
+        """Whether the signature was still missing on the next attempt, so that ranges are stored unsigned for now."""
 
     def store_next(self, now_s: int) -> StoredEnd:
         """Store the next block file, if there are new blocks. Raises QuarkparsecError."""
         marks = self._marks()
         timeline, before = self._open(marks, now_s)
-        # A certificate that is read before the head is of a block that this file can have.
+        # Read the certificates before the chain's head, so that this file can include their blocks.
         certificates = self._certificates_after(before.certified)
         kept = self._chain.kept()
         if before.last.number < kept.oldest:
-            head = self._after_gap(before, self._chain.block(kept.head))
+            head = self._head_after_gap(before, self._chain.block(kept.head))
         else:
             head = self._store_blocks(timeline, before, kept, certificates)
         later = [found for found in certificates if found.number > head.certified]
-        shown = tuple(certificate.encode().hex() for certificate in later or certificates[-1:])
-        head = replace(head, cluster=marks[0], certificates=shown)
+        for_head = tuple(certificate.encode().hex() for certificate in later or certificates[-1:])
+        head = replace(head, cluster=marks[0], certificates=for_head)
         if head != before:
             head = replace(head, written_s=now_s)
             self._repository.write_head(timeline, head)
-        is_behind = before.last.number < head.last.number < kept.head and not self._is_waiting
+        is_behind = (
+            before.last.number < head.last.number < kept.head and not self._awaits_signature
+        )
         return StoredEnd(timeline, head, is_behind, self._openings)
 
     def _open(self, marks: Sequence[str], now_s: int) -> tuple[int, TimelineHead]:
-        """The cluster's timeline and its head. That is read each time: the timeline may have been deleted, or a
-        copy of this cluster may write another history."""
+        """Find or create the cluster's timeline, and return its number and its head.
+
+        The head is read each time: the timeline may have been deleted, or a copy of this cluster may be writing
+        another history.
+        """
         repository, chain = self._repository, self._chain
         if (self._has_begun or self._openings) and repository.mark() is None:
-            # An empty mount point would take a new backup, on the very disk that it should outlive.
+            # An unmounted mount point would silently get a new backup, on the disk that the backup should outlive.
             raise Unavailable(
                 f"{repository} had this backup, and has no {MARK_FILE} now; mount its disk, or name another place"
             )
         if self._timeline is not None:
             head = repository.head(self._timeline)
-            if head is not None and can_go_on(head, chain, marks):
+            if head is not None and can_continue(head, chain, marks):
                 return self._timeline, head
         self._timeline = None
         repository.claim_for(self._genesis)
-        timeline = find_own(repository, chain, marks)
+        timeline = find_own_timeline(repository, chain, marks)
         timeline = timeline or begin_timeline(repository, chain, marks[0], now_s)
         head = repository.head(timeline)
-        if head is None or not can_go_on(head, chain, marks):
+        if head is None or not can_continue(head, chain, marks):
             raise Unavailable(f"another cluster writes to timeline {timeline} of {repository}")
         self._timeline, self._openings = timeline, self._openings + 1
         return timeline, head
 
-    def _after_gap(self, before: TimelineHead, block: RootBlock) -> TimelineHead:
-        """Go on after the chain's head. Earlier blocks are of no use without a full backup before them."""
+    def _head_after_gap(self, before: TimelineHead, block: RootBlock) -> TimelineHead:
+        """Return a head that skips to `block`, because unstored blocks were pruned.
+
+        The blocks in between are of no use without a full backup before them.
+        """
         last, time_s = BlockId.of(block), block.header.timestamp
         return TimelineHead(
             before.cluster, before.written_s, last, time_s, last.number, before.certified
         )
 
     def _certificates_after(self, certified: int) -> list[Certificate]:
-        """The cluster's next certificates, and its last one."""
+        """Return the certificates after block `certified`, CERTIFICATES_MAX at most, ending with the latest."""
         last, found = self._chain.certificate(0), list[Certificate]()
         if last is None:
             return []
@@ -171,6 +183,7 @@ class BlockWriter:
         kept: KeptBlocks,
         certificates: Sequence[Certificate],
     ) -> TimelineHead:
+        """Write one file with the blocks after the head `before`, if there are any, and return the new head."""
         last, ranges = self._chain.block(before.last.number), list[bytes]()
         is_unsigned = False
         for packed, block, is_signed in self._ranges_after(last, kept.head):
@@ -181,11 +194,11 @@ class BlockWriter:
                 break
         if not ranges:
             return self._with_signature(before, last)
-        # The last certificate may skip some, if there are very many. Then it waits for them.
-        is_whole = len(certificates) < CERTIFICATES_MAX
+        # A full list may omit certificates before the latest one. Then that is stored later, after the omitted ones.
+        is_complete = len(certificates) < CERTIFICATES_MAX
         reached = [
             found
-            for found in (certificates if is_whole else certificates[:-1])
+            for found in (certificates if is_complete else certificates[:-1])
             if before.certified < found.number <= last.number
         ]
         encoded = [certificate.encode() for certificate in reached]
@@ -203,15 +216,17 @@ class BlockWriter:
     def _ranges_after(
         self, parent: RootBlock, head: int
     ) -> Iterator[tuple[bytes, RootBlock, bool]]:
-        """Checked and packed ranges up to `head`, each with its last block, and whether that is signed."""
+        """Yield verified ranges from `parent` to block `head`, as (packed range, last block, is signed)."""
         while parent.number < head:
             first, count = parent.number + 1, min(RANGE_BLOCKS_MAX, head - parent.number)
             has_producer = rules_after(self._genesis, parent).producer is not None
             found = self._chain.block_range(first, count, is_signed=has_producer)
-            # A follower's signature comes a moment after the blocks, and a signer may be back soon.
-            self._goes_unsigned = found is None and (self._is_waiting or self._goes_unsigned)
-            self._is_waiting = found is None and not self._goes_unsigned
-            if self._goes_unsigned:
+            # Wait once: a follower gets the signature just after the blocks, and a remote signer may recover soon.
+            self._writes_unsigned = found is None and (
+                self._awaits_signature or self._writes_unsigned
+            )
+            self._awaits_signature = found is None and not self._writes_unsigned
+            if self._writes_unsigned:
                 found = self._chain.block_range(first, count, is_signed=False)
             if found is None:
                 return
@@ -221,7 +236,7 @@ class BlockWriter:
             yield packed, parent, bool(found.signature)
 
     def _with_signature(self, head: TimelineHead, last: RootBlock) -> TimelineHead:
-        """The head with the signature of its block, which an idle cluster may be able to give by now."""
+        """Return `head` with the signature of its block `last`, if that was missing and has become available."""
         if head.signature or not head.is_unsigned or last.producer is None:
             return head
         with suppress(PrunedHistory):
@@ -231,10 +246,11 @@ class BlockWriter:
         return head
 
     def _write(self, timeline: int, parent: BlockId, last: BlockId, plain: bytes) -> None:
+        """Encrypt and store a block file, and read it back. If the bytes differ, delete it and raise Unavailable."""
         stored = plain if self._encrypt is None else self._encrypt(plain)
         name = BlockFileName(parent, last, checksum_of(stored), self._encrypt is not None)
         files, path = self._repository.files, name.path(timeline)
         files.write(path, stored)
         if files.read(path, len(stored)) != stored:
             files.delete(path.rpartition("/")[0], [str(name)])
-            raise Unavailable(f"{files}/{path} came back with other bytes than were written")
+            raise Unavailable(f"{files}/{path} was read back with other bytes than were written")

@@ -1,13 +1,13 @@
-"""The names of a repository's files, and the records among them.
+"""The layout of a backup repository: the names of its files, and its JSON records.
 
     repository.json                                        the format, and the chain
-    timelines/1/timeline.json                              who has begun this timeline, and from which one it branches
+    timelines/1/timeline.json                              the cluster that created the timeline, and its parent
     timelines/1/head.json                                  its last stored block; the only file that is replaced
     timelines/1/full/BLOCK-TIME-CHECKSUM.qpbackup          a full backup
     timelines/1/full/BLOCK-TIME-CHECKSUM.json              its manifest, which is written once it is verified
     timelines/1/blocks/GROUP/FIRST-LAST-PARENT-HASH-CHECKSUM.qpblocks
 
-An encrypted file also ends with `.age`. The cluster can't read it, so names and records say all that writing and
+An encrypted file also ends with `.age`. The cluster can't read it, so names and records hold all that writing and
 retention need. A name has its file's checksum, so two writers never store different bytes under one name.
 """
 
@@ -24,11 +24,13 @@ from quarkparsec.chain.block import RootBlock
 REPOSITORY_FORMAT: Final = 1
 
 GROUP_BLOCKS: Final = 10_000
-"""The block files that begin within so many blocks share a folder, so nobody has to list all files at once. No file
-has this many blocks."""
+"""The block files that start within this many blocks share a folder, so no listing has all files.
+
+No single file has this many blocks.
+"""
 
 CERTIFICATES_MAX: Final = 64
-"""The certificates in one head. Members certify checkpoints, boundaries and the last block."""
+"""The most certificates in one head. Members certify checkpoints, boundary blocks and the last block."""
 
 MARK_FILE: Final = "repository.json"
 TIMELINES_FOLDER: Final = "timelines"
@@ -47,19 +49,19 @@ _Hex = Annotated[str, Meta(pattern=r"^([0-9a-f]{2})*\Z")]
 
 
 class BlockId(Struct, frozen=True):
-    """A block, by its number and the beginning of its hash. That tells histories apart, and proves nothing."""
+    """A block's number and a prefix of its hash: enough to distinguish histories, but not a proof."""
 
     number: _Number
     hash: _Hex
 
     @classmethod
     def of(cls, block: RootBlock) -> BlockId:
-        """The id of a root block."""
+        """Return the id of the root `block`."""
         return cls(block.number, short_hash(block.hash))
 
 
 class RepositoryMark(Struct, frozen=True):
-    """`repository.json`."""
+    """The contents of `repository.json`: the format, and the chain that the repository belongs to."""
 
     format: int
     chain_id: int = 0
@@ -67,7 +69,7 @@ class RepositoryMark(Struct, frozen=True):
 
 
 class TimelineRecord(Struct, frozen=True):
-    """`timeline.json`. Whoever creates it owns the timeline."""
+    """The contents of `timeline.json`. The cluster that creates this file owns the timeline."""
 
     cluster: str
     begun_s: _Time
@@ -78,12 +80,12 @@ class TimelineRecord(Struct, frozen=True):
 
     @property
     def fingerprint(self) -> str:
-        """What tells this timeline from one with the same number in another repository."""
+        """A checksum that distinguishes this timeline from one with the same number in another repository."""
         return checksum_of(f"{self.cluster} {self.begun_s} {self.start.hash}".encode())
 
 
 class TimelineHead(Struct, frozen=True):
-    """`head.json`. It is written after a block file, so a restore notices if that one is missing."""
+    """The contents of `head.json`. It is written after a block file, so a restore notices if that file is missing."""
 
     cluster: str
     written_s: _Time
@@ -95,11 +97,11 @@ class TimelineHead(Struct, frozen=True):
     certified: _Number = 0
     """The last block whose certificate is in a block file."""
     certificates: Annotated[tuple[_Hex, ...], Meta(max_length=CERTIFICATES_MAX)] = ()
-    """The members' later certificates, in order; in any case their last one."""
+    """The certificates after `certified`, in order; if there are none, the members' latest certificate."""
     is_unsigned: bool = False
-    """Whether the last block's file lacks a signature of it."""
+    """Whether the file with the last block lacks that block's signature."""
     signature: _Hex = ""
-    """The producer's signature of such a block, once there is one."""
+    """The producer's signature of an unsigned last block, once it is available."""
 
 
 class Manifest(Struct, frozen=True):
@@ -118,7 +120,7 @@ class Manifest(Struct, frozen=True):
 
     @property
     def stem(self) -> str:
-        """What the names of the backup's file and of this record begin with."""
+        """The common prefix of the names of the backup's file and of this manifest."""
         return f"{self.block.number:012}-{self.made_s}-{self.sha256[:_CHECKSUM_DIGITS]}"
 
     @property
@@ -128,10 +130,10 @@ class Manifest(Struct, frozen=True):
 
 
 class BlockFileName(NamedTuple):
-    """What the name of a block file says."""
+    """The fields in the name of a block file."""
 
     parent: BlockId
-    """The block before its first one."""
+    """The block before the file's first block."""
     last: BlockId
     checksum: str
     is_encrypted: bool
@@ -148,12 +150,12 @@ class BlockFileName(NamedTuple):
         )
 
     def path(self, timeline: int) -> str:
-        """The file's path in the repository."""
+        """Return the file's path in the repository, as part of `timeline`."""
         return f"{group_folder(timeline, group_of(self.first))}/{self}"
 
 
 def parse_block_file_name(name: str) -> BlockFileName | None:
-    """Read the name of a block file; None for any other name."""
+    """Parse the `name` of a block file; None for any other name."""
     found = _BLOCK_FILE.fullmatch(name)
     if found is None or not 0 < int(found[1]) <= int(found[2]):
         return None
@@ -162,41 +164,41 @@ def parse_block_file_name(name: str) -> BlockFileName | None:
 
 
 def parse_full_name(name: str) -> tuple[str, int] | None:
-    """The stem and the time of a full backup's file, of its manifest or of a draft of either; None for any other."""
+    """Return the stem and the time in the `name` of a full backup, its manifest or a temporary file; else None."""
     found = _FULL_FILE.match(name)
     return None if found is None else (found[0], int(found[1]))
 
 
 def short_hash(block_hash: bytes) -> str:
-    """The part of a block's hash that names and records have."""
+    """Return the hex prefix of `block_hash` that file names and records use."""
     return block_hash[:_HASH_BYTES].hex()
 
 
 def checksum_of(stored: bytes) -> str:
-    """The checksum in the name of a block file."""
+    """Return the truncated SHA-256 of `stored`, as it appears in the name of a block file."""
     return hashlib.sha256(stored).hexdigest()[:_CHECKSUM_DIGITS]
 
 
 def group_of(first_block: int) -> int:
-    """The group of the block files that begin with this block. It is named by its lowest block."""
+    """Return the group of a block file that starts with `first_block`. A group is named by its lowest block."""
     return first_block // GROUP_BLOCKS * GROUP_BLOCKS
 
 
 def timeline_folder(timeline: int) -> str:
-    """The folder with all files of a timeline."""
+    """Return the folder with all files of `timeline`."""
     return f"{TIMELINES_FOLDER}/{timeline}"
 
 
 def full_folder(timeline: int) -> str:
-    """The folder of a timeline's full backups."""
+    """Return the folder with the full backups of `timeline`."""
     return f"{timeline_folder(timeline)}/full"
 
 
 def blocks_folder(timeline: int) -> str:
-    """The folder of a timeline's groups of block files."""
+    """Return the folder with the groups of block files of `timeline`."""
     return f"{timeline_folder(timeline)}/blocks"
 
 
 def group_folder(timeline: int, group: int) -> str:
-    """The folder of one group of block files."""
+    """Return the folder with the block files of `group` in `timeline`."""
     return f"{blocks_folder(timeline)}/{group:012}"

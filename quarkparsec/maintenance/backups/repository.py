@@ -1,4 +1,4 @@
-"""A repository's records and block files, on top of the few operations that a folder and a bucket share."""
+"""Reads and writes a repository's records, through the few operations that folders and buckets share."""
 
 from __future__ import annotations
 
@@ -22,35 +22,35 @@ from quarkparsec.maintenance.backups.layout import (
 )
 
 RECORD_BYTES_MAX: Final = 4 * 2**20
-"""A record. The largest is a head whose certificates all have the most signatures."""
+"""The size limit of a record. The largest is a head whose certificates all have the most signatures."""
 
 _Record = TypeVar("_Record")
 
 
 class Files(Protocol):
-    """The files of a repository, by their paths in it. Its `str` names the place, without any credential.
+    """The storage under a repository, addressed by relative paths. Its `str` is its location, without credentials.
 
-    All methods raise Unavailable, and Rejected if only the operator can help.
+    All methods raise Unavailable, and Rejected if the operator must intervene.
     """
 
     def read(self, path: str, bytes_max: int) -> bytes | None:
-        """A whole file; None if there is none. Raises Corrupt for a larger one."""
+        """Return the file at `path`; None if there is none. Raises Corrupt if it is larger than `bytes_max`."""
 
     def write(self, path: str, contents: bytes) -> None:
         """Create or replace a file, atomically and durably."""
 
     def create(self, path: str, contents: bytes) -> None:
-        """Like `write`, but a file that exists stays as it is."""
+        """Create a file like `write`, but leave an existing file unchanged."""
 
     def list(self, folder: str) -> Mapping[str, int]:
-        """The names and sizes of what a folder has itself. A folder among them has the size 0."""
+        """Return the names and sizes of the direct children of `folder`. A subfolder has the size 0."""
 
     def delete(self, folder: str, names: Sequence[str]) -> None:
-        """Delete some files of a folder, if they exist."""
+        """Delete the files `names` in `folder`, ignoring those that don't exist."""
 
 
 class Repository:
-    """One repository. All methods raise the errors of `Files`."""
+    """A backup repository. All methods raise the errors of `Files`."""
 
     def __init__(self, files: Files) -> None:
         self.files: Final = files
@@ -59,7 +59,7 @@ class Repository:
         return str(self.files)
 
     def mark(self) -> RepositoryMark | None:
-        """Which chain the repository is for; None if nothing has been written. Raises Corrupt, Incompatible."""
+        """Read `repository.json`; None if it doesn't exist. Raises Corrupt, Incompatible."""
         mark = self._read(layout.MARK_FILE, RepositoryMark)
         if mark is not None and mark.format != layout.REPOSITORY_FORMAT:
             raise Incompatible(
@@ -69,7 +69,7 @@ class Repository:
         return mark
 
     def check_exists(self) -> None:
-        """Raise InvalidInput if nothing has been written here, and Incompatible."""
+        """Raise InvalidInput if the location holds no repository, and Incompatible if it has another format."""
         if self.mark() is None and not self.timelines():
             raise InvalidInput(
                 f"{self} is not a file, and has no continuous backup; name the file of one backup, "
@@ -86,7 +86,10 @@ class Repository:
             )
 
     def claim_for(self, genesis: Genesis) -> None:
-        """Make a new repository this chain's. Raises Rejected if it is another's."""
+        """Mark an empty repository as that of the chain of `genesis`.
+
+        Raises Rejected if it belongs to another chain.
+        """
         if self.mark() is None:
             mark = RepositoryMark(layout.REPOSITORY_FORMAT, genesis.chain_id, data(genesis.hash))
             self.files.create(layout.MARK_FILE, _encode(mark))
@@ -95,53 +98,56 @@ class Repository:
     # --- timelines
 
     def timelines(self) -> list[int]:
-        """The numbers of all timelines, in order."""
+        """Return the numbers of all timelines, in ascending order."""
         return _numbers_in(self.files.list(layout.TIMELINES_FOLDER))
 
     def record(self, timeline: int) -> TimelineRecord | None:
-        """How a timeline has begun; None if that file is missing or malformed."""
-        return self._try(f"{layout.timeline_folder(timeline)}/timeline.json", TimelineRecord)
+        """Read the `timeline.json` of `timeline`; None if it is missing or malformed."""
+        return self._read_if_valid(
+            f"{layout.timeline_folder(timeline)}/timeline.json", TimelineRecord
+        )
 
     def claim_timeline(self, timeline: int, record: TimelineRecord) -> bool:
-        """Begin a timeline. Returns False if another writer has been quicker."""
+        """Try to create `timeline` with `record`. Return False if another writer has created it first."""
         self.files.create(f"{layout.timeline_folder(timeline)}/timeline.json", _encode(record))
         return self.record(timeline) == record
 
     def head(self, timeline: int) -> TimelineHead | None:
-        """Where a timeline ends; None if that file is missing or malformed."""
-        return self._try(f"{layout.timeline_folder(timeline)}/head.json", TimelineHead)
+        """Read the `head.json` of `timeline`; None if it is missing or malformed."""
+        return self._read_if_valid(f"{layout.timeline_folder(timeline)}/head.json", TimelineHead)
 
     def write_head(self, timeline: int, head: TimelineHead) -> None:
-        """Replace a timeline's head."""
+        """Replace the `head.json` of `timeline`."""
         self.files.write(f"{layout.timeline_folder(timeline)}/head.json", _encode(head))
 
     # --- full backups
 
     def full_backups(self, timeline: int) -> list[Manifest]:
-        """The timeline's own verified full backups whose files are there in their full size, oldest first."""
-        found = self._whole_full_backups(timeline)
+        """Return the verified full backups that were made for `timeline` and are complete, oldest first."""
+        found = self._complete_full_backups(timeline)
         record = self.record(timeline) if found else None
         return [full for full in found if record is None or full.origin == record.fingerprint]
 
     def foreign_full_backups(self, timeline: int) -> list[Manifest]:
-        """The full backups that were copied into a timeline's folder from another history or chain."""
+        """Return the full backups that were copied into the folder of `timeline` from another history or chain."""
         own = self.full_backups(timeline)
-        return [full for full in self._whole_full_backups(timeline) if full not in own]
+        return [full for full in self._complete_full_backups(timeline) if full not in own]
 
-    def _whole_full_backups(self, timeline: int) -> list[Manifest]:
+    def _complete_full_backups(self, timeline: int) -> list[Manifest]:
+        """Return the manifests in the folder of `timeline` whose backup file has its full size, oldest first."""
         folder = layout.full_folder(timeline)
         sizes = self.files.list(folder)
         names = (name for name in sizes if name.endswith(".json") and layout.parse_full_name(name))
-        found = [self._try(f"{folder}/{name}", Manifest) for name in names]
-        whole = (
+        found = [self._read_if_valid(f"{folder}/{name}", Manifest) for name in names]
+        complete = (
             manifest
             for manifest in found
             if manifest and sizes.get(manifest.file_name) == manifest.size_bytes
         )
-        return sorted(whole, key=lambda manifest: (manifest.block.number, manifest.made_s))
+        return sorted(complete, key=lambda manifest: (manifest.block.number, manifest.made_s))
 
     def write_manifest(self, timeline: int, manifest: Manifest) -> Manifest:
-        """Let a stored full backup count for a timeline. Returns the manifest with that origin."""
+        """Store `manifest`, which makes its full backup part of `timeline`. Return it with its `origin` set."""
         record = self.record(timeline)
         manifest = msgspec.structs.replace(manifest, origin=record.fingerprint if record else "")
         self.files.write(f"{layout.full_folder(timeline)}/{manifest.stem}.json", _encode(manifest))
@@ -150,18 +156,19 @@ class Repository:
     # --- block files
 
     def groups(self, timeline: int) -> list[int]:
-        """The groups of a timeline's block files, in order."""
+        """Return the groups of block files in `timeline`, in ascending order."""
         return _numbers_in(self.files.list(layout.blocks_folder(timeline)))
 
     def block_files(self, timeline: int, group: int) -> list[BlockFileName]:
-        """The block files of one group, by their first blocks."""
+        """Return the names of the block files in `group` of `timeline`, ordered by their first blocks."""
         names = map(
             layout.parse_block_file_name, self.files.list(layout.group_folder(timeline, group))
         )
         own = (name for name in names if name and layout.group_of(name.first) == group)
         return sorted(own, key=str)
 
-    def _try(self, path: str, kind: type[_Record]) -> _Record | None:
+    def _read_if_valid(self, path: str, kind: type[_Record]) -> _Record | None:
+        """Read the record at `path`; None if it is missing or malformed."""
         with suppress(Corrupt):
             return self._read(path, kind)
         return None
@@ -177,4 +184,5 @@ def _encode(record: msgspec.Struct) -> bytes:
 
 
 def _numbers_in(names: Mapping[str, int]) -> list[int]:
+    """Return the numbers among `names`, sorted."""
     return sorted({int(name) for name in names if name.isascii() and name.isdecimal()})

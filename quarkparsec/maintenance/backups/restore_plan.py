@@ -1,7 +1,7 @@
-"""Point-in-time restore: the full backup and the block files that lead to a block, or to a time.
+"""Point-in-time restore: selects the full backup and the block files that lead to a block or a time.
 
-The plan goes by names and records alone, and lists one group of block files at a time. `roll_forward` checks what the
-files hold.
+The plan uses only file names and records, and lists one group of block files at a time. `roll_forward` verifies the
+files' contents.
 """
 
 from __future__ import annotations
@@ -24,18 +24,18 @@ _GROUPS_CACHED: Final = 4
 
 
 class RestoreTarget(NamedTuple):
-    """What the operator wants. By default, that is the last block of the latest timeline."""
+    """The point to which the operator wants to restore. By default, the last block of the latest timeline."""
 
     block: int | None = None
     time_s: int | None = None
-    """The last block is the last one whose timestamp is no later."""
+    """Restore up to the last block whose timestamp is at most this."""
     timeline: int | None = None
     full_block: int | None = None
-    """The block of the full backup to begin with, instead of the latest one that fits."""
+    """The block of the full backup to start from, instead of the latest usable one."""
 
 
 class TimelinePart(NamedTuple):
-    """A timeline, as far as it belongs to the history that is restored."""
+    """The part of one timeline that belongs to the restored history."""
 
     timeline: int
     end: BlockId | None
@@ -55,10 +55,10 @@ class StoredBlockFile(NamedTuple):
 
 
 class RestorePlan:
-    """The way to one target. All methods raise the errors of `Files`."""
+    """The files that are needed to restore one target. All methods raise the errors of `Files`."""
 
     def __init__(self, repository: Repository, target: RestoreTarget) -> None:
-        """Raises InvalidInput, Rejected or Corrupt if the repository can't lead there."""
+        """Raises InvalidInput, Rejected or Corrupt if `target` can't be restored from `repository`."""
         repository.check_exists()
         self.repository: Final = repository
         self.target: Final = target
@@ -66,7 +66,7 @@ class RestorePlan:
         self.head: Final = repository.head(self.timeline)
         self._group: Final = lru_cache(_GROUPS_CACHED)(self._list_group)
         self._parts: Final = [TimelinePart(self.timeline, None)]
-        """Oldest first. The first one has the full backup."""
+        """The timelines that the restore reads, oldest first. The first one has the full backup."""
         self.full: Final = self._find_full()
         self.last: Final = self._find_last()
         """The number of the last block to restore, unless the target's time comes first."""
@@ -77,40 +77,43 @@ class RestorePlan:
         return f"{layout.full_folder(self._parts[0].timeline)}/{self.full.file_name}"
 
     def files_with(self, number: int) -> list[StoredBlockFile]:
-        """The files that have a block, the most promising one first.
+        """Return the files that contain block `number`, the best candidate first.
 
-        Two writers may both have stored it. A file that another one follows is surely of this history.
+        Two writers may both have stored the block. A file that has a successor certainly belongs to this history.
         """
         timeline, end = self.part_with(number)
         end = end or (self.head.last if self.head else None)
 
-        def promise(name: BlockFileName) -> tuple[bool, int]:
+        def preference(name: BlockFileName) -> tuple[bool, int]:
             following = self._names_with(timeline, name.last.number + 1)
             is_followed = name.last == end or any(later.parent == name.last for later in following)
             return is_followed, name.last.number
 
         names = self._names_with(timeline, number)
         if len(names) > 1:
-            names.sort(key=promise, reverse=True)
+            names.sort(key=preference, reverse=True)
         return [StoredBlockFile(timeline, name) for name in names]
 
     def part_with(self, number: int) -> TimelinePart:
-        """The timeline that has a block after the full backup."""
+        """Return the part of the history that contains block `number`, which must be after the full backup."""
         return next(part for part in self._parts if part.end is None or number <= part.end.number)
 
     def last_in(self, file: StoredBlockFile) -> int:
-        """The last block of a file that belongs to this history."""
+        """Return the number of the last block in `file` that belongs to the restored history."""
         end = next(part.end for part in self._parts if part.timeline == file.timeline)
         return file.name.last.number if end is None else min(end.number, file.name.last.number)
 
     def files_after(self, number: int) -> Iterator[StoredBlockFile]:
-        """Files in a row from the block after this one, for as long as there are any."""
+        """Yield consecutive files, starting with the block after `number`, until one is missing."""
         while files := self.files_with(number + 1):
             yield files[0]
             number = self.last_in(files[0])
 
     def check_is_complete(self) -> None:
-        """Raise Corrupt if a file is missing on the way to a block. For a time, only the blocks can tell."""
+        """Raise Corrupt if a file up to the target block is missing.
+
+        A target time can't be checked by names alone.
+        """
         reached = self.full.block.number
         if self.target.time_s is None and reached < self.last:
             for file in self.files_after(reached):
@@ -119,7 +122,7 @@ class RestorePlan:
             raise self.missing_after(reached)
 
     def missing_after(self, last_good: int) -> Corrupt:
-        """The error for a block that no file has."""
+        """Build the error for the block after `last_good`, which no file contains."""
         timeline = self.part_with(last_good + 1).timeline
         head = self.repository.head(timeline)
         cause = f"{self.repository}/{layout.blocks_folder(timeline)} lacks the file with block {last_good + 1}"
@@ -134,7 +137,7 @@ class RestorePlan:
         return stopped_at(last_good, cause)
 
     def head_certificates(self, timelines: Iterable[int]) -> list[Certificate]:
-        """The certificates in the heads of some timelines, unchecked and in order."""
+        """Return the certificates in the heads of `timelines`, unverified and ordered by block."""
         found = []
         for timeline in timelines:
             is_own = timeline == self.timeline
@@ -144,14 +147,15 @@ class RestorePlan:
                     found.append(Certificate.decode(bytes.fromhex(text)))
         return sorted(found, key=lambda certificate: certificate.number)
 
-    # --- within
+    # --- searching the repository
 
     def _list_group(self, timeline: int, group: int) -> tuple[list[BlockFileName], int]:
-        """A group's files, and the most blocks that one of them has."""
+        """Return the files of `group`, and the largest number of blocks in any of them."""
         names = self.repository.block_files(timeline, group) if group >= 0 else []
         return names, max((name.last.number - name.parent.number for name in names), default=0)
 
     def _names_with(self, timeline: int, number: int) -> list[BlockFileName]:
+        """Return the names of the files in `timeline` that contain block `number`."""
         found = []
         for group in (layout.group_of(number) - GROUP_BLOCKS, layout.group_of(number)):
             names, longest = self._group(timeline, group)
@@ -163,22 +167,23 @@ class RestorePlan:
         return found
 
     def _find_full(self) -> Manifest:
-        """The latest full backup before the target, in the timeline or else in those from which it branches."""
+        """Return the latest usable full backup of the timeline or its ancestors, which are added to `_parts`."""
         earliest = None
         while True:
             timeline, end = self._parts[0]
             for full in reversed(self.repository.full_backups(timeline)):
                 if end is None or full.block.number <= end.number:
-                    if self._fits(full):
+                    if self._is_usable(full):
                         return full
                     earliest = full
             record = self.repository.record(timeline)
             if record is None or not 0 < record.parent < timeline:
-                raise self._lack_of_full(earliest)
+                raise self._no_full_backup_error(earliest)
             is_earlier = end is not None and end.number < record.start.number
             self._parts.insert(0, TimelinePart(record.parent, end if is_earlier else record.start))
 
-    def _fits(self, full: Manifest) -> bool:
+    def _is_usable(self, full: Manifest) -> bool:
+        """Return whether `full` isn't later than the target, and is the requested backup if one was named."""
         block, time_s, _, full_block = self.target
         return (
             (block is None or full.block.number <= block)
@@ -186,7 +191,8 @@ class RestorePlan:
             and full_block in (None, full.block.number)
         )
 
-    def _lack_of_full(self, earliest: Manifest | None) -> Rejected:
+    def _no_full_backup_error(self, earliest: Manifest | None) -> Rejected:
+        """Build the error for a missing full backup. `earliest` is the oldest one that was found unusable."""
         where = f"timeline {self.timeline} of {self.repository}"
         if earliest is None and (foreign := self.repository.foreign_full_backups(self.timeline)):
             return Rejected(
@@ -195,7 +201,7 @@ class RestorePlan:
             )
         if earliest is None:
             return Rejected(
-                f"{where} has no whole full backup: the first one wasn't finished, "
+                f"{where} has no complete full backup: the first one wasn't finished, "
                 "or its files are missing or cut short. --list shows what there is"
             )
         if self.target.full_block is not None:
@@ -208,7 +214,7 @@ class RestorePlan:
         )
 
     def _find_last(self) -> int:
-        """A head may be older than the last file or full backup, if its writer was killed in between."""
+        """Return the last block to restore. Files may be newer than the head, if the writer was killed in between."""
         groups = self.repository.groups(self.timeline)
         names = self._group(self.timeline, groups[-1])[0] if groups else []
         stored = max([self.full.block.number, *(name.last.number for name in names)])
@@ -231,12 +237,12 @@ class RestorePlan:
 
 
 def stopped_at(last_good: int, cause: str) -> Corrupt:
-    """The error of a restore that gets no further than a block."""
+    """Build the error for a restore that can't get past block `last_good` because of `cause`."""
     return Corrupt(
         f"{cause}. The last good block is {last_good}; --to-block {last_good} restores up to there"
     )
 
 
 def utc_text(time_s: int) -> str:
-    """A time as `--to-time` takes it."""
+    """Format `time_s` as `--to-time` accepts it."""
     return datetime.fromtimestamp(time_s, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")

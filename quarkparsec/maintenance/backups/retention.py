@@ -1,7 +1,7 @@
-"""When a timeline needs a full backup, and which of its files may be deleted.
+"""The retention policy: when a timeline needs a full backup, and which of its files may be deleted.
 
-Retention counts verified full backups, and never asks a clock. So neither a wrong time nor a row of failed backups
-can delete the last good one.
+Retention counts verified full backups, and never reads a clock. So neither a wrong time nor a series of failed
+backups can delete the last good one.
 """
 
 from __future__ import annotations
@@ -14,31 +14,31 @@ from quarkparsec.maintenance.backups.layout import Manifest, TimelineHead
 from quarkparsec.maintenance.backups.repository import Repository
 
 RETRY_S_MIN: Final = 5
-"""The rest after the first failed full backup."""
+"""The pause after the first failed full backup."""
 
 RETRY_S_MAX: Final = 3_600
-"""The rest after a failed full backup doubles up to this. Each attempt reads all databases."""
+"""The pause doubles after each failure, up to this. Each attempt reads all databases."""
 
 
 class FullBackupRetries:
     """Exponential back-off after failed full backups, on a monotonic clock."""
 
     def __init__(self) -> None:
-        self._rest_s = 0
+        self._pause_s = 0
         self._ended_s = 0.0
 
     def note(self, now_s: float, *, has_failed: bool) -> None:
-        """A full backup has ended."""
+        """Record that a full backup has ended at `now_s`: double the pause if it `has_failed`, or else reset it."""
         self._ended_s = now_s
-        self._rest_s = min(RETRY_S_MAX, max(RETRY_S_MIN, 2 * self._rest_s)) if has_failed else 0
+        self._pause_s = min(RETRY_S_MAX, max(RETRY_S_MIN, 2 * self._pause_s)) if has_failed else 0
 
     def allows(self, now_s: float) -> bool:
-        """Whether the next one may start."""
-        return now_s >= self._ended_s + self._rest_s
+        """Return whether the pause is over at `now_s`, so that the next full backup may start."""
+        return now_s >= self._ended_s + self._pause_s
 
 
 def reaches_head(fulls: Sequence[Manifest], head: TimelineHead) -> bool:
-    """Whether a timeline has a full backup of its own that no gap parts from its head."""
+    """Return whether the latest of `fulls` can be rolled forward to `head`: it exists, and no gap follows it."""
     return bool(fulls) and fulls[-1].block.number >= head.gap_end
 
 
@@ -49,10 +49,10 @@ def is_full_due(
     every_s: int,
     now_s: int,
 ) -> bool:
-    """Whether to make a full backup now. `fulls` are the timeline's, oldest first.
+    """Return whether to make a full backup now. `fulls` are the timeline's full backups, oldest first.
 
-    New recipients get one at once, because their keys read no earlier file. A clock that is set back
-    delays none for long.
+    A change of `recipients` makes one due at once, because new keys can't decrypt earlier files. A clock that is set
+    back doesn't delay it for long.
     """
     if not reaches_head(fulls, head) or set(fulls[-1].recipients) != set(recipients):
         return True
@@ -60,19 +60,21 @@ def is_full_due(
 
 
 def expire(repository: Repository, timeline: int, keep: int) -> None:
-    """Delete all that the last `keep` full backups of a timeline don't need. Raises the errors of `Files`.
+    """Delete the files of `timeline` that its last `keep` full backups don't need. Raises the errors of `Files`.
 
-    Manifests go first and blocks last, so whatever is left after an interruption can be restored.
+    Manifests are deleted first and blocks last, so whatever is left after an interruption can be restored.
     """
     fulls = repository.full_backups(timeline)
     if not fulls:
         return
     kept, folder = fulls[-keep:], layout.full_folder(timeline)
-    kept_stems, expired_stems = ({full.stem for full in some} for some in (kept, fulls[:-keep]))
+    kept_stems, expired_stems = (
+        {full.stem for full in backups} for backups in (kept, fulls[:-keep])
+    )
     names = []
     for name in repository.files.list(folder):
         stem, made_s = layout.parse_full_name(name) or (None, 0)
-        # A later file without a manifest may be on its way.
+        # A newer file without a manifest may be an upload in progress.
         if stem and stem not in kept_stems and (stem in expired_stems or made_s < kept[-1].made_s):
             names.append(name)
     repository.files.delete(folder, [name for name in names if name.endswith(".json")])
@@ -81,7 +83,7 @@ def expire(repository: Repository, timeline: int, keep: int) -> None:
 
 
 def _expire_blocks(repository: Repository, timeline: int, last: int) -> None:
-    """Delete the block files that end before this block, and the drafts of such files."""
+    """Delete the block files that end before block `last`, including temporary files with such names."""
     for group in repository.groups(timeline):
         if group > last:
             return

@@ -1,10 +1,11 @@
 """Rolls a full backup forward: reads the block files of a plan, and imports their blocks up to its target.
 
-Two things can keep valid blocks from being restored:
+Two rules can prevent valid blocks from being restored:
 
-- On a chain with a producer, a follower would take none that no signature vouches for. Unsigned blocks count once a
-  later block is signed by the same producer, or certified.
-- A certified block is never undone. A chain that ends before one keeps that certificate, so it can only follow.
+- On a chain with a producer, a follower accepts only blocks that a signature covers. Unsigned blocks are covered once
+  a later block is signed by the same producer, or is certified.
+- A certified block is never undone. A chain that is restored to an earlier block keeps that certificate, so it can
+  only follow.
 """
 
 from __future__ import annotations
@@ -30,18 +31,18 @@ from quarkparsec.root.signers.role import StoredRole
 from quarkparsec.root.store import signature_batch
 
 Decrypt = Callable[[bytes], bytes]
-"""Raises InvalidInput for a file that the operator's keys don't open."""
+"""Decrypts a file. Raises InvalidInput if none of the operator's keys opens it."""
 
 
 class Allowances(NamedTuple):
-    """What the operator accepts."""
+    """The risks that the operator has accepted: unsigned last blocks, and a chain that lacks a certified block."""
 
     unsigned: bool = False
     before_certified: bool = False
 
 
 class RollForward:
-    """One restore, from the databases of the plan's full backup on."""
+    """One restore, starting from the databases of the plan's full backup."""
 
     def __init__(
         self, plan: RestorePlan, chain: BlockImport, decrypt: Decrypt, allowed: Allowances
@@ -53,18 +54,17 @@ class RollForward:
         self._has_reached_time = False
         self._follows: bool | None = None
         """Whether the writer of the last imported file was a follower."""
-        self._vouched = int(chain.head.number)
-        """The last block that the full backup has, or that a signature vouches for."""
-        self._has_unsigned_succession = False
-        """Whether a block after that one names another producer, whose signature then proves nothing."""
+        self._last_covered = int(chain.head.number)
+        """The last block that is in the full backup, or that a signature covers."""
+        self._has_unsigned_signer_change = False
+        """Whether an unsigned block after `_last_covered` changes the signers, so that later signatures prove
+        nothing."""
 
     def run(self, track: Track) -> list[str]:
         """Import all blocks, and return notes for the operator. Raises Corrupt, Rejected, Unavailable."""
         plan, chain = self._plan, self._chain
         if BlockId.of(chain.head) != plan.full.block:
-            raise Corrupt(
-                f"{plan.repository}/{plan.full_path} isn't the backup that its manifest names"
-            )
+            raise Corrupt(f"{plan.repository}/{plan.full_path} doesn't match its manifest")
         for number in track("executing blocks", range(chain.head.number + 1, plan.last + 1)):
             if number > chain.head.number:
                 self._import_next_file()
@@ -77,7 +77,7 @@ class RollForward:
             )
         if self._follows is not None:
             chain.root.write(StoredRole(follows=self._follows or None).batch(), sync=False)
-        notes = [*self._keep_certificates(), *self._check_signatures()]
+        notes = [*self._store_head_certificates(), *self._check_signatures()]
         chain.finish()
         time_s = chain.head.header.timestamp
         if time_s < (plan.target.time_s or 0) and not self._has_reached_time:
@@ -87,7 +87,7 @@ class RollForward:
     # --- blocks
 
     def _import_next_file(self) -> None:
-        """Import a file that has the next block. If that one is damaged, another writer's may have it, too."""
+        """Import a file with the next block. If it is damaged, try other writers' files. Raises Corrupt, Rejected."""
         before, cause = self._chain.head.number, ""
         for file in self._plan.files_with(before + 1):
             try:
@@ -103,7 +103,10 @@ class RollForward:
         raise stopped_at(before, cause) if cause else self._plan.missing_after(before)
 
     def _import(self, file: StoredBlockFile) -> None:
-        """Raises InvalidInput, perhaps after some of the file's blocks."""
+        """Import the blocks and certificates of `file`, up to the target.
+
+        Raises InvalidInput, maybe after some blocks.
+        """
         chain, contents = self._chain, self._read(file)
         last, time_s = min(self._plan.last, self._plan.last_in(file)), self._plan.target.time_s
         certificates = [Certificate.decode(encoded) for encoded in contents.certificates]
@@ -122,7 +125,10 @@ class RollForward:
                 self._certify(certificate, file)
 
     def _certify(self, certificate: Certificate, file: StoredBlockFile) -> None:
-        """The file's blocks are stored by now, so no other file can stand in for it."""
+        """Store a `certificate` from `file`.
+
+        An invalid one is fatal: the file's blocks are stored, so no retry helps.
+        """
         try:
             self._chain.certify(certificate)
         except InvalidInput as error:
@@ -132,7 +138,7 @@ class RollForward:
             ) from error
 
     def _read(self, file: StoredBlockFile) -> BlockFile:
-        """Raises InvalidInput."""
+        """Read, verify, decrypt and decode `file`. Raises InvalidInput."""
         bytes_max = file_bytes_max(self._chain.head.shard_count)
         try:
             stored = self._plan.repository.files.read(file.path, bytes_max)
@@ -148,26 +154,33 @@ class RollForward:
     def _blocks_in(
         self, file: StoredBlockFile, contents: BlockFile
     ) -> Iterator[tuple[SignedBlock, bool]]:
-        """A file's blocks after the head, each with whether its range is signed. The caller imports each."""
+        """Yield the blocks of `file` after the head, each with whether its range is signed.
+
+        The caller must import each block before it takes the next.
+        """
         chain = self._chain
         for block_range in contents.ranges_after(file.name.first, chain.head):
             blocks = blocks_in(chain.genesis, chain.head, block_range)
             yield from ((given, blocks[-1].signature is not None) for given in blocks)
 
     def _add(self, given: SignedBlock, *, is_signed: bool) -> None:
+        """Import `given`, and track how far signatures cover the chain."""
         has_producer = rules_after(self._chain.genesis, self._chain.head).producer is not None
         self._chain.add(given)
         if has_producer and not is_signed:
-            self._has_unsigned_succession |= is_succession(given.root)
-        elif not self._has_unsigned_succession:
-            self._vouched = given.root.number
+            self._has_unsigned_signer_change |= is_succession(given.root)
+        elif not self._has_unsigned_signer_change:
+            self._last_covered = given.root.number
 
     # --- signatures and certificates
 
     def _check_signatures(self) -> Iterator[str]:
-        """Raise Rejected if nobody vouches for the last blocks, unless the operator accepts that."""
+        """Raise Rejected if no signature covers the last blocks.
+
+        If the operator accepts that, yield a warning instead.
+        """
         chain, head = self._chain, self._plan.head
-        if head is not None and head.signature and not self._has_unsigned_succession:
+        if head is not None and head.signature and not self._has_unsigned_signer_change:
             with suppress(InvalidInput):
                 signature = BlockSignature.decode(bytes.fromhex(head.signature))
                 signer = signature.signer(chain.genesis)
@@ -176,36 +189,41 @@ class RollForward:
                     chain.root.write(signature_batch(signature), sync=False)
                     return
         certificate = chain.certificates.last
-        vouched = max(self._vouched, certificate.number if certificate else 0)
-        if vouched >= chain.head.number:
+        covered = max(self._last_covered, certificate.number if certificate else 0)
+        if covered >= chain.head.number:
             return
-        doubt = f"no signature of the producer vouches for the blocks after {vouched}"
+        problem = f"no signature of the producer covers the blocks after {covered}"
         if not self._allowed.unsigned:
             raise Rejected(
-                f"{doubt}, as when a cluster lacks its key or was restored and hasn't resumed. The last good block "
-                f"is {vouched}; --to-block {vouched} restores up to there. If you trust the backup, add --force"
+                f"{problem}, as when a cluster lacks its key or was restored and hasn't resumed. The last good block "
+                f"is {covered}; --to-block {covered} restores up to there. If you trust the backup, add --force"
             )
-        yield f"Warning: {doubt}"
+        yield f"Warning: {problem}"
 
-    def _keep_certificates(self) -> Iterator[str]:
-        """Store the heads' certificates. Raise Rejected if the chain lacks a certified block, unless the operator
-        accepts that."""
+    def _store_head_certificates(self) -> Iterator[str]:
+        """Store the certificates from the timelines' heads.
+
+        Raise Rejected if the restored chain lacks a certified block. If the operator accepts that, make the cluster a
+        follower, and yield a warning.
+        """
         chain, plan = self._chain, self._plan
-        shown = plan.head_certificates(plan.repository.timelines())
-        for certificate in shown:
+        in_heads = plan.head_certificates(plan.repository.timelines())
+        for certificate in in_heads:
             if certificate.number <= chain.head.number:
-                with suppress(InvalidInput):  # one of another history is looked at below
+                with suppress(InvalidInput):  # a certificate of another history is handled below
                     chain.certify(certificate)
-        valid = [found for found in shown if self._lacks(found) and self._holds(found)]
+        valid = [
+            found for found in in_heads if self._lacks_block_of(found) and self._is_valid(found)
+        ]
         if not valid and chain.certificates.has_members:
-            valid = [found for found in self._next_in_files() if self._holds(found)]
-        # The members of later blocks may be unknown here, so the timeline's own head is believed.
-        claimed = filter(self._lacks, plan.head_certificates([plan.timeline]))
+            valid = [found for found in self._next_in_files() if self._is_valid(found)]
+        # The members of later blocks may be unknown here, so the timeline's own head is trusted without verification.
+        claimed = filter(self._lacks_block_of, plan.head_certificates([plan.timeline]))
         number = max((certificate.number for certificate in (*valid, *claimed)), default=0)
         if not number:
             return
         if not self._allowed.before_certified:
-            raise _before_certified(number)
+            raise _before_certified_error(number)
         missed = chain.certificates.miss(valid[-1]) if valid else {}
         chain.root.write(missed | StoredRole(follows=True).batch(), sync=False)
         yield (
@@ -213,13 +231,14 @@ class RollForward:
             "no blocks; it can follow one that has that block"
         )
 
-    def _lacks(self, certificate: Certificate) -> bool:
+    def _lacks_block_of(self, certificate: Certificate) -> bool:
+        """Return whether the restored chain lacks the block of `certificate`. A pruned block counts as present."""
         known = self._chain.chain.hash_of(certificate.number)
         is_pruned = known is None and certificate.number < self._chain.head.number
         return not is_pruned and known != certificate.statement.block_hash
 
     def _next_in_files(self) -> list[Certificate]:
-        """The first certificate that the block files have of a block after the head, if there is one."""
+        """Return the first certificate after the restored head in the block files, as a list of at most one."""
         head = self._chain.head.number
         for file in self._plan.files_after(head):
             with suppress(InvalidInput):
@@ -228,7 +247,8 @@ class RollForward:
                         return [certificate]
         return []
 
-    def _holds(self, certificate: Certificate) -> bool:
+    def _is_valid(self, certificate: Certificate) -> bool:
+        """Return whether the members, as the restored chain knows them, have signed `certificate`."""
         with suppress(InvalidInput):
             self._chain.certificates.authority.check_certificate(certificate)
             return True
@@ -236,13 +256,13 @@ class RollForward:
 
 
 def check_reaches_certified(plan: RestorePlan, allowed: Allowances) -> None:
-    """Raise Rejected before any long work, if the timeline's head already shows that the restore would be refused."""
+    """Raise Rejected early if the timeline's head has a certificate after the target, unless that is `allowed`."""
     certificates = plan.head_certificates([plan.timeline])
     if certificates and certificates[-1].number > plan.last and not allowed.before_certified:
-        raise _before_certified(certificates[-1].number)
+        raise _before_certified_error(certificates[-1].number)
 
 
-def _before_certified(number: int) -> Rejected:
+def _before_certified_error(number: int) -> Rejected:
     return Rejected(
         f"the members have certified block {number}, which the restored chain would lack, and a certified block is "
         "never undone. With --before-certified, you get a cluster that can only follow"

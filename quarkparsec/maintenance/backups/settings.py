@@ -1,4 +1,4 @@
-"""The settings of a continuous backup as operators write them: a place, and periods.
+"""Parses and validates the settings of a continuous backup: its location, recipients and periods.
 
 No error repeats a value that may hold a credential.
 """
@@ -14,7 +14,7 @@ from quarkparsec.errors import InvalidInput
 from quarkparsec.root.retention import UNITS_S
 
 KEPT_FULL_BACKUPS_MAX: Final = 1_000
-"""The writer reads all their manifests when it starts."""
+"""The most full backups that may be kept. The writer reads all their manifests when it starts."""
 
 _BUCKET: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{1,254}")
 _REGION: Final = re.compile(r"[A-Za-z0-9-]{1,63}")
@@ -27,11 +27,11 @@ _CREDENTIALS: Final = (
 
 
 class BucketUrl(NamedTuple):
-    """A repository at an S3 server."""
+    """The location of a repository on an S3 server."""
 
     bucket: str
     prefix: str
-    """What precedes the names of the repository's files: nothing, or a path that ends with a slash."""
+    """The prefix of the repository's object names: empty, or a path that ends with a slash."""
     endpoint: str | None
     region: str | None
 
@@ -40,7 +40,7 @@ class BucketUrl(NamedTuple):
 
 
 def check_backup(place: str, recipients: Sequence[str], keep: int, periods: Sequence[str]) -> None:
-    """Raise InvalidInput unless these are the settings of a continuous backup."""
+    """Raise InvalidInput unless the arguments are valid settings for a continuous backup."""
     if not place or "\0" in place:
         raise InvalidInput("a continuous backup needs a place: name it with --backup-to")
     parse_bucket_url(place)
@@ -57,7 +57,7 @@ def check_backup(place: str, recipients: Sequence[str], keep: int, periods: Sequ
 
 
 def parse_bucket_url(place: str) -> BucketUrl | None:
-    """Read `s3://bucket/prefix?endpoint=URL&region=NAME`; None for the path of a folder. Raises InvalidInput."""
+    """Parse `s3://bucket/prefix?endpoint=URL&region=NAME`; None if `place` is a folder. Raises InvalidInput."""
     if not _SCHEME.match(place):
         return None
     if not place.startswith("s3://"):
@@ -90,7 +90,7 @@ def _check_endpoint(endpoint: str) -> None:
 
 
 def parse_period_s(text: str) -> int:
-    """Read a period such as `12h`. Raises InvalidInput."""
+    """Parse a period such as `12h` into seconds. Raises InvalidInput."""
     found = _PERIOD.fullmatch(text)
     if found is None or not int(found[1]):
         raise InvalidInput(f"{text[:40]!r} isn't a period such as 90m, 12h, 1d or 2w")

@@ -1,4 +1,4 @@
-"""Reads the blocks of data format 2, and gives them today's encoding.
+"""Decodes the blocks of data format 2, and converts them to the current encoding.
 
 Headers, summaries and receipts haven't changed. Root blocks lacked the demand, and entries the abandoned gas. The
 legs were different:
@@ -9,9 +9,9 @@ legs were different:
     payment   [2, position, ticket, sender, money, money back]
     claim     [3, position, ticket, recipient, shard key, amount, stays]
 
-A *call* ran with the money that a sender of another shard brought along, and with what waited for its new contracts
-at their homes. A *payment* was that sender's side of it, and a *claim* the side of a new contract's home. *Payouts*
-sent home what contracts had paid to users of other shards.
+A *call* ran with the money that a sender of another shard had sent along, and with the balances that the addresses of
+its new contracts already had at their homes. A *payment* was that sender's side of the call, and a *claim* the side
+of a new contract's home. *Payouts* sent to their homes what contracts had paid to users of other shards.
 
 A header commits to its legs in this encoding, so a converted block keeps it (`Legs.original`).
 """
@@ -33,24 +33,24 @@ from quarkparsec.types import Demand, Recipient, ShardKey, Wei
 
 
 class Endowment(NamedTuple):
-    """What waited for a new contract at its home."""
+    """What the home of a new contract's address held before the creation: a balance, and whether it was in use."""
 
     balance: int
     is_taken: bool
 
 
 class OldCall(NamedTuple):
-    """The next ticketed entry was executed here."""
+    """A leg in which this shard executed its next transaction of lane 2."""
 
     position: int
     ticket: int
     money: int | None
-    """None if the sender lives in this shard."""
+    """The wei that a remote sender sent along; None if the sender lives in this shard."""
     endowments: dict[Recipient, Endowment]
 
 
 class OldPayment(NamedTuple):
-    """A sender of this shard paid for a call elsewhere."""
+    """A leg in which a sender of this shard paid for a call in another shard."""
 
     position: int
     ticket: int
@@ -60,7 +60,7 @@ class OldPayment(NamedTuple):
 
 
 class OldClaim(NamedTuple):
-    """A contract whose home is here was created elsewhere."""
+    """A leg in which another shard created a contract whose home is this shard."""
 
     position: int
     ticket: int
@@ -84,7 +84,7 @@ class OldLegs(NamedTuple):
 
 @contextmanager
 def reading(what: str) -> Iterator[None]:
-    """Turn the errors of taking a malformed row apart into Corrupt."""
+    """Turn the errors of unpacking a malformed row into Corrupt. `what` names the row in the message."""
     try:
         yield
     except (InvalidInput, ValueError, TypeError) as error:
@@ -92,7 +92,7 @@ def reading(what: str) -> Iterator[None]:
 
 
 def _decoded(encoded: bytes) -> Any:
-    """RLP whose shape the caller checks by unpacking it, within `reading`."""
+    """Decode an RLP list without checking its shape. The caller unpacks it within `reading`."""
     return rlp.decode_list(encoded)
 
 
@@ -100,7 +100,7 @@ def _decoded(encoded: bytes) -> Any:
 
 
 def old_legs(original: bytes) -> OldLegs:
-    """Read `Legs.original`. Raises Corrupt."""
+    """Decode the format 2 legs in `Legs.original`. Raises Corrupt."""
     if not original:
         return OldLegs((), 0, (), ())
     with reading("a leg"):
@@ -117,11 +117,11 @@ def _old_leg(item: Any) -> OldLeg:
     kind, position, ticket = map(rlp.scalar, item[:3])
     match kind, item[3:]:
         case 1, [money, endowments]:
-            waited = {
+            by_contract = {
                 recipient: Endowment(rlp.scalar(balance), rlp.flag(is_taken))
                 for recipient, balance, is_taken in endowments
             }
-            return OldCall(position, ticket, rlp.scalar(money[0]) if money else None, waited)
+            return OldCall(position, ticket, rlp.scalar(money[0]) if money else None, by_contract)
         case 2, [sender, money, back]:
             return OldPayment(position, ticket, sender, rlp.scalar(money), rlp.scalar(back))
         case 3, [recipient, key, amount, stays]:
@@ -131,7 +131,7 @@ def _old_leg(item: Any) -> OldLeg:
 
 
 def current_legs(original: bytes) -> Legs:
-    """Today's legs with the same serial order, tickets and credits. Raises Corrupt."""
+    """Convert format 2 legs to current legs with the same serial order, tickets and credits. Raises Corrupt."""
     old = old_legs(original)
     tickets = [
         (ExecutionLeg if isinstance(leg, OldCall) else WriteSet)(leg.position, leg.ticket, ())
@@ -141,7 +141,7 @@ def current_legs(original: bytes) -> Legs:
 
 
 def old_leg_views(original: bytes, ticket: int) -> list[dict[str, Any]]:
-    """The legs of a ticket in an old block, as qp_getTicket has always shown them. Raises Corrupt."""
+    """Render the format 2 legs of `ticket` as JSON for qp_getTicket. Raises Corrupt."""
     return [_view(leg) for leg in old_legs(original).tickets if leg.ticket == ticket]
 
 
@@ -156,16 +156,16 @@ def _view(leg: OldLeg) -> dict[str, Any]:
 
 
 def _legs(header: Header, legs: rlp.Item, sweep: rlp.Item) -> Legs:
-    """Block 0 has the genesis file's extra data, and any other block has none unless it has legs or sweeps."""
-    has_some = header.number and header.extra_data
-    return current_legs(rlp.encode([legs, sweep])) if has_some else NO_LEGS
+    """Convert a block's `legs`. Only a block after block 0 that has extra data has any legs, or a sweep."""
+    has_legs = header.number and header.extra_data
+    return current_legs(rlp.encode([legs, sweep])) if has_legs else NO_LEGS
 
 
 # --- rows
 
 
 def current_root_block(encoded: bytes) -> RootBlock:
-    """Read a root block. Raises Corrupt."""
+    """Decode a root block of format 2, adding the demand that it lacks. Raises Corrupt."""
     with reading("a root block"):
         fields = rlp.split_list(encoded)
         fields.insert(4, rlp.encode_scalar(Demand.MET))
@@ -191,7 +191,7 @@ def current_entry_row(row: bytes) -> bytes:
 
 
 def sealed_block(record: bytes) -> ShardBlock:
-    """The block in a shard's sealed record. Raises Corrupt."""
+    """Decode the block in a shard's sealed `record` of format 2. Raises Corrupt."""
     with reading("the sealed record"):
         _, encoded, _ = _decoded(record)
         header_item, entries, legs, fees, sweep = _decoded(encoded)

@@ -32,11 +32,11 @@ _ROOT_BLOCK: Final = b"rb"
 _DIRECTORY: Final = b"d"
 _STARTS: Final = b"p:starts"
 _GARBAGE_CODES: Final = (b"gc", b"gm")
-"""Lists of codes to delete. Today, a shard keeps all codes."""
+"""The prefixes of format 2's lists of codes to delete. A shard of the current format keeps all codes."""
 
 
 def old_genesis_hash(genesis: Genesis, gas_limit: int) -> Hash32:
-    """`Genesis.hash` as format 2 computed it. `gas_limit` is the file's, which may have been lowered since."""
+    """Compute `Genesis.hash` as format 2 did. `gas_limit` is the original, which may have been lowered since."""
     scalars = genesis.chain_id, genesis.shard_count, genesis.timestamp, gas_limit, genesis.base_fee
     choices = genesis.fork, genesis.contract_key, genesis.shuffle
     keyless = {
@@ -65,7 +65,7 @@ def convert_root_chain(store: Store, genesis: Genesis, gas_limit: int, track: Tr
     head, topology = store.get(HEAD_ROW), store.get(TOPOLOGY_ROW)
     if head is None or topology is None:
         raise Corrupt("the root chain has no head")
-    _delete(store, _DIRECTORY)
+    _delete_prefix(store, _DIRECTORY)
     directory = Directory(store, genesis)
     for number in track("converting root blocks", range(int.from_bytes(head) + 1)):
         key = rows.epoch_key(_ROOT_BLOCK, number)
@@ -73,20 +73,22 @@ def convert_root_chain(store: Store, genesis: Genesis, gas_limit: int, track: Tr
         if number == 0 and block.header.prevrandao != old_genesis_hash(genesis, gas_limit):
             raise edited_since(block, genesis)
         store.write({key: block.encode(), **directory.take(block)}, sync=False)
-    store.write({**topology_batch(_topology(topology)), FORMAT_ROW: FIRST_MARK}, sync=False)
+    store.write(
+        {**topology_batch(_decode_old_topology(topology)), FORMAT_ROW: FIRST_MARK}, sync=False
+    )
     return RootStore(store)
 
 
 def is_old_topology(encoded: bytes) -> bool:
-    """Whether a slave's file with the topology has format 2."""
+    """Return whether `encoded`, a slave's topology file, has format 2."""
     try:
-        _topology(encoded)
+        _decode_old_topology(encoded)
     except Corrupt:
         return False
     return True
 
 
-def _topology(encoded: bytes) -> Topology:
+def _decode_old_topology(encoded: bytes) -> Topology:
     kind = tuple[int, tuple[SlavePlace, ...], tuple[str, ...]]
     with malformed_as(Corrupt, "the topology is malformed"):
         version, slaves, holders = msgspec.msgpack.decode(encoded, type=kind)
@@ -103,10 +105,10 @@ def convert_shard(store: Store, genesis: Genesis, chain: RootStore, shard_id: Sh
         raise Corrupt("it isn't a database of this chain in data format 2")
     with blocks.reading("the record of the shard"):
         place = Place.decode(rlp.encode_sequence(rlp.split_list(store.get(PLACE_KEY) or b"")[:2]))
-    _convert(store, rows.HEADER, blocks.current_header_row)
-    _convert(store, rows.ENTRY, blocks.current_entry_row)
+    _convert_table(store, rows.HEADER, blocks.current_header_row)
+    _convert_table(store, rows.ENTRY, blocks.current_entry_row)
     for prefix in _GARBAGE_CODES:
-        _delete(store, prefix)
+        _delete_prefix(store, prefix)
     sealed = store.get(rows.SEALED)
     batch = {
         FORMAT_ROW: FIRST_MARK,
@@ -117,13 +119,14 @@ def convert_shard(store: Store, genesis: Genesis, chain: RootStore, shard_id: Sh
         rows.SEALED: None,
     }
     store.write(batch, sync=False)
-    _catch_up(store, genesis, chain.head(), place, sealed)
-    _split(store, chain, place, shard_id)
+    _complete_last_block(store, genesis, chain.head(), place, sealed)
+    _apply_split(store, chain, place, shard_id)
 
 
-def _catch_up(
+def _complete_last_block(
     store: Store, genesis: Genesis, head: RootBlock, place: Place, sealed: bytes | None
 ) -> None:
+    """Apply the `sealed` block if `head` commits it. Raises Corrupt unless the shard then matches `head`."""
     if place.shard_id >= head.shard_count:
         raise Corrupt(f"it is the database of shard {place.shard_id}")
     last = head.summaries[place.shard_id].shard_header()
@@ -132,10 +135,11 @@ def _catch_up(
         if block.hash == last.hash:
             store.write(complete(genesis, store, block), sync=False)
     if read_head(store) != (last.number, last.state_root):
-        raise Corrupt(f"its last block isn't block {last.number}, which the root chain names")
+        raise Corrupt(f"its last block isn't block {last.number}, as the root chain requires")
 
 
-def _split(store: Store, chain: RootStore, place: Place, shard_id: ShardId) -> None:
+def _apply_split(store: Store, chain: RootStore, place: Place, shard_id: ShardId) -> None:
+    """Turn the database at `place` into the half `shard_id`, if the last split is unfinished. Raises Corrupt."""
     wanted = Place(shard_id, chain.head().shard_count)
     if wanted == place.halves()[0]:
         store.write(parent_batch(place), sync=False)
@@ -145,11 +149,11 @@ def _split(store: Store, chain: RootStore, place: Place, shard_id: ShardId) -> N
         raise Corrupt(f"it is the database of shard {place.shard_id} of {place.shard_count}")
 
 
-def _convert(store: Store, table: bytes, current: Callable[[bytes], bytes]) -> None:
+def _convert_table(store: Store, table: bytes, current: Callable[[bytes], bytes]) -> None:
     found = store.snapshot().scan(table, prefix_stop(table))
     write_in_pieces(store, ((key, current(row)) for key, row in found))
 
 
-def _delete(store: Store, prefix: bytes) -> None:
+def _delete_prefix(store: Store, prefix: bytes) -> None:
     found = store.snapshot().scan(prefix, prefix_stop(prefix))
     write_in_pieces(store, ((key, None) for key, _ in found))

@@ -1,4 +1,4 @@
-"""Changes of a shard's stored state that no transaction makes, collected in memory and sealed as one epoch."""
+"""Direct edits of a shard's stored state, without transactions: buffered in memory, and sealed as one epoch."""
 
 from __future__ import annotations
 
@@ -27,17 +27,20 @@ from quarkparsec.types import Epoch, Hash32, Nonce, Recipient, ShardKey, Slot, W
 
 
 def blank_account(key: ShardKey) -> Account:
-    """An account that has nothing yet."""
+    """Return an empty account under the shard key `key`."""
     return Account(Nonce(0), Wei(0), EMPTY_TRIE_ROOT, EMPTY_HASH, key)
 
 
 class StateEdits:
-    """The entries of one shard exactly as they are stored, with changes on top."""
+    """An overlay of changes on one shard's entries, which it reads exactly as they are stored."""
 
     def __init__(self, reader: Reader) -> None:
         self.place: Final[Place] = read_place(reader)
         self.accounts: Final[dict[Recipient, Account | None]] = {}
-        """The changed accounts. One keeps its storage root, or gets the empty one to lose its storage."""
+        """The changed accounts; None deletes one.
+
+        Keep the storage root, or set the empty root to clear the storage.
+        """
         self.words: Final[dict[Recipient, dict[Slot, int]]] = {}
         """The changed words of accounts in `accounts`."""
         self.codes: Final[dict[Hash32, bytes]] = {}
@@ -45,17 +48,17 @@ class StateEdits:
         self._reader: Final = reader
 
     def stored(self, recipient: Recipient) -> Account | None:
-        """An account without the changes."""
+        """Return the stored account of `recipient`, ignoring the edits."""
         encoded = self._reader.get(account_key(recipient))
         return None if encoded is None else decode_account(encoded)
 
     def all_stored(self) -> Iterator[tuple[Recipient, Account]]:
-        """All accounts without the changes, in the order of recipients."""
+        """Yield all stored accounts, ignoring the edits, ordered by recipient."""
         for key, encoded in self._reader.scan(ACCOUNT, prefix_stop(ACCOUNT)):
             yield Recipient(key.removeprefix(ACCOUNT)), decode_account(encoded)
 
     def stored_words(self, recipient: Recipient) -> dict[Slot, int]:
-        """An account's storage without the changes."""
+        """Return the stored storage of `recipient`, ignoring the edits."""
         prefix = storage_prefix(recipient)
         rows = self._reader.scan(prefix, prefix_stop(prefix))
         return {Slot(key.removeprefix(prefix)): decode_word(word) for key, word in rows}
@@ -77,7 +80,7 @@ class StateEdits:
         return decode_word(self._reader.get(storage_key(recipient, slot)))
 
     def seal(self, epoch: Epoch, sweep: bytes) -> tuple[Hash32, WriteBatch]:
-        """The state root after these changes, and the rows that make them the head, with their history."""
+        """Return the state root after the edits, and the batch that stores them as `epoch`, with their history."""
         changes = {}
         for recipient, account in sorted(self.accounts.items()):
             words = self.words.get(recipient, {})

@@ -1,4 +1,4 @@
-"""Translates a cluster.json of data format 2 into today's fields."""
+"""Converts a cluster.json of data format 2 to the current fields."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ MASTER: Final = "master-0"
 
 
 class _OldConfig(msgspec.Struct):
-    """The fields that have changed."""
+    """The fields of format 2's cluster.json that have changed since."""
 
     master: dict[str, Any]
     gateway: dict[str, Any]
@@ -25,13 +25,16 @@ class _OldConfig(msgspec.Struct):
 
 
 def is_old_config(text: bytes) -> bool:
-    """Whether a cluster.json has the fields of format 2."""
+    """Return whether `text` is a cluster.json of format 2."""
     fields = fields_of(text)
     return "master" in fields and "masters" not in fields
 
 
 def current_config(text: bytes) -> bytes:
-    """A cluster.json with today's fields. Only one of format 2 changes. Raises msgspec.ValidationError."""
+    """Return the cluster.json `text` with the current fields, converted if need be.
+
+    Raises msgspec.ValidationError.
+    """
     if not is_old_config(text):
         return text
     old = read_typed_json(text, _OldConfig)

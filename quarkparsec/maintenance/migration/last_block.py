@@ -1,8 +1,8 @@
 """Completes a shard's last block, if the old node stopped after the root chain had committed it.
 
-Other shards may have applied that epoch and given out its receipts, so it can't be dropped. But the shard has only
-made the block's body durable. So the transactions run in today's EVM, each on the state as format 2 would have shown
-it, and the legs are applied by hand. The result counts only if it has the header's receipts root and state root.
+Other shards may have applied that epoch and served its receipts, so it can't be dropped. But this shard has only made
+the block's body durable. So the transactions run in the current EVM, each on the state as format 2 presented it, and
+the legs are applied directly. The result is accepted only if it has the header's receipts root and state root.
 """
 
 from __future__ import annotations
@@ -59,18 +59,18 @@ from quarkparsec.types import (
 )
 
 _EVERYTHING: Final = Place(ShardId(0), 1)
-"""A transaction of format 2 borrowed nothing: whatever its shard didn't have didn't exist."""
+"""A place that owns every key. Format 2 had no loans: an account that the shard didn't have didn't exist."""
 
 
 def complete(genesis: Genesis, reader: Reader, block: ShardBlock) -> WriteBatch:
-    """The rows that apply `block` to a shard's database. Raises Incompatible if they can't be found."""
+    """Re-execute `block`, and return the batch that applies it. Raises Incompatible if the result differs."""
     run, header = _BlockRun(genesis, reader, block), block.header
     try:
-        receipts = run.lanes()
+        receipts = run.run_lanes()
         root, batch = run.edits.seal(block.number, block.sweep)
         roots = root, ordered_root([receipt.encode() for receipt in receipts])
         if roots != (header.state_root, header.receipts_root):
-            raise Rejected("today's rules give another result")
+            raise Rejected("the current rules give a different result")
     except (Rejected, InvariantBroken) as error:
         raise Incompatible(
             f"shard {run.edits.place.shard_id} was stopped in the middle of block {block.number}, which "
@@ -80,7 +80,7 @@ def complete(genesis: Genesis, reader: Reader, block: ShardBlock) -> WriteBatch:
 
 
 class _BlockRun:
-    """One block on the state before it."""
+    """The re-execution of one format 2 block on the state before it."""
 
     def __init__(self, genesis: Genesis, reader: Reader, block: ShardBlock) -> None:
         self.edits: Final = StateEdits(reader)
@@ -96,9 +96,9 @@ class _BlockRun:
         header, root_hash = block.header, BlockStore(reader).root_hash
         context = open_block_again(rules, header.parent_hash, block, 1, root_hash).context
         self._draft: Final = BlockDraft(context.working_state(self.edits, _EVERYTHING), context)
-        """A draft that only makes the receipts: each transaction has a journal of its own."""
+        """A draft that is only used to build the receipts: each transaction has its own journal."""
 
-    def lanes(self) -> tuple[Receipt, ...]:
+    def run_lanes(self) -> tuple[Receipt, ...]:
         """Run all lanes, and return the receipts. Raises Rejected."""
         block, entries = self._block, iter(self._block.entries)
         legs = old_legs(block.legs.original)
@@ -110,40 +110,46 @@ class _BlockRun:
         for entry in entries:
             self._execute(entry, None, {}, is_debit=True)
         for payout in legs.payouts:
-            self._add(payout.recipient, -payout.amount, payout.shard_key)
-        for credit in (one for each in legs.credits for one in each.credits):
+            self._add_balance(payout.recipient, -payout.amount, payout.shard_key)
+        for credit in (item for arrived in legs.credits for item in arrived.credits):
             if isinstance(credit, Credit):
-                self._add(credit.recipient, credit.amount, credit.shard_key)
+                self._add_balance(credit.recipient, credit.amount, credit.shard_key)
         coinbase = block.header.coinbase
-        self._add(coinbase, block.fees, home_key(coinbase))
+        self._add_balance(coinbase, block.fees, home_key(coinbase))
         return BlockReceipts.with_blooms(self._draft.receipts)
 
     # --- accounts
 
-    def seen(self, recipient: Recipient) -> Account | None:
-        """An entry as the shard showed it, whether the sweep had reached it or not."""
+    def visible_entry(self, recipient: Recipient) -> Account | None:
+        """Return the entry of `recipient` as format 2 presented it: reduced if foreign, even before garbage
+        collection.
+        """
         account = self.edits.account(recipient)
         if account is None or self.edits.place.owns(account.shard_key):
             return account
         is_kept = recipient in self.well_known or recipient in self.edits.accounts
-        return account if is_kept else swept(account, self.edits.code)
+        return account if is_kept else reduced_entry(account, self.edits.code)
 
     def holder(self, recipient: Recipient, key: ShardKey) -> Recipient:
-        """The entry that has the money and the storage of a recipient, for frames with this key."""
+        """Return the entry that holds the balance and storage of `recipient` for frames under `key`.
+
+        Format 2 gave each predeploy a separate entry for each shard key.
+        """
         return part_of(recipient, key) if recipient in self.well_known else recipient
 
-    def _addressed(self, recipient: Recipient, key: ShardKey) -> Account:
-        """The account that money for a 24-byte address goes to."""
-        account, owns = self.seen(recipient), self.edits.place.owns
+    def _payee(self, recipient: Recipient, key: ShardKey) -> Account:
+        """Return the account that receives a payment to `recipient` under `key`, creating it if necessary."""
+        account, owns = self.visible_entry(recipient), self.edits.place.owns
         if account is not None and (account.has_code or owns(account.shard_key)):
             return account
         key = home_key(recipient) if owns(home_key(recipient)) else key
         return (account or blank_account(key))._replace(shard_key=key)
 
-    def _add(self, recipient: Recipient, amount: int, key: ShardKey) -> None:
+    def _add_balance(self, recipient: Recipient, amount: int, key: ShardKey) -> None:
+        """Add `amount`, which may be negative, to the balance of `recipient` under `key`. Raises Rejected."""
         if amount:
             holder = self.holder(recipient, key)
-            account = self._addressed(holder, key) if amount > 0 else self.seen(holder)
+            account = self._payee(holder, key) if amount > 0 else self.visible_entry(holder)
             if account is None or account.balance + amount < 0:
                 raise Rejected("money is missing")
             self.edits.accounts[holder] = account._replace(balance=Wei(account.balance + amount))
@@ -151,20 +157,22 @@ class _BlockRun:
     # --- lanes
 
     def _sweep(self) -> None:
+        """Do the block's step of garbage collection: reduce the foreign entries between the old and new cursors."""
         if self._cursor == SWEPT:
             return
         stop = self._block.sweep
         for recipient, account in self.edits.all_stored():
             is_due = self._cursor <= recipient and (stop == SWEPT or recipient < stop)
-            if is_due and (seen := self.seen(recipient)) != account:
-                self.edits.accounts[recipient] = seen
+            if is_due and (visible := self.visible_entry(recipient)) != account:
+                self.edits.accounts[recipient] = visible
 
     def _apply(self, leg: OldCall | OldPayment | OldClaim, entries: Iterator[BodyEntry]) -> None:
+        """Apply one `leg` of lane 2. A call executes the next of `entries`."""
         if isinstance(leg, OldCall):
             self._execute(next(entries), leg.money, leg.endowments)
             return
         recipient = leg.sender if isinstance(leg, OldPayment) else leg.recipient
-        account = self.seen(recipient) or blank_account(home_key(recipient))
+        account = self.visible_entry(recipient) or blank_account(home_key(recipient))
         if isinstance(leg, OldPayment):
             balance = Wei(account.balance + leg.money_back - leg.money)
             account = account._replace(nonce=Nonce(account.nonce + 1), balance=balance)
@@ -185,87 +193,108 @@ class _BlockRun:
         *,
         is_debit: bool = False,
     ) -> None:
+        """Execute the transaction `entry`, and record its changes in `edits`. Raises Rejected.
+
+        `money` and `endowments` come from its `OldCall`. With `is_debit`, it is a transfer of lane 3.
+        """
         transaction = decode_transaction(entry.raw, entry.sender)
-        shown = _Shown(self, entry.frame_key, entry.sender)
-        shown.lend(transaction, money, endowments)
-        state, outcome = self._run(shown, transaction, is_debit)
-        if found := shown.hidden & {each.recipient for each in state.journal.newborn}:
-            shown.reveal(found)  # a new contract sees the money that has waited for it
-            state, outcome = self._run(shown, transaction, is_debit)
+        view = _TransactionView(self, entry.frame_key, entry.sender)
+        view.lend(transaction, money, endowments)
+        state, outcome = self._run(view, transaction, is_debit)
+        if found := view.hidden & {created.recipient for created in state.journal.newborn}:
+            view.reveal(found)  # a new contract sees the balance that its address already had
+            state, outcome = self._run(view, transaction, is_debit)
         if not isinstance(outcome, Done):
             raise Rejected(f"a transaction can't run: {outcome}")
-        self._draft.include(transaction, shown.key, outcome)
+        self._draft.include(transaction, view.key, outcome)
         self.edits.codes.update(state.shard.codes)
         for recipient, change in state.changes().items():
-            holder = self.holder(recipient, shown.key)
-            self.edits.accounts[holder] = self._after(shown, transaction, recipient, change)
+            holder = self.holder(recipient, view.key)
+            self.edits.accounts[holder] = self._entry_to_store(
+                view, transaction, recipient, change
+            )
             self.edits.words.setdefault(holder, {}).update(change.storage)
 
     def _run(
-        self, shown: _Shown, transaction: Transaction, is_debit: bool
+        self, view: _TransactionView, transaction: Transaction, is_debit: bool
     ) -> tuple[WorkingState, Outcome]:
-        state, context = WorkingState(shown, _EVERYTHING), self._draft.context
-        state.journal.begin_transaction(shown.key)
+        state, context = WorkingState(view, _EVERYTHING), self._draft.context
+        state.journal.begin_transaction(view.key)
         terms = gas_terms(transaction, context)  # the block is committed, so it was valid
         if is_debit:
             return state, debit(state.journal, transaction, terms)
-        transaction = _as_authorized(transaction, shown.key)
+        transaction = _without_skipped_authorizations(transaction, view.key)
         return state, the_evm()(state.journal, transaction, context, terms, FIRST_TRIAL)
 
-    def _after(
-        self, shown: _Shown, transaction: Transaction, recipient: Recipient, change: EntryChange
+    def _entry_to_store(
+        self,
+        view: _TransactionView,
+        transaction: Transaction,
+        recipient: Recipient,
+        change: EntryChange,
     ) -> Account | None:
-        """The entry to store for an account that a transaction has changed."""
-        holder, after = self.holder(recipient, shown.key), change.account
-        before = self.seen(holder) or blank_account(home_key(holder))
+        """Return the entry to store for `recipient` after `change`, undoing what `view` had hidden or lent."""
+        holder, after = self.holder(recipient, view.key), change.account
+        before = self.visible_entry(holder) or blank_account(home_key(holder))
         if after is None:
             return None
         if holder != recipient:
             return before._replace(nonce=after.nonce, balance=after.balance)
-        if recipient in shown.hidden:
+        if recipient in view.hidden:
             after = before._replace(balance=Wei(before.balance + after.balance))
-        elif recipient in shown.lent and not change.is_new_contract:
+        elif recipient in view.lent and not change.is_new_contract:
             after = after._replace(nonce=before.nonce, balance=before.balance)
         if transaction.to_key is not None and recipient == transaction.to:
-            after = after._replace(shard_key=self._addressed(holder, shown.key).shard_key)
+            after = after._replace(shard_key=self._payee(holder, view.key).shard_key)
         return after._replace(storage_root=before.storage_root)
 
 
-def _as_authorized(transaction: Transaction, frame_key: ShardKey) -> Transaction:
-    """A transaction without the authorizations that format 2 skipped: those of accounts with another key."""
+def _without_skipped_authorizations(transaction: Transaction, frame_key: ShardKey) -> Transaction:
+    """Return `transaction` without the authorizations that format 2 skipped: those under another key than
+    `frame_key`.
+    """
 
     def key_of(authorization: Authorization) -> ShardKey | None:
         _, named_key = split_chain_id(authorization.chain_id)
         authority = authorization.authority()
         return home_key(authority) if authority and named_key is None else named_key
 
-    kept = tuple([each for each in transaction.authorizations if key_of(each) == frame_key])
+    kept = tuple([item for item in transaction.authorizations if key_of(item) == frame_key])
     return replace(transaction, authorizations=kept)
 
 
-class _Shown:
-    """The state as one transaction saw it: a `StateSource`."""
+class _TransactionView:
+    """A `StateSource` with the state as one format 2 transaction saw it."""
 
     def __init__(self, run: _BlockRun, key: ShardKey, sender: Recipient) -> None:
         self.key: Final = key
         self.lent: Final[dict[Recipient, Account]] = {}
-        """Accounts with money that stays with other shards, unless a contract is created there."""
+        """Accounts that appear with money of other shards.
+
+        That money is stored here only if they become contracts.
+        """
         self.hidden: Final[set[Recipient]] = set()
-        """Accounts of other keys. Frames saw nothing of their money, and nothing at all of such users."""
+        """Accounts under other keys.
+
+        Frames saw such a contract as a stub without money, and didn't see such users.
+        """
         self._revealed: Final = {sender}
         self._run: Final = run
 
     def reveal(self, recipients: Set[Recipient]) -> None:
-        """Show accounts as they are from now on."""
+        """Stop hiding the accounts of `recipients`."""
         self._revealed.update(recipients)
         self.hidden.difference_update(recipients)
 
     def lend(
-        self, transaction: Transaction, money: int | None, waited: Mapping[Recipient, Endowment]
+        self,
+        transaction: Transaction,
+        money: int | None,
+        endowments_by_address: Mapping[Recipient, Endowment],
     ) -> None:
-        """Show the money of a sender from another shard, and what waited for new contracts."""
-        self.reveal(waited.keys())
-        for recipient, (balance, is_taken) in waited.items():
+        """Add to the view the `money` of a remote sender, and the endowments of the transaction's new contracts."""
+        self.reveal(endowments_by_address.keys())
+        for recipient, (balance, is_taken) in endowments_by_address.items():
             own = self.account(recipient) or blank_account(home_key(recipient))
             nonce = Nonce(own.nonce or int(is_taken))
             self.lent[recipient] = own._replace(nonce=nonce, balance=Wei(own.balance + balance))
@@ -276,16 +305,16 @@ class _Shown:
 
     def account(self, recipient: Recipient) -> Account | None:
         holder = self._run.holder(recipient, self.key)
-        account = self.lent.get(recipient) or self._run.seen(holder)
+        account = self.lent.get(recipient) or self._run.visible_entry(holder)
         if holder != recipient:
-            contract, part = self._run.seen(recipient), account or blank_account(self.key)
+            contract, part = self._run.visible_entry(recipient), account or blank_account(self.key)
             if contract is None:
-                raise Corrupt(f"the well-known contract 0x{recipient.hex()} is missing")
+                raise Corrupt(f"the predeploy 0x{recipient.hex()} is missing")
             nonce = max(part.nonce, contract.nonce)
             account = part._replace(nonce=nonce, code_hash=contract.code_hash)
         elif account and account.shard_key != self.key and recipient not in self._revealed:
             self.hidden.add(recipient)
-            left = swept(account, self.code)
+            left = reduced_entry(account, self.code)
             return left if left is not None and left.has_code else None
         is_new = account is not None and account.storage_root == EMPTY_TRIE_ROOT
         if account is not None and is_new and self._run.edits.words.get(holder):
@@ -299,14 +328,12 @@ class _Shown:
         return STUB if code_hash == STUB_HASH else self._run.edits.code(code_hash)
 
 
-# How data format 2 stored what a shard didn't own.
-#
-# Of a contract that lived elsewhere, a shard had a *stub*: an entry with that contract's key and the code `600080fd`.
-# Today it has a reference, with the true code.
+def reduced_entry(account: Account, code_of: Callable[[Hash32], bytes | None]) -> Account | None:
+    """Return what format 2's garbage collection left of a foreign `account`: a stub, a user's nonce, or None.
 
-
-def swept(account: Account, code_of: Callable[[Hash32], bytes | None]) -> Account | None:
-    """What the sweep left of an entry of the other half: a stub, a user's nonce, or nothing."""
+    A *stub* stood for a contract of another shard: an entry with that contract's key and the code `600080fd`. The
+    current format has a forwarding pointer instead, with the real code.
+    """
     is_contract = account.has_code and delegate_of(code_of(account.code_hash) or b"") is None
     code_hash = STUB_HASH if is_contract else EMPTY_HASH
     left = account._replace(balance=Wei(0), storage_root=EMPTY_TRIE_ROOT, code_hash=code_hash)

@@ -1,11 +1,11 @@
-"""Makes the migration block, in which the state of every shard takes today's form.
+"""Builds the migration block, which converts the state of every shard to the current form.
 
-- The parts of each well-known contract are joined at its home, and all other shards get a reference to it.
-- Stubs become references.
-- A sweep that was under way is finished.
-- Contracts without code enter the directory.
+- The per-key entries of each predeploy are merged at its home, and all other shards get a forwarding pointer.
+- Stubs become forwarding pointers.
+- A garbage collection that was in progress is finished.
+- Contracts without code are added to the directory.
 
-No wei is created or burned. The block depends only on the old chain, so every copy of that gives the same one.
+No wei is created or burned. The block depends only on the old chain, so every copy of that gives the same block.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from quarkparsec.chain.log import EMPTY_BLOOM, Log
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT, keccak
 from quarkparsec.limits import BLOCK_HASH_WINDOW
 from quarkparsec.maintenance.migration.edits import StateEdits, blank_account
-from quarkparsec.maintenance.migration.last_block import swept
+from quarkparsec.maintenance.migration.last_block import reduced_entry
 from quarkparsec.primitives.progress import Track
 from quarkparsec.primitives.store import Store, prefix_stop
 from quarkparsec.root.blocks import build_root_block
@@ -66,7 +66,7 @@ _PERMIT2: Final = bytes.fromhex("a1ad0529565c25202190d4ae7f75d4ca08dc432cc760544
 """The hash of Permit2's code."""
 
 _DEPOSITS: Final = bytes(32)
-"""The position of the EntryPoint's mapping: account → deposit, and in the next slot its stake."""
+"""The slot of the EntryPoint's mapping: account → deposit, and in the next slot its stake."""
 _DEPOSITED: Final = keccak(b"Deposited(address,uint256)")
 _STAKE_LOCKED: Final = keccak(b"StakeLocked(address,uint256,uint256)")
 _STAKE_BITS: Final = (8, 112, 32, 48)
@@ -74,7 +74,7 @@ _STAKE_BITS: Final = (8, 112, 32, 48)
 be withdrawn."""
 
 _ALLOWANCES: Final = (1).to_bytes(32, "big")
-"""The position of Permit2's mapping: owner → token → spender → allowance."""
+"""The slot of Permit2's mapping: owner → token → spender → allowance."""
 _APPROVAL: Final = keccak(b"Approval(address,address,address,uint160,uint48)")
 _PERMIT: Final = keccak(b"Permit(address,address,address,uint160,uint48,uint48)")
 _LOCKDOWN: Final = keccak(b"Lockdown(address,address,address)")
@@ -83,21 +83,21 @@ _ALLOWANCE_BITS: Final = (208, 48)
 """The widths of an allowance's fields, from the lowest bit: the amount with its expiration, and the nonce."""
 
 Words = Mapping[ShardKey, int]
-"""What one slot holds under each key that has used it."""
+"""The values of one slot, by the shard key under which each was stored."""
 
 
 class JoinedContract(NamedTuple):
-    """What became of a well-known contract that had been used."""
+    """A report on how the per-key entries of a used predeploy were merged."""
 
     recipient: Recipient
     balances: Mapping[ShardKey, Wei]
-    """What it owned under each key."""
+    """The balance that it had under each key."""
     slots: list[JoinedSlot]
     """The slots that several keys had used."""
 
 
 class MigrationBlock:
-    """The migration block of one chain, whose databases are converted and at the same head."""
+    """Builds the migration block of one chain, whose databases must be converted and at the same head."""
 
     def __init__(self, genesis: Genesis, master: Store, shards: Mapping[ShardId, Store]) -> None:
         self.joined: Final[list[JoinedContract]] = []
@@ -119,7 +119,7 @@ class MigrationBlock:
         parent = chain.head()
         epoch, old = Epoch(parent.number + 1), parent.header
         plan = plan_epoch(parent, Round(epoch, 0, 0), tuple(sorted(self._stores)), {}, 0)
-        # The old node has already told clients this fee.
+        # The old node has already announced this base fee to clients.
         plan = plan._replace(base_fee=next_base_fee(old.base_fee, old.gas_used, old.gas_limit))
         summaries = {
             ShardId(shard_id): self._seal(ShardId(shard_id), parent, plan)
@@ -132,31 +132,36 @@ class MigrationBlock:
             store.write(rows.root_batch(store, epoch, hashes), sync=True)
         return block
 
-    def _of_key(self, key: ShardKey) -> StateEdits:
+    def _edits_for_key(self, key: ShardKey) -> StateEdits:
         return self._edits[shard_of(key, len(self._edits))]
 
     # --- entries
 
     def _convert(self, shard_id: ShardId) -> None:
+        """Convert the foreign entries of `shard_id`, and collect its predeploy entries and unlisted contracts."""
         edits = self._edits[shard_id]
         for recipient, account in edits.all_stored():
             if recipient in self._genesis.well_known:
                 continue
             if not edits.place.owns(account.shard_key):
-                if (reference := self._foreign(edits, recipient, account)) != account:
-                    edits.accounts[recipient] = reference
+                if (
+                    pointer := self._converted_foreign_entry(edits, recipient, account)
+                ) != account:
+                    edits.accounts[recipient] = pointer
             elif account.shard_key == home_key(recipient):
                 self._take_if_part(recipient, account)
             elif self._is_unlisted_contract(recipient, account):
                 self._created[shard_id].append(Address(recipient, account.shard_key))
-        self._keep_past_codes(shard_id)
+        self._restore_past_codes(shard_id)
 
-    def _foreign(self, edits: StateEdits, recipient: Recipient, stored: Account) -> Account | None:
-        """Today's form of an entry that belongs to another shard (`state.visibility`)."""
-        left = swept(stored, edits.code)
+    def _converted_foreign_entry(
+        self, edits: StateEdits, recipient: Recipient, stored: Account
+    ) -> Account | None:
+        """Return the current form of the entry `stored`, which another shard owns (`state.visibility`)."""
+        left = reduced_entry(stored, edits.code)
         if left is None or not left.has_code:
             return left
-        there = self._of_key(left.shard_key)
+        there = self._edits_for_key(left.shard_key)
         contract = there.stored(recipient)
         code = there.code(contract.code_hash) if contract and contract.has_code else None
         if code:
@@ -165,40 +170,47 @@ class MigrationBlock:
         return left._replace(nonce=Nonce(max(1, left.nonce)), code_hash=code_hash)
 
     def _is_unlisted_contract(self, recipient: Recipient, account: Account) -> bool:
-        """Whether an entry away from its home key is a contract that the directory lacks, for it has no code."""
-        at_home = self._of_key(home_key(recipient)).stored(recipient)
+        """Return whether `account`, not under its home key, is a contract without code that the directory lacks."""
+        at_home = self._edits_for_key(home_key(recipient)).stored(recipient)
         is_contract = at_home is not None and at_home.shard_key == account.shard_key
         return is_contract and self._directory.locate(recipient).shard_key != account.shard_key
 
-    def _keep_past_codes(self, shard_id: ShardId) -> None:
-        """Bring back the codes that a shard deleted after a split. Reading its history needs them today."""
+    def _restore_past_codes(self, shard_id: ShardId) -> None:
+        """Restore the codes that `shard_id` deleted after a split. The current format needs them to read history."""
         edits, past = self._edits[shard_id], DIFF + ACCOUNT
         for _, encoded in self._stores[shard_id].scan(past, prefix_stop(past)):
             account = decode_account(encoded) if encoded else None
             if account is not None and account.has_code and not edits.code(account.code_hash):
-                code = self._of_key(account.shard_key).code(account.code_hash)
+                code = self._edits_for_key(account.shard_key).code(account.code_hash)
                 edits.codes.update({account.code_hash: code} if code else {})
 
-    # --- well-known contracts
+    # --- predeploys
 
     def _take_if_part(self, recipient: Recipient, account: Account) -> None:
+        """If `recipient` is a predeploy's entry for one key, move `account` from its shard into `_parts`."""
         for contract in self._genesis.well_known:
             if part_of(contract, account.shard_key) == recipient:
                 self._parts[contract][account.shard_key] = account
-                self._of_key(account.shard_key).accounts[recipient] = None
+                self._edits_for_key(account.shard_key).accounts[recipient] = None
 
     def _join(self, contract: Recipient) -> None:
+        """Merge the per-key entries of the predeploy `contract` at its home, and give other shards a pointer."""
         first, parts = self._genesis.well_known[contract], self._parts[contract]
-        reference = blank_account(first.shard_key)._replace(
+        pointer = blank_account(first.shard_key)._replace(
             nonce=Nonce(1), code_hash=keccak(first.code) if first.code else EMPTY_HASH
         )
         for edits in self._edits.values():
-            edits.accounts[contract] = reference
-        storages = {key: self._of_key(key).stored_words(part_of(contract, key)) for key in parts}
+            edits.accounts[contract] = pointer
+        storages = {
+            key: self._edits_for_key(key).stored_words(part_of(contract, key)) for key in parts
+        }
         logs = self._logs_of(contract) if any(storages.values()) else []
-        home, balances = self._of_key(first.shard_key), {key: parts[key].balance for key in parts}
-        home.words[contract], slots = join(contract, reference.code_hash, storages, logs)
-        home.accounts[contract] = reference._replace(
+        home, balances = (
+            self._edits_for_key(first.shard_key),
+            {key: parts[key].balance for key in parts},
+        )
+        home.words[contract], slots = join(contract, pointer.code_hash, storages, logs)
+        home.accounts[contract] = pointer._replace(
             nonce=Nonce(max([first.nonce, *(part.nonce for part in parts.values())])),
             balance=Wei(sum(balances.values())),
         )
@@ -206,13 +218,14 @@ class MigrationBlock:
             self.joined.append(JoinedContract(contract, balances, slots))
 
     def _logs_of(self, contract: Recipient) -> list[tuple[ShardKey, Log]]:
-        """All logs of a contract in their serial order, each with the key of its frames."""
-        found = [each for store in self._stores.values() for each in _logs_in(store, contract)]
-        return [(key, log) for _, key, log in sorted(found, key=lambda each: each[0])]
+        """Return all logs of `contract` in serial order, each with the shard key of its transaction's frames."""
+        found = [item for store in self._stores.values() for item in _logs_in(store, contract)]
+        return [(key, log) for _, key, log in sorted(found, key=lambda item: item[0])]
 
     # --- blocks
 
     def _seal(self, shard_id: ShardId, parent: RootBlock, plan: EpochPlan) -> ShardSummary:
+        """Write the migration block and the edited state of `shard_id`, and return the block's summary."""
         store, epoch = self._stores[shard_id], plan.round.epoch
         root, batch = self._edits[shard_id].seal(epoch, SWEPT)
         header = Header(
@@ -230,7 +243,7 @@ class MigrationBlock:
             base_fee=plan.base_fee,
             parent_beacon_block_root=parent.hash,
         )
-        used = {each.recipient for each in self.joined}
+        used = {joined.recipient for joined in self.joined}
         batch[JOINED_KEY] = encode_epoch(epoch) + b"".join(sorted(used))
         batch |= rows.body_batch(ShardBlock(header, (), NO_LEGS, Wei(0)), ())
         store.write(batch, sync=False)
@@ -242,6 +255,7 @@ class MigrationBlock:
 
 
 def _logs_in(store: Store, contract: Recipient) -> Iterator[tuple[Fingerprint, ShardKey, Log]]:
+    """Yield the logs of `contract` in one shard, each with its transaction's fingerprint and frame key."""
     blocks = BlockStore(store)
     start = rows.epoch_key(rows.ENTRY, blocks.born + 1)
     for key, row in store.scan(start, prefix_stop(rows.ENTRY)):
@@ -252,18 +266,8 @@ def _logs_in(store: Store, contract: Recipient) -> Iterator[tuple[Fingerprint, S
             yield from ((fingerprint, stored.entry.frame_key, log) for log in logs)
 
 
-# Joins the storage that a well-known contract had under each shard key into one.
-#
-# A slot that only one key has used keeps its word. If several have, the right word depends on what the slot means.
-# Slots are hashes, so their meaning is taken from the contract's logs, which name every deposit and every allowance:
-#
-#     EntryPoint   deposits and stakes are added up; of nonces, the highest counts
-#     Permit2      a nonce that is used under any key is used; the allowance that was set last counts, as on one chain
-#     any other    the word under the contract's home key, which eth_getStorageAt showed; or else the highest
-
-
 class JoinedSlot(NamedTuple):
-    """A slot that several keys have used, and what became of it."""
+    """A slot's `words` under each key, the merged `word`, and the `rule` that chose it."""
 
     slot: Slot
     words: Words
@@ -277,9 +281,17 @@ def join(
     parts: Mapping[ShardKey, Mapping[Slot, int]],
     logs: Iterable[tuple[ShardKey, Log]],
 ) -> tuple[dict[Slot, int], list[JoinedSlot]]:
-    """The contract's one storage, and the decisions that it took.
+    """Merge the storages `parts` that a predeploy had under each shard key.
 
-    `logs` are all that the contract has emitted, in their serial order, each with the key of its frames.
+    Return the merged storage, and a report for each slot that several keys had used. `logs` are all the contract's
+    logs in serial order, each with the key of its frames.
+
+    A slot that only one key has used keeps its word. Otherwise the right word depends on the slot's meaning. Slots
+    are hashes, so their meaning is taken from the logs, which name every deposit and every allowance:
+
+        EntryPoint   deposits and stakes are added up; of nonces, the highest counts
+        Permit2      a nonce that is used under any key is used; the allowance that was set last counts
+        any other    the word under the contract's home key, which eth_getStorageAt returned; or else the highest
     """
     slots = defaultdict[Slot, dict[ShardKey, int]](dict)
     for key, storage in parts.items():
@@ -290,9 +302,9 @@ def join(
     elif code_hash == _PERMIT2:
         joined = _join_permit2(slots, logs)
     else:
-        joined = [_join_unknown(contract, *each) for each in slots.items()]
-    shared = [each for each in joined if len(each.words) > 1]
-    return {each.slot: each.word for each in joined if each.word}, sorted(shared)
+        joined = [_join_unknown(contract, *item) for item in slots.items()]
+    shared = [merged for merged in joined if len(merged.words) > 1]
+    return {merged.slot: merged.word for merged in joined if merged.word}, sorted(shared)
 
 
 def _join_unknown(contract: Recipient, slot: Slot, words: Words) -> JoinedSlot:
@@ -310,7 +322,7 @@ def _join_entry_point(
     slots: Mapping[Slot, Words], logs: Iterable[tuple[ShardKey, Log]]
 ) -> list[JoinedSlot]:
     deposits = {
-        _mapped(_DEPOSITS, log.topics[1])
+        _mapping_slot(_DEPOSITS, log.topics[1])
         for _, log in logs
         if log.topics[0] in (_DEPOSITED, _STAKE_LOCKED)
     }
@@ -325,11 +337,14 @@ def _join_entry_point(
             )
         return JoinedSlot(slot, words, max(words.values()), "nonce: the highest")
 
-    return [joined(*each) for each in slots.items()]
+    return [joined(*item) for item in slots.items()]
 
 
 def _join_stakes(words: Words) -> int:
-    """All ether on Earth is below 2^87 wei. A sum that doesn't fit stays with the EntryPoint."""
+    """Merge packed stakes: sum the amounts, and take the longest delay.
+
+    An excess over the amount's 112 bits stays with the EntryPoint. All real ether is below 2^87 wei.
+    """
     stakes = (_unpacked(word, _STAKE_BITS) for word in words.values())
     locked, amounts, delays, times = zip(*stakes, strict=True)
     amount = min(sum(amounts), 2 ** _STAKE_BITS[1] - 1)
@@ -347,11 +362,11 @@ def _join_permit2(
     for key, log in logs:
         event, *named = log.topics
         if event == _LOCKDOWN:
-            set_last[_mapped(_ALLOWANCES, *named, log.data[:32], log.data[32:])] = key
+            set_last[_mapping_slot(_ALLOWANCES, *named, log.data[:32], log.data[32:])] = key
         elif event in (_APPROVAL, _PERMIT):
-            set_last[_mapped(_ALLOWANCES, *named)] = key
+            set_last[_mapping_slot(_ALLOWANCES, *named)] = key
         elif event == _NONCE_INVALIDATION:
-            set_last.setdefault(_mapped(_ALLOWANCES, *named), key)
+            set_last.setdefault(_mapping_slot(_ALLOWANCES, *named), key)
 
     def joined(slot: Slot, words: Words) -> JoinedSlot:
         if slot not in set_last:
@@ -362,18 +377,19 @@ def _join_permit2(
         word = _packed((amount, nonce), _ALLOWANCE_BITS)
         return JoinedSlot(slot, words, word, "allowance: the one set last, the highest nonce")
 
-    return [joined(*each) for each in slots.items()]
+    return [joined(*item) for item in slots.items()]
 
 
 # --- Solidity's storage layout
 
 
-def _mapped(position: bytes, *keys: bytes) -> Slot:
-    """The slot of a value in nested mappings."""
+def _mapping_slot(position: bytes, *keys: bytes) -> Slot:
+    """Return Solidity's slot for the value under `keys` in the nested mappings at slot `position`."""
     return Slot(reduce(lambda slot, key: keccak(key + slot), keys, position))
 
 
 def _unpacked(word: int, widths: tuple[int, ...]) -> list[int]:
+    """Split `word` into bit fields of `widths`, lowest first."""
     fields = []
     for width in widths:
         word, field = divmod(word, 2**width)
@@ -382,4 +398,5 @@ def _unpacked(word: int, widths: tuple[int, ...]) -> list[int]:
 
 
 def _packed(fields: tuple[int, ...], widths: tuple[int, ...]) -> int:
+    """Pack `fields` of the bit `widths` into one word, lowest first."""
     return sum(field << sum(widths[:index]) for index, field in enumerate(fields))

@@ -1,14 +1,14 @@
-"""The accounts of all shards after one epoch, as one state. So a call finds everything, wherever it runs.
+"""A unified view of all shards' accounts after one epoch, so that a call finds every account wherever it runs.
 
-Each account is looked for in the call's own shard first, and then where that refers to, or at its home
+An account is looked up in the call's own shard first, and then by following a forwarding pointer, or at its home
 (`state.visibility`).
 
-An account that a call names with a shard key is a user's account under that key, unless it is a contract: that is the
+If a call names an account with an explicit shard key, it gets the user's account under that key. A contract is the
 same under every key.
 
-A spread contract appears as a plain one, whose words come straight from the rows of its parts. So a call reads none
-of the parts' accounts, which nearly every block changes. A contract stays spread if the call overrides one of its
-parts. So do the lists of roles, because permissions are read from their parts.
+A spread contract appears as a plain contract, whose words come straight from the rows of its storage partitions. So a
+call reads none of the partitions' accounts, which nearly every block changes. A contract stays spread if the call
+overrides one of its partitions. So do the role lists, because permissions are read from their partitions.
 """
 
 from __future__ import annotations
@@ -36,28 +36,29 @@ class ClusterState:
         named: Iterable[Address] = (),
         overridden: Iterable[AccountOverride] = (),
     ) -> None:
-        """`named`: accounts that the call names together with shard keys."""
+        """`named`: the accounts that the call names with explicit shard keys. `overridden`: its state overrides."""
         self.code: Final = shards.code
         self._shards: Final = shards
         self._named: Final = dict(named)
         self._unjoined: Final = {account.recipient[:PREFIX_BYTES] for account in overridden}
-        """The prefixes of the parts that are read as accounts."""
+        """The address prefixes of the storage partitions that are read as separate accounts."""
         self._unjoined.update(_PREFIXES_OF_ROLES)
         self._keys: Final[dict[Recipient, ShardKey]] = {}
-        """The keys of the accounts that were found."""
+        """The shard key of each account that `account` has found."""
         self.joined: Final[set[Recipient]] = set()
-        """The spread contracts among those accounts that appear as plain ones."""
+        """The spread contracts found so far that are presented as plain contracts."""
 
     def account(self, recipient: Recipient) -> Account | None:
+        """Find the account of `recipient` in whichever shard it lives. Return None if it doesn't exist."""
         home = home_key(recipient)
-        asked: list[ShardKey] = []
-        found, key = self._look(recipient, ShardKey(self._shards.place.shard_id), home, home)
-        while key is not None and key not in asked:
-            asked.append(key)
-            found, key = self._look(recipient, key, key, home)
+        tried_keys: list[ShardKey] = []
+        found, key = self._look_up(recipient, ShardKey(self._shards.place.shard_id), home, home)
+        while key is not None and key not in tried_keys:
+            tried_keys.append(key)
+            found, key = self._look_up(recipient, key, key, home)
         named = self._named.get(recipient, home)
         if named != home and not (found and is_contract(found, self.code)):
-            found, _ = self._look(recipient, named, named, home)
+            found, _ = self._look_up(recipient, named, named, home)
         if found is None:
             return None
         self._keys[recipient] = found.shard_key
@@ -67,15 +68,19 @@ class ClusterState:
         return found._replace(spread=Spread.NOTHING, storage_root=UNSEALED_ROOT)
 
     def storage(self, recipient: Recipient, slot: Slot) -> int:
-        """A word of an account that has been found before."""
+        """Return a storage word of `recipient`, which `account` must have found before."""
         if recipient in self.joined:
             return self._shards.spread_word(recipient, slot)
         return self._shards.word(recipient, self._keys[recipient], slot)
 
-    def _look(
+    def _look_up(
         self, recipient: Recipient, where: ShardKey, key: ShardKey, home: ShardKey
     ) -> tuple[Account | None, ShardKey | None]:
-        """The account, if the shard of `where` would lend it under `key`; otherwise the key to try next, if any."""
+        """Look `recipient` up in the shard of the key `where`.
+
+        Return (account, None) if that shard would lend the account under `key`. Otherwise return (None, the key to
+        try next), or (None, None) if the account doesn't exist.
+        """
         entry, count = self._shards.entry(recipient, where), self._shards.place.shard_count
         is_home = home % count == where % count
         if entry is None:

@@ -1,4 +1,4 @@
-"""Runs a query that executes code, with the function for its kind."""
+"""Dispatch by type for the queries that execute code."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from quarkparsec.limits import SHARED_CALLS_MS
 from quarkparsec.operator_limits import Limits
 from quarkparsec.runners.trial import OutOfTime
 from quarkparsec.shard.calls.batch import run_calls
-from quarkparsec.shard.calls.execution import Scene, block_of, estimate
+from quarkparsec.shard.calls.execution import CallContext, block_of, estimate
 from quarkparsec.shard.calls.messages import ChainParameters, SandboxResponse
 from quarkparsec.shard.calls.simulation import simulate
 from quarkparsec.shard.calls.state_reader import StateReader
@@ -25,7 +25,7 @@ ExecutingQuery = CallQuery | TraceTransactions | StorageQuery
 
 
 def time_ms_of(query: ExecutingQuery, limits: Limits) -> int:
-    """The CPU time that a query may take."""
+    """Return the limit on the CPU time of `query`, in milliseconds."""
     if isinstance(query, TraceCall | TraceTransactions):
         return min(query.options.time_ms, limits.trace_time_ms)
     if isinstance(query, ReadOnlyCall) and query.others is not None:
@@ -40,15 +40,16 @@ def run_query(
     out_of_time: OutOfTime,
     console: Callable[[bytes], None] | None = None,
 ) -> SandboxResponse:
-    """Run a query from its beginning. Raises Rejected, Elsewhere, Unavailable, PrunedHistory.
+    """Run `query` once, from the start. Raises Rejected, Elsewhere, Unavailable, PrunedHistory.
 
-    Runs share nothing but what `reader` has read. Only a plain call prints on the `console`.
+    Runs of the same query share only the rows that `reader` has read. `console` receives the console.log calls of a
+    `ReadOnlyCall`; other queries print nothing.
     """
     if isinstance(query, ReadOnlyCall):
         block = block_of(chain, reader.snapshot, query.environment)._replace(console=console)
-        return run_calls(Scene(chain, reader, query, block), query, out_of_time)
+        return run_calls(CallContext(chain, reader, query, block), query, out_of_time)
     if isinstance(query, EstimateGas | ListAccesses):
-        return estimate(chain, Scene(chain, reader, query), query, out_of_time)
+        return estimate(chain, CallContext(chain, reader, query), query, out_of_time)
     if isinstance(query, Simulate):
         return simulate(chain, reader, query, out_of_time)
     if isinstance(query, TraceCall):

@@ -1,4 +1,4 @@
-"""The scene of a call. Answers estimates and access lists from the state of the cluster."""
+"""The context in which read-only calls execute, and the handlers for gas estimates and access lists."""
 
 from __future__ import annotations
 
@@ -35,11 +35,11 @@ from quarkparsec.wire.queries import AccessesResponse, CallResponse
 from quarkparsec.wire.traces import TraceCall
 
 EVERYWHERE: Final = Place(ShardId(0), 1)
-"""The only shard of a cluster of one: every account lives there."""
+"""The place of a single shard that owns every key. A call runs there, so it never has to borrow an account."""
 
 
-class Scene:
-    """The state and the block that the calls of a query see. They share what they have read: each one is undone."""
+class CallContext:
+    """The state and the block that the calls of one query see. Each call is undone, so they can share loaded rows."""
 
     def __init__(
         self,
@@ -48,7 +48,10 @@ class Scene:
         query: queries.ReadOnlyCall | queries.EstimateGas | queries.ListAccesses | TraceCall,
         block: BlockContext | None = None,
     ) -> None:
-        """`block` takes the place of the query's. Raises Rejected, Elsewhere, Unavailable, PrunedHistory."""
+        """`block`, if given, replaces the block that `query` describes.
+
+        Raises Rejected, Elsewhere, Unavailable, PrunedHistory.
+        """
         call = decode_call(query.call)
         named = () if query.call.key is None else call.unsigned().named
         block = block or block_of(chain, reader.snapshot, query.environment)
@@ -62,12 +65,15 @@ class Scene:
             check_target(block.working_state(own, own.place), call.unsigned(), block.fork)
         self.block: Final = override(self.journal, block, query.overrides, named)
         self.call = call.with_fee_cap(self.block.base_fee)
-        """The query's first call, as it runs in this block."""
+        """The query's first call, with its fee cap filled in for this block."""
         self.rules = rules_in(self.block)
         self._free_block: Final = (
             self.block._replace(base_fee=Wei(0)) if self.block.base_fee else self.block
         )
-        """What calls without fees see. With one block, they share the interpreter's cache, too."""
+        """The block with a base fee of 0, for calls that pay no fees.
+
+        One object, so they share the interpreter's cache.
+        """
 
     def run(
         self,
@@ -75,32 +81,41 @@ class Scene:
         out_of_time: Callable[[], bool],
         hashed: dict[int, bytes] | None = None,
     ) -> Iterator[CallResult]:
-        """Run one call, or several that pay no fees. Raises OutOfTime, Rejected, and the errors of reading."""
+        """Run one call, or several that pay no fees, and yield their results.
+
+        `hashed`, if given, collects the preimages of the hashes that they compute. Raises OutOfTime, Rejected, and
+        the errors of `StateReader`.
+        """
         block = self.block if calls[0].max_fee_per_gas else self._free_block
         return call_each(self.journal, calls, block, out_of_time, self.rules, hashed)
 
 
 def estimate(
     chain: ChainParameters,
-    scene: Scene,
+    context: CallContext,
     query: queries.EstimateGas | queries.ListAccesses,
     out_of_time: Callable[[], bool],
 ) -> CallResponse | AccessesResponse:
-    """Estimate the gas of a call, or find its access list. Raises Rejected, Elsewhere, Unavailable, PrunedHistory."""
-    journal, wanted, block = scene.journal, scene.call, scene.block
+    """Estimate the gas of the context's call, or build its access list.
+
+    Raises Rejected, Elsewhere, Unavailable, PrunedHistory.
+    """
+    journal, message, block = context.journal, context.call, context.block
     limits = chain.limits
     try:
         if isinstance(query, queries.ListAccesses):
-            has_own_limit = wanted.gas_limit < limits.call_gas
+            has_own_limit = message.gas_limit < limits.call_gas
             access_list, result = list_accesses(
-                journal, wanted, block, out_of_time, buys_gas=has_own_limit
+                journal, message, block, out_of_time, buys_gas=has_own_limit
             )
             return AccessesResponse(access_list, result.gas_used, result.error or "")
-        most = _rules_in(chain, query.environment).transaction_gas_limit
+        transaction_gas_limit = _rules_in(chain, query.environment).transaction_gas_limit
         blocks, earlier = [block], query.environment.earlier_timestamp
         if earlier and query.overrides.block.timestamp is None:
             blocks.append(block._replace(timestamp=earlier))
-        gas = estimate_gas(journal, wanted, blocks, Gas(min(limits.call_gas, most)), out_of_time)
+        gas = estimate_gas(
+            journal, message, blocks, Gas(min(limits.call_gas, transaction_gas_limit)), out_of_time
+        )
     except AlwaysFails as failed:
         return to_answer(journal, failed.result)
     except ExceedsAllowance as error:
@@ -113,7 +128,7 @@ def estimate(
 
 
 def timed_out(limits: Limits) -> Rejected:
-    """The error of a call that computes for too long. It begins like geth's."""
+    """Return the error for a call that exceeds its CPU time. The text starts like geth's."""
     time = limits.written("rpc.evmtimeout")
     return Rejected(f"execution aborted (timeout = {time}); {limits.cite('rpc.evmtimeout')}")
 
@@ -124,10 +139,11 @@ def state_of(
     named: Collection[Address],
     overridden: Iterable[AccountOverride],
 ) -> ClusterState:
-    """The state of all shards.
+    """Return the unified state of all shards for a call in `environment`.
 
-    What a call finds under an explicit key depends on which keys share a shard. So if it has `named` accounts, it
-    sees the shards of its block. Any other call finds the same in the present ones, with fewer queries.
+    What a call finds under an explicit key depends on which keys share a shard. So a call with `named` accounts sees
+    the shards as they were at its block. Any other call finds the same accounts in the current shards, with fewer
+    queries.
     """
     count = environment.shard_count
     if named and count and count != reader.place.shard_count:
@@ -138,12 +154,15 @@ def state_of(
 def block_of(
     chain: ChainParameters, reader: Reader, environment: queries.BlockEnvironment
 ) -> BlockContext:
-    """The block that a call sees.
+    """Build the block context that a call in `environment` sees.
 
-    Before a migration, shards had no references to each other's contracts, and all but the well-known ones could only
-    be called under their own key.
+    Before a migration, shards had no forwarding pointers to each other's contracts, and all contracts except the
+    predeploys could only be called under their own key.
     """
-    is_old, rules = environment.epoch < chain.first_block, _rules_in(chain, environment)
+    is_before_migration, rules = (
+        environment.epoch < chain.first_block,
+        _rules_in(chain, environment),
+    )
     return BlockContext(
         chain_id=chain.chain_id,
         number=environment.epoch + 1 if environment.is_next else environment.epoch,
@@ -154,15 +173,15 @@ def block_of(
         prevrandao=Hash32(environment.prevrandao),
         block_hash=lambda number: _root_hash(reader, number, environment.epoch),
         fork=rules.fork,
-        any_key=chain.any_key and not is_old,
-        everywhere=chain.well_known if is_old else chain.everywhere,
+        any_key=chain.any_key and not is_before_migration,
+        everywhere=chain.well_known if is_before_migration else chain.everywhere,
         cluster_gas_limit=Gas(environment.gas_limit),
         history_since=rules.history_since,
         permissions=rules.permissions,
         spread_contracts=rules.spread_contracts,
         revision=rules.revision,
         reserve_refills=rules.reserve_refills,
-        # Block 0 names no rules, and a call there must foresee a new chain's first mint.
+        # Block 0 records no rules, and a call on it must predict the behaviour of a new chain's first mint.
         direct_mints=rules.direct_mints or not environment.rules,
         children_at_home=rules.children_at_home,
         contract_keys=ContractKeys(deployers=chain.deployers, well_known=chain.well_known),
@@ -175,12 +194,12 @@ def _rules_in(chain: ChainParameters, environment: queries.BlockEnvironment) -> 
 
 
 def _root_hash(reader: Reader, number: int, last: int) -> Hash32 | None:
-    """The hash of an earlier block. A call can assume a block number, but there are no blocks after `last`."""
+    """Return the hash of root block `number`; None after block `last`, which an overridden number can reach."""
     return BlockStore(reader).root_hash(number) if number <= last else None
 
 
 def to_answer(journal: Journal, result: CallResult) -> CallResponse:
-    """The answer for the gateway. Raises Rejected if it is too large."""
+    """Convert `result` into the response for the gateway. Raises Rejected if its output is too large."""
     if len(result.output) > CALL_OUTPUT_BYTES_MAX:
         raise Rejected(f"the call returns more than {CALL_OUTPUT_BYTES_MAX} bytes")
     if result.error is None:

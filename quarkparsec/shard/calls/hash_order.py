@@ -1,4 +1,4 @@
-"""The order of a storage's words in debug_storageRangeAt. Shards and the gateway must cut a page by the same one."""
+"""The sort order of debug_storageRangeAt. Shards and the gateway must cut pages in the same order."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from quarkparsec.wire.traces import Word
 
 
 def first_words(words: Iterable[Word], start: bytes, count: int) -> list[Word]:
-    """The first `count` words in the order of their slots' hashes, from the hash `start` on."""
+    """Return the first `count` of `words`, ordered by slot hash, among those whose hash is at least `start`."""
     hashed = ((keccak(slot), slot, word) for slot, word in words)
-    first = nsmallest(count, (each for each in hashed if each[0] >= start))
+    first = nsmallest(count, (item for item in hashed if item[0] >= start))
     return [(slot, word) for _, slot, word in first]

@@ -1,4 +1,4 @@
-"""The messages between a slave and one of its sandboxes.
+"""The request-response protocol between a slave and one of its sandboxes.
 
     slave                     sandbox
     ChainParameters     ─>
@@ -12,7 +12,7 @@
     RootHashes, Failure ─>
                         <─    SandboxDone          with the query's answer, or a Failure
 
-A sandbox has one task at a time, and asks one query at a time.
+A sandbox runs one task at a time, and has at most one request outstanding.
 """
 
 from __future__ import annotations
@@ -51,7 +51,7 @@ from quarkparsec.wire.traces import (
 )
 
 WAITED_TOO_LONG: Final = (
-    "the cores are busy or a shard is away, so the call wasn't done in time; try again"
+    "the call timed out because the cores are busy or a shard is unreachable; try again"
 )
 
 TraceQuery = TraceCall | TraceTransactions | StorageQuery
@@ -59,11 +59,11 @@ SandboxQuery = ReadOnlyCall | EstimateGas | ListAccesses | Simulate | TraceQuery
 
 
 class ChainParameters(msgspec.Struct, frozen=True, tag=True):
-    """The parts of the genesis file that calls depend on, and the operator's limits. A sandbox gets them first."""
+    """The genesis fields that calls depend on, and the operator's limits. This is a sandbox's first message."""
 
     chain_id: int
     rules: ChainRules
-    """The rules of blocks that name none."""
+    """The rules of blocks that record no rules of their own."""
 
     any_key: bool
     everywhere: frozenset[Recipient]
@@ -72,11 +72,11 @@ class ChainParameters(msgspec.Struct, frozen=True, tag=True):
     limits: Limits = DEFAULT_LIMITS
     is_development: bool = False
     deployers: frozenset[Recipient] = frozenset()
-    """The deterministic deployers. A block that runs again must give their contracts the same keys."""
+    """The deterministic deployers. Re-executing a block must give their contracts the same keys."""
 
 
 def parameters_of(genesis: Genesis, limits: Limits = DEFAULT_LIMITS) -> ChainParameters:
-    """Take them from a genesis file."""
+    """Collect the parameters for calls from `genesis` and the operator's `limits`."""
     return ChainParameters(
         genesis.chain_id,
         genesis.rules,
@@ -91,12 +91,12 @@ def parameters_of(genesis: Genesis, limits: Limits = DEFAULT_LIMITS) -> ChainPar
 
 
 def wait_ms_of(query: SandboxQuery, limits: Limits) -> int:
-    """How long a call or a trace may take in all."""
+    """Return the limit on the total wall time of `query`, in milliseconds."""
     return limits.trace_wait_ms if isinstance(query, TraceQuery) else limits.call_wait_ms
 
 
 def environment_in(block: ShardBlock, shard_count: int) -> BlockEnvironment:
-    """What the transactions of a shard's block could read about it. Its epoch had `shard_count` shards."""
+    """Return the environment that the transactions of `block` saw. Its epoch had `shard_count` shards."""
     header, rules = block.header, block.rules
     return BlockEnvironment(
         header.number,
@@ -110,7 +110,7 @@ def environment_in(block: ShardBlock, shard_count: int) -> BlockEnvironment:
 
 
 class SandboxReady(msgspec.Struct, frozen=True, tag=True):
-    """The sandbox has started. This is sent once, and only then does the time of the first task begin."""
+    """Sent once, when the sandbox has started. The first task's time limit runs only from then."""
 
     pid: int
 
@@ -121,9 +121,9 @@ class SandboxTask(msgspec.Struct, frozen=True, tag=True):
     query: SandboxQuery
     head: bytes
     place: bytes
-    """The snapshot's values for HEAD_KEY and PLACE_KEY, which every call needs."""
+    """`head` and `place` are the snapshot's values for HEAD_KEY and PLACE_KEY, which every call needs."""
     rows: dict[bytes, bytes | None] = {}
-    """Further values that it will ask for."""
+    """Further rows that the sandbox will need, sent along to save round trips."""
 
 
 class Get(msgspec.Struct, frozen=True, tag=True):
@@ -133,7 +133,7 @@ class Get(msgspec.Struct, frozen=True, tag=True):
 
 
 class Value(msgspec.Struct, frozen=True, tag=True):
-    """The value, or None if there is no such row."""
+    """The response to Get: the row's value, or None if there is no such row."""
 
     value: bytes | None
 
@@ -147,26 +147,26 @@ class Scan(msgspec.Struct, frozen=True, tag=True):
 
 
 class Scanned(msgspec.Struct, frozen=True, tag=True):
-    """The first of these rows. `are_all` says whether there are no others."""
+    """The response to Scan: the first rows of the range. `are_all` is true if the range has no more."""
 
     rows: list[tuple[bytes, bytes]]
     are_all: bool
 
 
 class AskShards(msgspec.Struct, frozen=True, tag=True):
-    """Pass queries on to several shards at once. Answered by ShardAnswers."""
+    """Forward queries to several shards in parallel. Answered by ShardAnswers."""
 
     requests: list[QueryRequest]
 
 
 class ShardAnswers(msgspec.Struct, frozen=True, tag=True):
-    """The answer or the error of each shard."""
+    """The response to AskShards: the result or the error of each request, in order."""
 
     answers: list[Response | Failure]
 
 
 PassedOn = QueryRequest | ReadRootHashes
-"""The queries that a slave passes on to a shard or to the master."""
+"""The queries that a slave forwards to a shard or to the master."""
 SandboxRead = Get | Scan | PassedOn | AskShards
 ToSandbox = (
     ChainParameters
@@ -184,7 +184,7 @@ SandboxResponse = (
 
 
 class SandboxDone(msgspec.Struct, frozen=True, tag=True):
-    """The end of a task, and the CPU time that it has taken."""
+    """The result of a task, and the CPU time that it took."""
 
     response: SandboxResponse
     computed_ms: float

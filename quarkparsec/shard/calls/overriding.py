@@ -1,11 +1,12 @@
-"""Applies the overrides of a call: what it assumes about accounts and its block.
+"""State overrides and block overrides, as in eth_call.
 
-Accounts are overridden in the call's journal, as if a transaction had changed them just before. So it doesn't matter
-where an account lives, or for which machine its code is. An account that doesn't exist gets the shard key under which
-the call names it, or else its home key.
+Accounts are overridden in the call's journal, as if a transaction had just changed them. So it doesn't matter in
+which shard an account lives, or which virtual machine runs its code. An account that doesn't exist gets the shard key
+under which the call names it, or else its home key.
 
-A precompiled contract that is overridden in any way becomes an ordinary account, so code can replace it. Before that,
-it can move to another recipient. The rules and messages are geth's (internal/ethapi/override).
+A precompiled contract that is overridden in any way becomes an ordinary account, so that code can replace it. The
+same override can move the precompile to another address. The rules and messages are geth's
+(internal/ethapi/override).
 """
 
 from __future__ import annotations
@@ -23,16 +24,16 @@ from quarkparsec.wire.amounts import from_amount
 from quarkparsec.wire.overrides import NO_OVERRIDES, AccountOverride, BlockOverrides, Overrides
 
 BALANCE_MAX: Final = 2**240
-"""The highest balance of an override. Tools like to assume 2^256 - 1 wei, but then the next payment to this account
-would have no room."""
+"""The cap on an overridden balance. Tools often set 2^256 - 1 wei, but then the next payment would overflow."""
 
 
 def override(
     journal: Journal, block: BlockContext, overrides: Overrides, named: Iterable[Address] = ()
 ) -> BlockContext:
-    """Override accounts in a journal between two transactions, and return the block as they see it.
+    """Apply the account `overrides` to `journal`, and return `block` with the block overrides applied.
 
-    `named`: accounts that the call names together with shard keys. Raises Rejected.
+    Call this between two transactions. `named`: the accounts that the call names with explicit shard keys. Raises
+    Rejected.
     """
     if overrides.block != NO_OVERRIDES.block:
         block = _override_block(block, overrides.block)
@@ -47,7 +48,7 @@ def override(
 
 
 def top_up(journal: Journal, call: CallMessage) -> None:
-    """Give the sender of a call what it lacks for its gas and its value, between two transactions."""
+    """Raise the balance of the sender of `call` to what its gas and value cost. Call this between transactions."""
     cost = call.gas_limit * call.max_fee_per_gas + call.value
     if journal.entry(call.sender).balance < cost <= BALANCE_MAX:
         journal.ensure(
@@ -88,15 +89,15 @@ def _override_block(block: BlockContext, wanted: BlockOverrides) -> BlockContext
 
 
 def _precompiles(fork: Fork, overrides: Sequence[AccountOverride]) -> dict[Recipient, Recipient]:
-    """Where the precompiled contracts are now, and where they were. Raises Rejected."""
+    """Map each precompile's address after `overrides` to its original address. Raises Rejected."""
     places = {recipient: recipient for recipient in PRECOMPILES[fork]}
-    overridden = {each.recipient for each in overrides}
-    for each in overrides:
-        contract, to = places.pop(each.recipient, None), each.precompile_to
+    overridden = {account.recipient for account in overrides}
+    for account in overrides:
+        contract, to = places.pop(account.recipient, None), account.precompile_to
         if to is None:
             continue
         if contract is None:
-            raise Rejected(f"account 0x{each.recipient.hex()} is not a precompile")
+            raise Rejected(f"account 0x{account.recipient.hex()} is not a precompile")
         if to in overridden:
             raise Rejected(f"account 0x{to.hex()} is already overridden")
         places[to] = contract

@@ -1,4 +1,4 @@
-"""A committed epoch, as a sandbox finds it to run the blocks of its shards again."""
+"""Opens a committed epoch, so that a sandbox can re-execute the blocks of its shards."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from quarkparsec.wire.traces import ReplayStorage, TraceTransactions
 
 
 class PastEpoch:
-    """The blocks of an epoch, and all shards before and after it. The query's shard is the *own* one."""
+    """The blocks of one epoch, and the states of all shards before and after it. *Own* means the query's shard."""
 
     def __init__(
         self,
@@ -29,7 +29,7 @@ class PastEpoch:
         reader: StateReader,
         query: TraceTransactions | ReplayStorage,
     ) -> None:
-        """Open the epoch that a query names. Raises Rejected, Elsewhere, Unavailable, PrunedHistory."""
+        """Open the epoch that `query` names. Raises Rejected, Elsewhere, Unavailable, PrunedHistory."""
         self._chain: Final = chain
         self._reader: Final = reader
         self._shard_count: Final = query.environment.shard_count
@@ -49,13 +49,13 @@ class PastEpoch:
         self._blocks: Final = {self.own_id: block}
 
     def block(self, shard_id: ShardId) -> ShardBlock:
-        """The block of a shard that has taken part."""
+        """Return the epoch's block of `shard_id`, fetching it on first use. The shard must have taken part."""
         if shard_id not in self._blocks:
             self._blocks[shard_id] = self._reader.ask(ReadBlock(shard_id, self.number))
         return self._blocks[shard_id]
 
     def start_of(self, shard_id: ShardId) -> tuple[WorkingState, BlockContext]:
-        """The state and the context in which a shard's block runs again."""
+        """Return the initial state and the block context for re-executing the block of `shard_id`."""
         block, shard = self.block(shard_id), self.before.shard(ShardKey(shard_id))
         environment = environment_in(block, self._shard_count)
         context = block_of(self._chain, self._reader.snapshot, environment)
@@ -65,19 +65,19 @@ class PastEpoch:
 
 
 class _ReplayedState:
-    """The `StateSource` on which a shard's block runs again.
+    """The `StateSource` on which a shard's block is re-executed.
 
-    A shard keeps the codes that it has borrowed, so its block has each only the first time. It may also have borrowed
-    a contract without its code, and then has never had that.
+    A shard stores the code that it has borrowed, so only the first block that borrows a code contains it. A shard may
+    also have borrowed a contract without its code, and then has never stored that code.
     """
 
     def __init__(self, shard: PastShard, block: ShardBlock, after: PastShards) -> None:
-        """`shard`: before the block. `after`: all shards after it."""
+        """`shard`: the state of the block's shard before `block`. `after`: the states of all shards after it."""
         self._shard: Final = shard
         self._after: Final = after
         self.account: Final = shard.account
         self.storage: Final = shard.storage
-        calls = () if shard.is_at_hand else block.legs.calls
+        calls = () if shard.is_local else block.legs.calls
         self._borrowed: Final = {
             account.code_hash: Address(copy.recipient, account.shard_key)
             for call in calls
@@ -87,8 +87,9 @@ class _ReplayedState:
         self._codes: Final[dict[Hash32, bytes]] = {}
 
     def code(self, code_hash: Hash32) -> bytes | None:
-        if self._shard.is_at_hand or self._shard.knows_code(code_hash):
-            with suppress(Corrupt):  # the journal knows whether the shard must have it
+        """Return the code from the shard, or else from where the borrowed contract lives; None if neither has it."""
+        if self._shard.is_local or self._shard.knows_code(code_hash):
+            with suppress(Corrupt):  # the journal decides whether missing code is an error
                 return self._shard.code(code_hash)
         if code_hash not in self._codes and code_hash in self._borrowed:
             self._codes[code_hash] = self._after.code_of(self._borrowed[code_hash])

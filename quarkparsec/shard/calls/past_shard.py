@@ -1,8 +1,9 @@
-"""The state of a shard from before a split, put together from the shards that it has become: its *successors*.
+"""Reconstructs the state of a shard from before a split, from the shards that it has become: its *successors*.
 
-A successor keeps the history only of the entries that it still owns. Of the others, the sweep leaves the reduced form
-(`state/visibility.py`), or nothing, and their storage is deleted. So whatever one successor shows of an
-earlier epoch is the entry itself, a form of it that names its key, or nothing. Then any other one may own it.
+A successor keeps the history only of the entries that it still owns. Garbage collection after the split reduces the
+other entries (`state/visibility.py`) or removes them, and deletes their storage. So for an earlier epoch, a successor
+returns the whole entry, a reduced entry that names the owner's key, or nothing. In the last case, any other successor
+may own the entry.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from quarkparsec.wire.borrowing import EntryCopy
 
 
 class PastShards:
-    """All shards after the epoch of a reader, when there were `shard_count`."""
+    """The state of all shards after a reader's epoch, divided into the `shard_count` shards of that time."""
 
     def __init__(self, reader: StateReader, shard_count: int) -> None:
         self.word: Final = reader.word
@@ -29,23 +30,23 @@ class PastShards:
         self._shard_count: Final = shard_count
         self._shards: Final[dict[ShardId, PastShard]] = {}
         self.own: Final = self.shard(ShardKey(reader.place.shard_id))
-        """The shard of which the reader's own is a successor."""
+        """The past shard from which the reader's own shard descends."""
         self.place: Final = self.own.place
 
     def entry(self, recipient: Recipient, key: ShardKey) -> Account | None:
-        """What the shard of a key had of an account."""
+        """Return the entry of `recipient` in the past shard that owned `key`."""
         return self.shard(key).account(recipient)
 
     def lend(self, query: Lend) -> EntryCopy:
-        """What the shard with the query's key would have answered."""
+        """Return what the past shard that owned the key of `query` would have answered."""
         return query.lent_by(self.shard(query.shard_key))
 
     def code_of(self, contract: Address) -> bytes:
-        """The code of a contract, from the shard where it lives."""
+        """Return the code of `contract`, read from the shard where it lives."""
         return self.lend(Lend(*contract, self._reader.epoch, with_code=True)).code
 
     def shard(self, key: ShardKey) -> PastShard:
-        """The shard that had a key."""
+        """Return the past shard that owned `key`."""
         shard_id = shard_of(key, self._shard_count)
         if shard_id not in self._shards:
             place = Place(shard_id, self._shard_count)
@@ -54,25 +55,33 @@ class PastShards:
 
 
 class PastShard:
-    """A `ShardView` of one of them. If it hasn't been split since, it is its own only successor."""
+    """A `ShardView` of one past shard. If the shard hasn't been split since, it is its own only successor."""
 
     def __init__(self, place: Place, reader: StateReader) -> None:
         self.place: Final = place
-        self.is_at_hand: Final = reader.place.shard_id % place.shard_count == place.shard_id
-        """Whether the present shard is one of its successors."""
+        self.is_local: Final = reader.place.shard_id % place.shard_count == place.shard_id
+        """Whether the reader's own shard is one of this shard's successors."""
         self.code: Final = reader.code
         self._reader: Final = reader
         ids = range(place.shard_id, reader.place.shard_count, place.shard_count)
-        successors = (reader.place._replace(shard_id=ShardId(each)) for each in ids)
-        self._successors: Final = sorted(successors, key=lambda each: each != reader.place)
-        """The one at hand comes first, because it spares queries to the others."""
+        successors = (reader.place._replace(shard_id=ShardId(shard_id)) for shard_id in ids)
+        self._successors: Final = sorted(
+            successors, key=lambda successor: successor != reader.place
+        )
+        """The reader's own shard comes first, because a hit there saves queries to the others."""
         self._accounts: Final[dict[Recipient, Account | None]] = {}
         self._code_hashes: Final[set[Hash32]] = set()
 
     def expect(self, recipients: Iterable[Recipient]) -> None:
-        """Read accounts in advance, if that saves queries: each successor is asked for many at once."""
+        """Prefetch the accounts of `recipients` in bulk, if the shard has several successors to query."""
         if len(self._successors) > 1:
-            self._load([each for each in dict.fromkeys(recipients) if each not in self._accounts])
+            self._load(
+                [
+                    recipient
+                    for recipient in dict.fromkeys(recipients)
+                    if recipient not in self._accounts
+                ]
+            )
 
     def account(self, recipient: Recipient) -> Account | None:
         if recipient not in self._accounts:
@@ -84,10 +93,11 @@ class PastShard:
         return 0 if account is None else self._reader.word(recipient, account.shard_key, slot)
 
     def knows_code(self, code_hash: Hash32) -> bool:
-        """Whether an account with this code has been read."""
+        """Return whether an account with `code_hash` has been loaded from this shard."""
         return code_hash in self._code_hashes
 
     def _load(self, recipients: Sequence[Recipient]) -> None:
+        """Load the entries of `recipients`: query each successor for those still unknown, or that it owns."""
         found: dict[Recipient, Account | None] = dict.fromkeys(recipients)
         for successor in self._successors:
             wanted = [

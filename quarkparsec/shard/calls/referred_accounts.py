@@ -1,10 +1,10 @@
-"""The balances and nonces of accounts that a transaction has used without borrowing them.
+"""Reconstructs the balances and nonces of accounts that a transaction used without borrowing them.
 
-A reference suffices to run a contract's code, and to find the slots of a spread one. A precompiled contract and the
-history contract need not even that. So the block doesn't say what such an account was when the transaction ran.
+A forwarding pointer suffices to run a contract's code, and to find the slots of a spread contract. Precompiles and
+the history contract don't even need that. So the block doesn't record such an account's balance and nonce.
 
-A tracer asks the account's shard for it, before and after the block. If the two are equal, and its code has no way to
-pay, it was the same throughout. Otherwise that shard's block runs again up to the transaction.
+For a tracer, the account is read from its shard, before and after the block. If both are equal, and its code can't
+send value, it was the same throughout. Otherwise that shard's block is re-executed up to the transaction.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ _JUMPDEST, _PUSH0, _PUSH32 = map(NAMES.index, ("JUMPDEST", "PUSH0", "PUSH32"))
 
 
 class _Order(NamedTuple):
-    """A transaction's place in the block of the whole cluster. These compare as the block lists them."""
+    """A sort key for a transaction's position in the root block, comparable across shards."""
 
     lane: int
     major: int
@@ -53,7 +53,7 @@ _Change = tuple[_Order, BalanceAndNonce]
 
 
 class ReferredAccounts:
-    """The `OtherShards` of the transactions of one shard's block."""
+    """The `OtherShards` for the transactions of one shard's block."""
 
     def __init__(
         self,
@@ -62,25 +62,25 @@ class ReferredAccounts:
         participants: Collection[int],
         out_of_time: Callable[[], bool],
     ) -> None:
-        """`draft`: where the epoch's own block runs again."""
+        """`draft`: the draft in which the own shard's block is being re-executed."""
         self._past: Final = past
         self._draft: Final = draft
         self._participants: Final = participants
         self._out_of_time: Final = out_of_time
-        self._ends: Final[dict[Address, tuple[BalanceAndNonce, BalanceAndNonce, bool]]] = {}
-        self._replays: Final[dict[ShardId, _OtherBlock]] = {}
+        self._endpoints: Final[dict[Address, tuple[BalanceAndNonce, BalanceAndNonce, bool]]] = {}
+        self._replays: Final[dict[ShardId, _OtherShardReplay]] = {}
 
     def code(self, contract: Address) -> bytes:
         return self._past.after.code_of(contract)
 
     def balance_and_nonce(self, recipient: Recipient) -> BalanceAndNonce | None:
-        """An account before the transaction that runs next in the draft; None if that would have borrowed it."""
+        """Return the account of `recipient` before the draft's next transaction; None if using it requires a loan."""
         address = self._address(recipient)
         return None if address is None else self.at(address)
 
     def at(self, address: Address) -> BalanceAndNonce:
-        """An account of another shard before the transaction that runs next, without what transfers do to it."""
-        recipient, (first, last, may_pay) = address.recipient, self._at_both_ends(address)
+        """Return the remote account at `address` before the draft's next transaction, ignoring lane 3's transfers."""
+        recipient, (first, last, may_pay) = address.recipient, self._before_and_after(address)
         shard_id = self._past.before.shard(address.shard_key).place.shard_id
         has_block = shard_id in self._participants
         if has_block and recipient == self._draft.context.coinbase:
@@ -88,33 +88,36 @@ class ReferredAccounts:
         if not has_block or (first == last and not may_pay):
             return first
         now = _order(self._past.own_block, self._past.own_id, len(self._draft.entries))
-        changes = [(_START, first), *self._changes_by(shard_id, recipient, now)]
-        changes += _returned(self._past.block(shard_id), recipient, now)
+        changes = [(_START, first), *self._last_change_by(shard_id, recipient, now)]
+        changes += _write_set_changes(self._past.block(shard_id), recipient, now)
         return max(changes, key=lambda change: change[0])[1]
 
     def _address(self, recipient: Recipient) -> Address | None:
+        """Return where `recipient` lives, if it can be used without a loan; otherwise None."""
         if recipient in PRECOMPILES[self._draft.context.fork] or recipient == HISTORY_ADDRESS:
             return Address(recipient, home_key(recipient))
         reference = self._draft.state.borrowed.reference(recipient)
         return None if reference is None else Address(recipient, reference.shard_key)
 
-    def _at_both_ends(self, address: Address) -> tuple[BalanceAndNonce, BalanceAndNonce, bool]:
-        """An account before and after the block, and whether its code can pay."""
-        if address not in self._ends:
+    def _before_and_after(self, address: Address) -> tuple[BalanceAndNonce, BalanceAndNonce, bool]:
+        """Return the account at `address` before and after the block, and whether its code can send value."""
+        if address not in self._endpoints:
             epoch = self._past.number
             first = self._past.before.lend(Lend(*address, Epoch(epoch - 1)))
             last = self._past.after.lend(Lend(*address, epoch, with_code=True))
-            self._ends[address] = (
+            self._endpoints[address] = (
                 balance_and_nonce_of(first),
                 balance_and_nonce_of(last),
                 can_pay(last.code),
             )
-        return self._ends[address]
+        return self._endpoints[address]
 
-    def _changes_by(self, shard_id: ShardId, recipient: Recipient, now: _Order) -> list[_Change]:
-        """The last change to an account by an earlier transaction of one shard, if there is one."""
+    def _last_change_by(
+        self, shard_id: ShardId, recipient: Recipient, now: _Order
+    ) -> list[_Change]:
+        """Replay the block of `shard_id` up to `now`, and return its last change to `recipient` (0 or 1 items)."""
         if shard_id not in self._replays:
-            self._replays[shard_id] = _OtherBlock(self._past, shard_id)
+            self._replays[shard_id] = _OtherShardReplay(self._past, shard_id)
         replay = self._replays[shard_id]
         while replay.step_towards(now):
             if self._out_of_time():
@@ -122,8 +125,8 @@ class ReferredAccounts:
         return [replay.changes[recipient]] if recipient in replay.changes else []
 
 
-class _OtherBlock(BlockDraft):
-    """Another shard's block that runs again, and the last change that it has made to each account so far."""
+class _OtherShardReplay(BlockDraft):
+    """The re-execution of another shard's block, which records the last change to each account so far."""
 
     def __init__(self, past: PastEpoch, shard_id: ShardId) -> None:
         super().__init__(*past.start_of(shard_id))
@@ -134,14 +137,14 @@ class _OtherBlock(BlockDraft):
         self._due = next(self._steps, None)
 
     def step_towards(self, end: _Order) -> bool:
-        """Run the next transaction if it comes before `end`. Returns whether one has run."""
+        """Run the next transaction if it is ordered before `end`. Return whether one was run."""
         if self._due is None or self._next_order >= end:
             return False
         self._due = next(self._steps, None)
         return True
 
     def include(self, transaction: Transaction, frame_key: ShardKey, done: Done) -> None:
-        # A plain payment leaves no trace in `touched`.
+        # A plain transfer isn't recorded in `touched`.
         for recipient in {*self.journal.touched, transaction.sender, transaction.to}:
             if recipient is not None and (entry := self.journal.entries.get(recipient)):
                 account = BalanceAndNonce(entry.balance, entry.nonce)
@@ -154,7 +157,7 @@ class _OtherBlock(BlockDraft):
 
 
 def can_pay(code: bytes) -> bool:
-    """Whether a contract's balance can fall while its nonce stays. Code that no run can reach doesn't count."""
+    """Return whether `code` can lower its contract's balance without changing the nonce. Dead code is ignored."""
     if code[:1] == bytes((RESERVED_BYTE,)):
         return True
     position, is_reachable = 0, True
@@ -168,14 +171,15 @@ def can_pay(code: bytes) -> bool:
 
 
 def _order(block: ShardBlock, shard_id: ShardId, index: int) -> _Order:
+    """Return the sort key of transaction `index` of `block`, which belongs to `shard_id`."""
     (_, lane, position), leg = block.serial_order.position(index)
     if leg is None:
         return _Order(lane, shard_id, position)
     return _Order(lane, leg.position, leg.ticket)
 
 
-def _returned(block: ShardBlock, recipient: Recipient, now: _Order) -> Iterator[_Change]:
-    """The changes to an account that its shard has taken over from others before `now`."""
+def _write_set_changes(block: ShardBlock, recipient: Recipient, now: _Order) -> Iterator[_Change]:
+    """Yield the changes to `recipient` that the write sets of `block` applied before `now`."""
     for leg in block.legs.tickets:
         since = _Order(Lane.TICKETS, leg.position, leg.ticket)
         if not isinstance(leg, ExecutionLeg) and since < now:
@@ -187,7 +191,7 @@ def _returned(block: ShardBlock, recipient: Recipient, now: _Order) -> Iterator[
 
 
 def balance_and_nonce_of(copy: EntryCopy) -> BalanceAndNonce:
-    """What a shard has lent of an account; zeros if it doesn't live there."""
+    """Return the balance and nonce in `copy`; zeros if it is empty or only a forwarding pointer."""
     account = None if copy.is_reference else account_of(copy)
     return (
         BalanceAndNonce() if account is None else BalanceAndNonce(account.balance, account.nonce)

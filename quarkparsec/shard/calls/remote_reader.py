@@ -1,12 +1,10 @@
-"""Reads a snapshot of a shard's database from another process, and limits what that costs the process.
+"""Remote reads: lets a sandbox read a snapshot of a shard's database, which its slave has open.
 
-*In the sandbox*, `RemoteReader` asks the slave for rows, and has it pass queries on to other shards. A shard keeps
-only the hashes of the last root blocks, so older ones come from the master.
+`RemoteReader` requests rows from the slave, which forwards queries for other shards. A shard keeps only the hashes of
+recent root blocks, so older hashes come from the master.
 
-*In the slave*, `DutyCycle` says how long to pause between answers, so that one sandbox takes no more than a fixed
-share of the time. Unused time is saved up, so occasional reads never wait. Very short pauses are skipped, because
-switching threads would cost as much as they save. A query to another shard counts, too (`asking_ms`). So a call
-can't keep other slaves busy either.
+The slave pauses between responses, so that one sandbox takes no more than a fixed share of its time. A forwarded
+query counts towards that share, too (`asking_ms`). So a call can't keep other slaves busy either.
 """
 
 from __future__ import annotations
@@ -46,11 +44,11 @@ from quarkparsec.wire.envelope import Message, raise_failure
 from quarkparsec.wire.queries import QueryRequest, Response
 
 AskSlave = Callable[[SandboxRead], object]
-"""Sends a query to the process that has the database, and returns its answer."""
+"""Sends a request to the slave that has the database open, and returns its response."""
 
 
 def reader_of(task: SandboxTask, cache: RowCache, ask: AskSlave) -> StateReader:
-    """The state that a sandbox's task is about. Raises Elsewhere, PrunedHistory."""
+    """Return a reader of the state on which `task` runs. Raises Elsewhere, PrunedHistory."""
     remote, count, epoch = (
         RemoteReader(task, ask),
         task.query.shard_count,
@@ -68,13 +66,13 @@ def reader_of(task: SandboxTask, cache: RowCache, ask: AskSlave) -> StateReader:
 
 
 class RemoteReader:
-    """A `Reader` of one task's snapshot."""
+    """A `Reader` of one task's snapshot, which requests each row from the slave."""
 
     def __init__(self, task: SandboxTask, ask: AskSlave) -> None:
         self._task: Final = task
         self._ask: Final = ask
         self._hashes: Final[dict[bytes, bytes]] = {}
-        """The block hashes that the master was asked for, by their keys."""
+        """The block hashes that were fetched from the master, by row key."""
 
     def get(self, key: bytes) -> bytes | None:
         if key.startswith(ROOT):
@@ -86,7 +84,7 @@ class RemoteReader:
         return self._task.place if key == PLACE_KEY else self._get(key)
 
     def scan(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes]]:
-        """Most scans need few rows, but some need thousands, so each query asks for more than the last one."""
+        """Yield the rows with `start` ≤ key < `stop`. Pages grow, because most scans are short but some are long."""
         rows_max = SCANNED_ROWS_MIN
         while True:
             answer = answer_of("the slave", self._ask(Scan(start, stop, rows_max)), Scanned)
@@ -97,18 +95,18 @@ class RemoteReader:
             rows_max = min(4 * rows_max, SCANNED_ROWS_MAX)
 
     def request(self, query: Query[Any, Result], /) -> Result:
-        """The answer of the shard with the query's key. Raises Elsewhere, Unavailable."""
+        """Send `query` to its shard through the slave, and return the result. Raises Elsewhere, Unavailable."""
         answer = self._ask(request_for(query, self._task.query.shard_count))
         return read_response(query, answer_of("the slave", answer, Response).value)
 
     def request_words(self, queries: list[ReadWords]) -> list[list[int]]:
-        """The words of several shards, which are asked at once."""
+        """Send `queries` to their shards in parallel, and return the words of each; [] for a query that failed."""
         asked = AskShards([request_for(query, self._task.query.shard_count) for query in queries])
         answers = answer_of("the slave", self._ask(asked), ShardAnswers).answers
         return list(map(words_of, queries, answers))
 
     def _old_hash(self, key: bytes) -> bytes:
-        """The hash of a block that the shard no longer has, from the master. Raises Unavailable, PrunedHistory."""
+        """Fetch from the master a block hash that the shard no longer has. Raises Unavailable, PrunedHistory."""
         number = epoch_of(key, ROOT)
         answer = answer_of("the slave", self._ask(ReadRootHashes(number, number)), RootHashes)
         if not answer.hashes:
@@ -122,7 +120,7 @@ class RemoteReader:
 
 
 def request_for(query: Query[Any, Any], shard_count: int) -> QueryRequest:
-    """A query as a message to the shard with its key."""
+    """Wrap `query` in a request to the shard that owns its key."""
     key = query.place
     if not isinstance(key, int):
         raise InvariantBroken("only a gateway knows where an account lives")
@@ -130,17 +128,17 @@ def request_for(query: Query[Any, Any], shard_count: int) -> QueryRequest:
 
 
 def result_of(query: Query[Any, Result], answer: Message) -> Result:
-    """What a shard has answered. Raises its error."""
+    """Decode a shard's `answer` to `query`. If the answer is a failure, raise its error."""
     return read_response(query, answer_of("a shard", raise_failure(answer), Response).value)
 
 
 def words_of(query: ReadWords, answer: Message) -> list[int]:
-    """The words that a shard has sent ahead; none if it is away, or of a release without this query."""
+    """Decode the prefetched words in `answer`; [] if the shard is unreachable, or too old to know this query."""
     return read_response(query, answer.value) if isinstance(answer, Response) else []
 
 
 def asking_ms(query: PassedOn, answer: object) -> float:
-    """What a query that was passed on has cost the slaves."""
+    """Estimate the slaves' time, in milliseconds, that forwarding `query` and its `answer` has taken."""
     asked_bytes = len(query.query) if isinstance(query, QueryRequest) else 0
     answered_bytes = len(answer.value) if isinstance(answer, Response) else 0
     return max(

@@ -1,11 +1,12 @@
-"""Runs calls that build on each other, in blocks that nobody commits (eth_simulateV1).
+"""eth_simulateV1: runs calls that build on each other, in blocks that are never committed.
 
 The rules, defaults and limits are geth's (internal/ethapi/simulate), because tools rely on them:
 
 - Numbers and times of blocks ascend. Gaps between numbers are filled with empty blocks, 12 seconds apart.
 - A block inherits coinbase and gas limit from the one before it. A change of rules that the chain has recorded for
-  its number applies first, then its overrides, before its first call.
-- Without validation, nonces don't matter, and gas is free unless a call names a price. With it, calls keep the rules
+  its number applies first, then the block's overrides, then its calls.
+- Without validation, nonces don't matter, and gas is free unless a call names a price. With it, calls follow the
+rules
   of transactions. But any account may send, even a contract.
 - All calls together may use as much gas as one eth_call.
 
@@ -78,10 +79,10 @@ from quarkparsec.wire.simulation import (
 )
 
 GAP_S: Final = 12
-"""Seconds between two blocks, unless the client says otherwise."""
+"""Seconds between two simulated blocks, unless the client overrides the timestamp."""
 
 LOG_BYTES: Final = 256
-"""What a log counts without its data."""
+"""The size that a log counts towards SIMULATED_BYTES_MAX, in addition to its data."""
 
 _CODES: Final[tuple[tuple[type[Rejected], int], ...]] = (
     (NonceTooLow, -38010),
@@ -94,11 +95,11 @@ _CODES: Final[tuple[tuple[type[Rejected], int], ...]] = (
 BLOCK_GAS_EXCEEDED: Final = -38015
 BLOCK_NUMBER_INVALID: Final = -38020
 BLOCK_TIME_INVALID: Final = -38021
-TOO_MUCH: Final = -38026
+LIMIT_EXCEEDED: Final = -38026
 
 
 class Refused(Rejected):
-    """A rule that has a code of its own is broken."""
+    """A violation of a rule of eth_simulateV1 that has its own JSON-RPC error code."""
 
     def __init__(self, code: int, reason: str) -> None:
         super().__init__(reason)
@@ -111,10 +112,12 @@ def simulate(
     query: Simulate,
     out_of_time: Callable[[], bool],
 ) -> Simulated:
-    """Run the blocks of a query. Raises Rejected, Elsewhere, Unavailable, PrunedHistory."""
+    """Run the simulated blocks of `query`. Raises Rejected, Elsewhere, Unavailable, PrunedHistory."""
     try:
         planned = planned_blocks(query)
-        calls = (decode_call(each.call) for block in planned for each in block.calls)
+        calls = (
+            decode_call(planned_call.call) for block in planned for planned_call in block.calls
+        )
         named = {address for call in calls for address in call.unsigned().named}
         overridden = (account for block in planned for account in block.overrides.accounts)
         state = state_of(reader, query.environment, named, overridden)
@@ -135,7 +138,7 @@ def simulate(
 
 
 def planned_blocks(query: Simulate) -> list[PlannedBlock]:
-    """The blocks of a query with all their numbers and times, and those that fill the gaps. Raises Refused."""
+    """Return the blocks of `query` with numbers and timestamps assigned, and gaps filled. Raises Refused."""
     parent = Header.decode(query.parent)
     number, timestamp = int(parent.number), parent.timestamp
     blocks: list[PlannedBlock] = []
@@ -146,27 +149,27 @@ def planned_blocks(query: Simulate) -> list[PlannedBlock]:
             reason = f"block numbers must be in order: {last} <= {number}"
             raise Refused(BLOCK_NUMBER_INVALID, reason)
         if last - parent.number > SIMULATED_BLOCKS_MAX:
-            raise Refused(TOO_MUCH, "too many blocks")
+            raise Refused(LIMIT_EXCEEDED, "too many blocks")
         for _ in range(number + 1, last):
             number, timestamp = number + 1, timestamp + GAP_S
-            blocks.append(_at(PlannedBlock(Overrides(), ()), number, timestamp))
+            blocks.append(_with_number_and_time(PlannedBlock(Overrides(), ()), number, timestamp))
         time = block.overrides.block.timestamp
         if time is not None and time <= timestamp:
             reason = f"block timestamps must be in order: {time} <= {timestamp}"
             raise Refused(BLOCK_TIME_INVALID, reason)
         number, timestamp = last, timestamp + GAP_S if time is None else time
-        blocks.append(_at(block, number, timestamp))
+        blocks.append(_with_number_and_time(block, number, timestamp))
     return blocks
 
 
-def _at(block: PlannedBlock, number: int, timestamp: int) -> PlannedBlock:
+def _with_number_and_time(block: PlannedBlock, number: int, timestamp: int) -> PlannedBlock:
     overrides = block.overrides
     placed = msgspec.structs.replace(overrides.block, number=number, timestamp=timestamp)
     return PlannedBlock(msgspec.structs.replace(overrides, block=placed), block.calls)
 
 
 class _Simulation:
-    """The blocks of one query, one after the other."""
+    """The state of one eth_simulateV1 request, which runs its blocks in sequence."""
 
     def __init__(
         self,
@@ -176,7 +179,7 @@ class _Simulation:
         out_of_time: Callable[[], bool],
         gas_cap: int,
     ) -> None:
-        """`committed`: what the first block inherits."""
+        """`committed`: the context of the real block from which the first simulated block inherits."""
         self._query: Final = query
         self._out_of_time: Final = out_of_time
         parent = Header.decode(query.parent)
@@ -187,16 +190,16 @@ class _Simulation:
         )
         self.journal: Final = self._block.working_state(state, EVERYWHERE).journal
         self._base_fee = from_amount(query.base_fee)
-        """The base fee of the next block, if gas isn't free."""
-        changes = [RuleChange.from_item(rlp.decode(each)) for each in query.upcoming]
+        """The base fee of the next block. It only applies with validation."""
+        changes = [RuleChange.from_item(rlp.decode(encoded)) for encoded in query.upcoming]
         self._upcoming: Final[dict[int | None, RuleChange]] = {
-            each.block: each for each in changes
+            change.block: change for change in changes
         }
         self._gas_left = gas_cap
         self._bytes_left = SIMULATED_BYTES_MAX
 
     def run(self, planned: PlannedBlock) -> SimulatedBlock:
-        """Run the next block."""
+        """Run `planned` as the next block, and return its header and the results of its calls."""
         block = self._block._replace(
             prevrandao=ZERO_HASH,
             base_fee=self._base_fee if self._query.validates else Wei(0),
@@ -212,8 +215,8 @@ class _Simulation:
             self.journal.assume_storage(HISTORY_ADDRESS, parent, is_all=False)
         calls: list[SimulatedCall] = []
         gas_used = 0
-        for each in planned.calls:
-            calls.append(self._call(each, block, block.header_gas_limit - gas_used))
+        for planned_call in planned.calls:
+            calls.append(self._call(planned_call, block, block.header_gas_limit - gas_used))
             gas_used += calls[-1].gas_used
         header = _header(self._parent_hash, block, calls)
         self._block, self._parent_hash = block, header.hash
@@ -223,14 +226,14 @@ class _Simulation:
         return SimulatedBlock(header.encode(), tuple(calls))
 
     def _deploy_history_contract(self) -> None:
-        """The fork brings it in the middle of the simulation, so it is an ordinary contract here."""
+        """Deploy EIP-2935's contract as an ordinary one, for a fork that activates during the simulation."""
         journal = self.journal
         journal.assume_code(HISTORY_ADDRESS, HISTORY_CODE)
         journal.assume_storage(HISTORY_ADDRESS, {}, is_all=True)
         journal.set_nonce(HISTORY_ADDRESS, journal.nonce(HISTORY_ADDRESS) or HISTORY_NONCE)
 
     def _with_due_change(self, block: BlockContext, number: int | None) -> BlockContext:
-        """Apply the change of rules that is recorded for a block number, if there is one."""
+        """Return `block` with the change of rules that is scheduled for block `number` applied, if there is one."""
         change = self._upcoming.get(number)
         if change is None:
             return block
@@ -248,7 +251,7 @@ class _Simulation:
         )
 
     def _call(self, planned: PlannedCall, block: BlockContext, gas_left: int) -> SimulatedCall:
-        """Run a call, and keep its effects. Raises Refused."""
+        """Run the call `planned`, and keep its effects. `gas_left` is the block's remaining gas. Raises Refused."""
         wanted = gas_left if planned.gas_limit is None else planned.gas_limit
         if wanted > gas_left:
             reason = f"block gas limit reached: remaining: {gas_left}, required: {wanted}"
@@ -272,7 +275,7 @@ class _Simulation:
                     raise Refused(code, str(error)) from error
             raise
         self._gas_left -= result.gas_used
-        self._count(len(transaction.raw) + len(result.output), logs)
+        self._count_response_bytes(len(transaction.raw) + len(result.output), logs)
         return SimulatedCall(
             transaction.raw,
             call.sender,
@@ -284,7 +287,7 @@ class _Simulation:
         )
 
     def _frame_key(self, call: CallMessage, block: BlockContext) -> ShardKey:
-        """The key of the contract that is called, which the simulation itself may have created."""
+        """Return the shard key under which `call` runs: that of its target, which the simulation may have created."""
         to = call.to
         if (
             to is None
@@ -298,7 +301,7 @@ class _Simulation:
     def _transaction(
         self, call: CallMessage, nonce: int | None, block: BlockContext
     ) -> Transaction:
-        """The call as a transaction without a signature. Raises Rejected if it can't be one."""
+        """Convert `call` into an unsigned transaction, and validate that. Raises Rejected if it is invalid."""
         expected = self.journal.entry(call.sender).nonce
         chain_id = block.chain_id if call.key is None else key_chain_id(block.chain_id, call.key)
         unsigned = replace(
@@ -315,15 +318,15 @@ class _Simulation:
             check_fees(call, block)
         return transaction
 
-    def _count(self, size_bytes: int, logs: Sequence[Log]) -> None:
-        """Limit the size of the answer. Raises Refused."""
+    def _count_response_bytes(self, size_bytes: int, logs: Sequence[Log]) -> None:
+        """Count `size_bytes` and `logs` towards the response's size. Raises Refused if it exceeds the limit."""
         self._bytes_left -= size_bytes + sum(LOG_BYTES + len(log.data) for log in logs)
         if self._bytes_left < 0:
-            raise Refused(TOO_MUCH, f"the answer has more than {SIMULATED_BYTES_MAX} bytes")
+            raise Refused(LIMIT_EXCEEDED, f"the answer has more than {SIMULATED_BYTES_MAX} bytes")
 
 
 def _header(parent_hash: Hash32, block: BlockContext, calls: Sequence[SimulatedCall]) -> Header:
-    """The header of a block with these transactions."""
+    """Build the header of a simulated block with the transactions `calls`."""
     receipts = list(_receipts(calls))
     return Header(
         parent_hash=parent_hash,
@@ -343,7 +346,7 @@ def _header(parent_hash: Hash32, block: BlockContext, calls: Sequence[SimulatedC
 
 
 def _receipts(calls: Sequence[SimulatedCall]) -> Iterator[Receipt]:
-    """The receipts, which don't have the logs of payments."""
+    """Yield the receipts of `calls`, without the synthetic logs of `traceTransfers`."""
     gas_used = 0
     for call in calls:
         gas_used += call.gas_used

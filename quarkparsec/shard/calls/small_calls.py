@@ -1,9 +1,9 @@
-"""Answers small calls without a sandbox, in the process that has the database.
+"""The fast path for eth_call: runs small calls in the slave itself, without a sandbox.
 
-A call is small if it assumes nothing, stays within a budget of gas (`gas_budget`), and needs nothing of other shards
-but the accounts of its sender and its target, and a few words. The accounts and the predicted words (`spread_ahead`)
-are fetched before it begins. For any other word, it begins again. A call that isn't small is given up as soon as that
-shows, and the client's next calls of that function aren't tried.
+A call is small if it has no overrides, stays within BUDGET_GAS, and needs from other shards only the accounts of its
+sender and its target, and a few words. The accounts and the predicted words (`spread_ahead`) are fetched before it
+starts. For any other remote word, it restarts. A call that turns out not to be small is aborted at once, and the
+client's next calls of that function go straight to a sandbox.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from quarkparsec.runners.evm.interpreter import run_call
 from quarkparsec.runners.evm.rules import Precompile, Rules
 from quarkparsec.shard.blocks.rows import ROOT
 from quarkparsec.shard.calls.batch import run_calls
-from quarkparsec.shard.calls.execution import Scene, block_of
+from quarkparsec.shard.calls.execution import CallContext, block_of
 from quarkparsec.shard.calls.messages import ChainParameters
 from quarkparsec.shard.calls.remote_reader import request_for, result_of, words_of
 from quarkparsec.shard.calls.row_cache import RowCache
@@ -51,71 +51,73 @@ from quarkparsec.wire.queries import (
 )
 
 CALLS_MAX: Final = 4
-"""Calls in a message. More of them share the cost of a sandbox, and use another core there."""
+"""The most calls in a small message. More calls amortize the cost of a sandbox, and use another core there."""
 
 BLOCKS_MAX: Final = 4
-"""Blocks whose numbers and rules stay decoded."""
+"""The number of recent blocks whose decoded context and rules are cached."""
 
 SERIES_LENGTH_MAX: Final = 64
-"""Messages that share a scene. Making one takes a third of a small call's time, and it grows with each."""
+"""The most messages that share one context.
+
+Building it takes a third of a small call's time, but it keeps growing.
+"""
 
 _VIEW_KEYS: Final = HEAD_KEY, PLACE_KEY, OLDEST_KEY
-"""The rows by which a reader has decided how to read its database."""
+"""The rows that determine how a reader interprets its database. If one changes, the context must be rebuilt."""
 
 SKIPPED_CALLS: Final = 32
-"""A client's calls of a function that aren't tried after one that wasn't small."""
+"""How many of a client's calls of a function go straight to a sandbox after one of them wasn't small."""
 
 FUNCTIONS_MAX: Final = 1_024
-"""Functions for which such calls are counted."""
+"""The most functions for which skipped calls are counted."""
 
 QUERIES_MAX: Final = 24
-"""After so many answers of other shards, a message asks for no more. Four transfers of a spread token need fewer."""
+"""The most responses of other shards that one message may need. Four transfers of a spread token need fewer."""
 
 Lent = dict[QueryRequest, Message]
-"""The answers and errors of other shards."""
+"""The responses and errors that other shards have returned for one message, by request."""
 
 BUDGET_GAS: Final = 100_000
-"""Enough for about 40 cold words. The slowest code takes some milliseconds for it."""
+"""The gas that a small call may use: about 40 cold words. The slowest code takes a few milliseconds for it."""
 
 DEPTH_MAX: Final = 8
-"""Nested calls. Each takes room on the stack of the thread."""
+"""The deepest nesting of a small call. Each level takes space on the thread's stack."""
 
 CODE_BYTES_MAX: Final = 24_576
-"""Ethereum's limit. Searching a longer code for GAS would take more time than the budget."""
+"""The longest code that a small call runs, as in EIP-170. Scanning more for GAS would outlast the gas budget."""
 
 SEARCHED_CODES_MAX: Final = 256
-"""Codes of which it is remembered whether they read the gas: 6 MB."""
+"""The number of codes for which `_may_read_gas` is cached: 6 MB."""
 
 _PUSHES: Final = re.compile(
     b"|".join(rb"\x%02x.{%d}" % (0x5F + size, size) for size in range(1, 33)), re.DOTALL
 )
 _UNREACHABLE: Final = re.compile(rb"[\x00\x56\xf3\xfd\xfe][^\x5b]*")
-"""From STOP, JUMP, RETURN, REVERT or INVALID to the next JUMPDEST. Compilers put texts and hashes there."""
+"""Matches dead code, from STOP, JUMP, RETURN, REVERT or INVALID to the next JUMPDEST. Compilers put data there."""
 _GAS_WITHOUT_CALL: Final = re.compile(rb"\x5a(?![\xf1\xf2\xf4\xfa])")
 
 
-# Runs a call on a small budget of gas, with the result that it has with all its gas, or not at all.
-#
-# Gas bounds time and memory, so such a run needs no sandbox. Code can notice that it has less gas in two ways: a
-# frame runs out of it, or GAS reads it. Either ends the run with OverBudget. GAS just before a call is harmless: it
-# only says "all of it".
-#
-# Creations, precompiled contracts and other machines end the run, too. Some load libraries when they are first used,
-# or are very slow on a fallback.
-
-
 class OverBudget(QuarkparsecError):
-    """A call needs a sandbox."""
+    """Raised when a call isn't small, and needs a sandbox."""
 
 
-def on_budget(block: BlockContext) -> Rules:
-    """The rules of a block, for runs that may raise OverBudget."""
+def _budgeted_rules(block: BlockContext) -> Rules:
+    """Return the EVM rules of `block`, modified to run calls on BUDGET_GAS or raise OverBudget.
+
+    Gas bounds time and memory, so such a run needs no sandbox. Its result must be the same as with all the gas. Code
+    can notice that it has less in two ways: a frame runs out of gas, or GAS reads it. Either raises OverBudget. GAS
+    just before a call is harmless, because it only means "forward all gas".
+
+    Creations, precompiles and other virtual machines raise OverBudget, too. Some load libraries on first use, or have
+    a very slow fallback.
+    """
     return rules_in(block)._replace(
-        run_call=_run_call, run_watched_call=_run_native_call, run_creation=_refuse
+        run_call=_run_call, run_watched_call=_run_native_call, run_creation=_reject_creation
     )
 
 
 def _run_call(frame: Frame, precompile: Precompile | None, *, pays: bool) -> VMError | None:
+    """Run `frame` with at most BUDGET_GAS, and give the withheld gas back afterwards. Raises OverBudget."""
     code = frame.code
     if (
         precompile
@@ -137,25 +139,26 @@ def _run_call(frame: Frame, precompile: Precompile | None, *, pays: bool) -> VME
 def _run_native_call(
     opcode: int, _own: Recipient, _to: Recipient, callee: Frame, precompile: Precompile | None
 ) -> VMError | None:
-    if callee.msg.value:  # the machine hasn't checked that the caller has it
+    if callee.msg.value:  # the native machine hasn't checked the caller's balance
         raise OverBudget
     return _run_call(callee, precompile, pays=opcode in (op.CALL, op.STATICCALL))
 
 
-def _refuse(_: Frame) -> NoReturn:
+def _reject_creation(_: Frame) -> NoReturn:
     raise OverBudget
 
 
 @lru_cache(maxsize=SEARCHED_CODES_MAX)
 def _may_read_gas(code: bytes) -> bool:
+    """Return whether `code` has a reachable GAS that isn't followed by a call, or isn't EVM bytecode."""
     if code and code[0] == RESERVED_BYTE:
         return True
     opcodes = _UNREACHABLE.sub(b"\x00", _PUSHES.sub(b"\x5f", code))
     return _GAS_WITHOUT_CALL.search(opcodes) is not None
 
 
-class _Lacking(OverBudget):
-    """Another shard has to be asked."""
+class _NeedsRemoteRow(OverBudget):
+    """Raised when a read needs `request` to be answered by another shard first."""
 
     def __init__(self, request: QueryRequest, *, is_account: bool) -> None:
         self.request: Final = request
@@ -163,28 +166,33 @@ class _Lacking(OverBudget):
 
 
 class _Series(NamedTuple):
-    """Messages in a row about one block and one database. They share a scene, as the calls of a batch do."""
+    """Consecutive messages on the same block and database. They share a context, as the calls of a batch do."""
 
-    about: object
-    scene: Scene
+    identity: object
+    """What a message must match to continue the series: its environment, its shard and the `_VIEW_KEYS`."""
+    context: CallContext
     length: int
 
 
 class SmallCalls:
-    """The small calls of one slave."""
+    """Runs the small calls of one slave."""
 
     def __init__(self, chain: ChainParameters) -> None:
         self._chain: Final = chain
         self._cache: Final = RowCache(chain.first_block)
         self._source: Final = _Source()
-        self._block_and_rules: Final = lru_cache(BLOCKS_MAX)(self._prepare)
+        self._block_and_rules: Final = lru_cache(BLOCKS_MAX)(self._build_block_and_rules)
         self._series: _Series | None = None
         self._skips: Final[Cache[tuple[str, bytes, bytes], int]] = Cache(FUNCTIONS_MAX)
+        """By (client, contract, selector), how many more calls go straight to a sandbox."""
 
     def answer(
         self, snapshot: Reader, query: ReadOnlyCall, lent: Lent, out_of_time: Callable[[], bool]
     ) -> CallResponse | CallResponses | list[QueryRequest] | None:
-        """The answer, or requests whose answers have to be added to `lent` first, or None if a sandbox is needed.
+        """Try to run `query` as a small call.
+
+        Return its response; or requests whose responses the caller must add to `lent` before it tries again; or None
+        if the query needs a sandbox.
 
         Raises Rejected, Elsewhere, Unavailable, PrunedHistory.
         """
@@ -198,11 +206,11 @@ class SmallCalls:
         source.snapshot, source.call = snapshot, query
         source.lent, source.out_of_time = lent, out_of_time
         try:
-            answer = self._attempt(self._series_of(snapshot, query), query)
+            answer = self._attempt(self._continue_or_start_series(snapshot, query), query)
             if isinstance(answer, list) and len(lent) >= QUERIES_MAX:
                 raise OverBudget
         except OverBudget:
-            # One late call may only have waited for a core.
+            # A single timeout may only mean that the call waited for a core.
             self._skips.put(function, 0 if skips is None and out_of_time() else SKIPPED_CALLS)
             return None
         finally:
@@ -214,49 +222,51 @@ class SmallCalls:
     def _attempt(
         self, series: _Series, query: ReadOnlyCall
     ) -> CallResponse | CallResponses | list[QueryRequest]:
-        """The answer, or what other shards have to be asked first. Raises OverBudget."""
-        scene, lent, check_time = series.scene, self._source.lent, self._source.check_time
+        """Run `query` once. Return its response, or the requests that other shards must answer. Raises OverBudget."""
+        context, lent, check_time = series.context, self._source.lent, self._source.check_time
         answer: CallResponse | CallResponses | list[QueryRequest]
         try:
-            answer = _requests_ahead(scene, query, lent) or run_calls(scene, query, check_time)
-        except _Lacking as lacking:
-            if lacking.is_account:
+            answer = _prefetch_requests(context, query, lent) or run_calls(
+                context, query, check_time
+            )
+        except _NeedsRemoteRow as missing:
+            if missing.is_account:
                 raise
-            return [lacking.request]
-        if scene.reader.has_missed_spread_word:
-            learn_from_miss(scene.reader, scene.call, lambda: scene, check_time)
+            return [missing.request]
+        if context.reader.has_missed_spread_word:
+            learn_from_miss(context.reader, context.call, lambda: context, check_time)
             return answer
         is_cut_short = isinstance(answer, CallResponses) and None in answer.outcomes
         if not is_cut_short and series.length < SERIES_LENGTH_MAX:
             self._series = series
         return answer
 
-    def _series_of(self, snapshot: Reader, query: ReadOnlyCall) -> _Series:
-        """The last series if this message continues it, or a new one. Only a message that ends in order keeps it."""
-        about = (
+    def _continue_or_start_series(self, snapshot: Reader, query: ReadOnlyCall) -> _Series:
+        """Return the last series if `query` continues it, or else a new one. Only a clean run stores it again."""
+        identity = (
             query.environment,
             query.shard_id,
             query.shard_count,
             *map(snapshot.get, _VIEW_KEYS),
         )
         last, self._series = self._series, None
-        if last is not None and last.about == about:
-            last.scene.call = decode_call(query.call).with_fee_cap(last.scene.block.base_fee)
-            return _Series(about, last.scene, last.length + 1)
+        if last is not None and last.identity == identity:
+            last.context.call = decode_call(query.call).with_fee_cap(last.context.block.base_fee)
+            return _Series(identity, last.context, last.length + 1)
         source, epoch = self._source, query.environment.epoch
         reader = StateReader(source, source.ask, self._cache, query.shard_count, epoch)
         block, rules = self._block_and_rules(query.environment)
-        scene = Scene(self._chain, reader, query, block)
-        scene.rules = rules
-        return _Series(about, scene, 1)
+        context = CallContext(self._chain, reader, query, block)
+        context.rules = rules
+        return _Series(identity, context, 1)
 
-    def _prepare(self, environment: BlockEnvironment) -> tuple[BlockContext, Rules]:
+    def _build_block_and_rules(self, environment: BlockEnvironment) -> tuple[BlockContext, Rules]:
         block = block_of(self._chain, self._source, environment)
-        return block, on_budget(block)
+        return block, _budgeted_rules(block)
 
 
 class _Source:
-    """What the present call can read without waiting: its shard's snapshot, and what others have lent for it."""
+    """What the current call can read without blocking: its shard's snapshot, and other shards' responses so far."""
 
     snapshot: Reader
     call: ReadOnlyCall
@@ -264,7 +274,7 @@ class _Source:
     out_of_time: Callable[[], bool]
 
     def check_time(self) -> bool:
-        """Raise OverBudget if the time is over. In a sandbox, the call has more."""
+        """Raise OverBudget if the time limit has passed, and otherwise return False. A sandbox has a higher limit."""
         if self.out_of_time():
             raise OverBudget
         return False
@@ -281,16 +291,18 @@ class _Source:
         return self.snapshot.scan(start, stop)
 
     def ask(self, query: Query[Any, Result], /) -> Result:
+        """Answer `query` from the snapshot or from `lent`. Raises _NeedsRemoteRow if it must be sent to its shard."""
         if isinstance(query, ReadChangedKeys) and query.shard_id == self.call.shard_id:
             lists = few_changed_lists(self.snapshot, query.after, query.until)
             return cast("Result", query.read(lists))
         request = request_for(query, self.call.shard_count)
         if request not in self.lent:
-            raise _Lacking(request, is_account=isinstance(query, Lend) and not query.slots)
+            raise _NeedsRemoteRow(request, is_account=isinstance(query, Lend) and not query.slots)
         return result_of(query, self.lent[request])
 
 
 def _may_be_small(query: ReadOnlyCall) -> bool:
+    """Return whether `query` meets the conditions for a small call that can be checked without running it."""
     call = query.call
     return (
         bool(call.to)
@@ -303,25 +315,27 @@ def _may_be_small(query: ReadOnlyCall) -> bool:
     )
 
 
-def _requests_ahead(scene: Scene, query: ReadOnlyCall, lent: Lent) -> list[QueryRequest]:
-    """Load the senders, the targets and the predicted words. Returns what other shards have to be asked for that."""
+def _prefetch_requests(
+    context: CallContext, query: ReadOnlyCall, lent: Lent
+) -> list[QueryRequest]:
+    """Load the senders, targets and predicted words of `query`. Return the remote requests that this still needs."""
     others = [call for call, _ in query.others or ()]
-    load, requests = scene.journal.entry, list[QueryRequest]()
+    load, requests = context.journal.entry, list[QueryRequest]()
     try:
         for call, _ in ((query.call, 0), *(query.others or ())):
             load(Recipient(call.sender))
             load(Recipient(call.to))
-    except _Lacking as lacking:
-        requests.append(lacking.request)
-    reader, has_words = scene.reader, False
+    except _NeedsRemoteRow as missing:
+        requests.append(missing.request)
+    reader, has_words = context.reader, False
     for request, answer in lent.items():
         if isinstance(asked := decode_query(request.query), ReadWords):
-            reader.keep_words(asked, words_of(asked, answer))
+            reader.store_words(asked, words_of(asked, answer))
             has_words = True
-    if has_words or not (keys := predicted_keys(reader, (scene.call, *others))):
+    if has_words or not (keys := predicted_keys(reader, (context.call, *others))):
         return requests
     try:
         wanted = reader.spread_queries(keys)
-    except _Lacking as lacking:
-        return requests or [lacking.request]
+    except _NeedsRemoteRow as missing:
+        return requests or [missing.request]
     return requests + [request_for(words, query.shard_count) for words in wanted]

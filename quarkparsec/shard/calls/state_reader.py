@@ -1,12 +1,13 @@
-"""The reader through which every call and trace gets accounts, words and codes, from any shard.
+"""A read-through cache with prefetching, from which every call and trace gets accounts, words and codes.
 
-It looks into the cache (`row_cache`). Otherwise it reads the database of the query's *own* shard, or asks another.
+A row comes from the cache (`row_cache`), from the database of the query's *own* shard, or from another shard.
 
-It also fetches ahead. In a *trial* (`scouting`, `batch`), a row that isn't at hand gets an empty *stand-in*,
-and is noted as missing. Then each shard is asked for all its missing rows at once. Rows in use that a new block has
-changed are missing, too. Only what a shard has answered is kept, so a wrong guess changes no answer.
+Within `deferring_reads` (used by `reconnaissance` and `batch`), a row that isn't cached gets an empty placeholder,
+and is recorded as missing. At the end, the missing rows are fetched in bulk from each shard. Rows in use that a new
+block has changed are refetched in bulk, too. Only real responses are cached, so a wrong guess changes no result.
 
-The predicted words of spread contracts need no trial, because a slot tells its shard. All shards are asked together.
+The predicted words of spread contracts need no such run, because a slot determines its shard. All those shards are
+queried in parallel.
 """
 
 from __future__ import annotations
@@ -53,17 +54,20 @@ _SLOT_START: Final = len(STORAGE) + RECIPIENT_BYTES
 
 
 class AskAny(Protocol):
-    """Asks a shard any query that names a shard or a key."""
+    """Sends a query that names a shard or a shard key to that shard, and returns the result."""
 
     def __call__(self, query: Query[Any, Result], /) -> Result: ...
 
 
 AskWords = Callable[[list[ReadWords]], list[list[int]]]
-"""Asks several shards at once. One that fails gives no words."""
+"""Sends `ReadWords` queries to several shards in parallel. A query that fails returns no words."""
 
 
 class StateReader:
-    """The rows of all shards after one epoch, for one query. Reads raise Elsewhere, Unavailable, PrunedHistory."""
+    """Reads the rows of all shards after one epoch, for one query.
+
+    Reads raise Elsewhere, Unavailable, PrunedHistory.
+    """
 
     def __init__(
         self,
@@ -76,7 +80,7 @@ class StateReader:
         fetches_ahead: bool = False,
         ask_words: AskWords = lambda _: [],
     ) -> None:
-        """`snapshot`: of the own shard's database. Fetching ahead only pays if that is in another process."""
+        """`snapshot`: the own shard's database. `fetches_ahead` only pays off if that is in another process."""
         self.view: Final = StateView(snapshot, Epoch(epoch))
         self.place: Final = self.view.place
         if self.place.shard_count != shard_count:
@@ -89,111 +93,115 @@ class StateReader:
         self.cache: Final = cache
         self.epoch: Final = Epoch(epoch)
         self.fetches_ahead: Final = fetches_ahead
-        self._stands_in: Callable[[ShardId], bool] | None = None
+        self._should_defer: Callable[[ShardId], bool] | None = None
         self.missing: Final[dict[Row, ShardKey]] = {}
-        """The rows for which the present trial has got stand-ins, with the keys under which to ask for them."""
+        """The rows for which the current run got placeholders, with their shard keys. Empty outside of such a run."""
         self.rows: Final[dict[Row, Any]] = {}
-        """What this query has got. The cache may be too small for all of it."""
-        self.single_words = 0
-        """How many words had to be read one by one."""
+        """All rows that this query has loaded. The shared cache may be too small to hold them."""
+        self.single_word_reads = 0
+        """How many storage words had to be read one by one, because they were neither cached nor prefetched."""
         self.has_missed_spread_word = False
-        """Whether a word of a spread contract was wanted before it had been fetched from another shard."""
+        """Whether a remote word of a spread contract was read before it had been fetched."""
         self._codes: Final[dict[Hash32, bytes]] = {}
         self._code_bytes = 0
         self._owners: Final[dict[Hash32, tuple[Recipient, ShardId, ShardKey]]] = {}
-        """For each code, an account that has it, the shard that has shown it, and its key."""
+        """By code hash: an account with that code, the shard from which it was read, and its shard key."""
 
     def before(self) -> StateReader:
-        """A reader of the state before this epoch."""
+        """Return a reader of the state before this reader's epoch."""
         return StateReader(self.snapshot, self.ask, self.cache, self._shard_count, self.epoch - 1)
 
     def entry(self, recipient: Recipient, key: ShardKey) -> Account | None:
-        """What the shard of a key has of an account. Another shard hides users under its other keys."""
+        """Return the entry of `recipient` in the shard of `key`. A remote shard hides users under its other keys."""
         row = key % self._shard_count, ACCOUNT + recipient
-        if row not in self.rows and not self._has(row, key):
-            if self._is_put_off(row, key):
+        if row not in self.rows and not self._load_cached(row, key):
+            if self._try_defer(row, key):
                 return Account(Nonce(0), Wei(0), EMPTY_TRIE_ROOT, EMPTY_HASH, key)
             if row[0] == self.place.shard_id:
-                self._keep(row, self.view.account(recipient))
+                self._store(row, self.view.account(recipient))
             else:  # the home has the code, wherever the contract lives
                 lend = Lend(recipient, key, self.epoch, with_code=key == home_key(recipient))
-                self._keep_copy(row[0], self.ask(lend))
+                self._store_copy(row[0], self.ask(lend))
         entry: Account | None = self.rows.get(row)
         if entry is not None and entry.code_hash not in self._owners:
             self._owners[entry.code_hash] = recipient, row[0], entry.shard_key
         return entry
 
     def entries(self, shard_id: ShardId, recipients: Sequence[Recipient]) -> list[Account | None]:
-        """What a shard has of some accounts, under whichever keys. Another one is asked for many at once."""
+        """Return the entries of `recipients` in `shard_id`, under any key. Remote entries are fetched in bulk."""
         key = ShardKey(shard_id)
-        wanted = [each for each in recipients if not self._has((shard_id, ACCOUNT + each), key)]
+        wanted = [
+            recipient
+            for recipient in recipients
+            if not self._load_cached((shard_id, ACCOUNT + recipient), key)
+        ]
         if shard_id != self.place.shard_id:
             self._fetch_entries(shard_id, wanted)
-        return [self.entry(each, key) for each in recipients]
+        return [self.entry(recipient, key) for recipient in recipients]
 
     def word(self, recipient: Recipient, key: ShardKey, slot: Slot) -> int:
-        """A word of an account that lives under a key."""
+        """Return the word in `slot` of `recipient`, which lives under the shard key `key`."""
         row = key % self._shard_count, STORAGE + recipient + slot
-        if row not in self.rows and not self._has(row, key):
-            if self._is_put_off(row, key):
+        if row not in self.rows and not self._load_cached(row, key):
+            if self._try_defer(row, key):
                 return 0
-            self.single_words += 1
+            self.single_word_reads += 1
             if row[0] == self.place.shard_id:
-                self._keep(row, self.view.storage(recipient, slot))
+                self._store(row, self.view.storage(recipient, slot))
             else:
-                self._keep_copy(row[0], self.ask(Lend(recipient, key, self.epoch, (slot,))))
+                self._store_copy(row[0], self.ask(Lend(recipient, key, self.epoch, (slot,))))
         word: int = self.rows[row]
         return word
 
     def spread_word(self, contract: Recipient, slot: Slot) -> int:
-        """A word of a contract that is spread after this epoch."""
-        part, misses = part_of(contract, slot), self.single_words + len(self.missing)
-        key = home_key(part)
-        word = self.word(part, key, slot)
-        if self.single_words + len(self.missing) > misses and not self.place.owns(key):
+        """Return the word in `slot` of the spread `contract`, from the storage partition that holds it."""
+        partition, misses = part_of(contract, slot), self.single_word_reads + len(self.missing)
+        key = home_key(partition)
+        word = self.word(partition, key, slot)
+        if self.single_word_reads + len(self.missing) > misses and not self.place.owns(key):
             self.has_missed_spread_word = True
         return word
 
     def fetch_spread_words(self, keys: Iterable[bytes]) -> None:
-        """Get words of spread contracts that will probably be wanted, by contract ‖ slot."""
+        """Prefetch the words `keys` (contract ‖ slot) of spread contracts, from their shards in parallel."""
         queries = self.spread_queries(keys)
         for start in range(0, len(queries), ASKED_AT_ONCE_MAX):
-            some = queries[start : start + ASKED_AT_ONCE_MAX]
-            for query, words in zip(some, self._ask_words(some), strict=False):
-                self.keep_words(query, words)
+            group = queries[start : start + ASKED_AT_ONCE_MAX]
+            for query, words in zip(group, self._ask_words(group), strict=False):
+                self.store_words(query, words)
 
     def spread_queries(self, keys: Iterable[Any]) -> list[ReadWords]:
-        """The queries for those words of spread contracts, by contract ‖ slot, that aren't at hand."""
+        """Return the queries that fetch those of the spread words `keys` (contract ‖ slot) that aren't loaded yet."""
         wanted = defaultdict[ShardId, list[bytes]](list)
-        with suppress(Unavailable):  # only a wrong guess may have led to that shard
+        with suppress(Unavailable):  # the prediction that led to that shard may be wrong
             for contract_and_slot in keys:
                 slot = contract_and_slot[RECIPIENT_BYTES:]
-                part = part_of(contract_and_slot[:RECIPIENT_BYTES], slot)
-                key = home_key(part)
-                row = key % self._shard_count, STORAGE + part + slot
-                is_far = self.fetches_ahead or row[0] != self.place.shard_id
-                if is_far and row not in self.rows and not self._has(row, key):
-                    wanted[row[0]].append(part + slot)
+                partition = part_of(contract_and_slot[:RECIPIENT_BYTES], slot)
+                key = home_key(partition)
+                row = key % self._shard_count, STORAGE + partition + slot
+                is_remote = self.fetches_ahead or row[0] != self.place.shard_id
+                if is_remote and row not in self.rows and not self._load_cached(row, key):
+                    wanted[row[0]].append(partition + slot)
         return [
-            ReadWords(shard_id, self.epoch, some[start : start + LENT_AT_ONCE_MAX])
-            for shard_id, some in wanted.items()
-            for start in range(0, len(some), LENT_AT_ONCE_MAX)
+            ReadWords(shard_id, self.epoch, group[start : start + LENT_AT_ONCE_MAX])
+            for shard_id, group in wanted.items()
+            for start in range(0, len(group), LENT_AT_ONCE_MAX)
         ]
 
-    def keep_words(self, query: ReadWords, words: list[int]) -> None:
-        """Take what a shard has answered to one of the `spread_queries`."""
+    def store_words(self, query: ReadWords, words: list[int]) -> None:
+        """Cache the `words` that a shard returned for `query`, which is one of the `spread_queries`."""
         for key, word in zip(query.keys, words, strict=False):
-            self._keep((query.shard_id, STORAGE + key), word)
+            self._store((query.shard_id, STORAGE + key), word)
 
     def expect_words(self, recipient: Recipient, key: ShardKey, slots: Sequence[Slot]) -> None:
-        """In a trial, note those words of an account as missing that aren't at hand."""
+        """Mark the uncached `slots` of `recipient` as missing, so that `deferring_reads` fetches them on exit."""
         shard_id, prefix = key % self._shard_count, STORAGE + recipient
         for slot in slots:
-            if not self._has(row := (shard_id, prefix + slot), key):
+            if not self._load_cached(row := (shard_id, prefix + slot), key):
                 self.missing[row] = key
 
     def code(self, code_hash: Hash32) -> bytes:
-        """The code of an entry that has been read, or one of the own shard. Raises Corrupt if that lacks it."""
+        """Return the code of an entry that was read before, or a code of the own shard. Raises Corrupt if missing."""
         code = self._codes.get(code_hash) or self.cache.codes.get(code_hash)
         if code is None:
             owner = self._owners.get(code_hash)
@@ -201,106 +209,116 @@ class StateReader:
                 code = self.view.code(code_hash)
             else:
                 recipient, shard_id, key = owner
-                if key % self._shard_count != shard_id:  # it was a reference
+                if key % self._shard_count != shard_id:  # the entry was a forwarding pointer
                     key = ShardKey(shard_id)
                 copy = self.ask(Lend(recipient, key, self.epoch, with_code=True))
                 code, code_hash = copy.code, keccak(copy.code)
-            self._keep_code(code_hash, code)
+            self._store_code(code_hash, code)
         return code
 
     @contextmanager
-    def trial(self, stands_in: Callable[[ShardId], bool]) -> Iterator[None]:
-        """Give a stand-in for a shard's row whenever `stands_in` says so, and fetch all those rows at the end."""
-        self._stands_in = stands_in
+    def deferring_reads(self, should_defer: Callable[[ShardId], bool]) -> Iterator[None]:
+        """Return placeholders for uncached rows whenever `should_defer(shard_id)` is true, and fetch those rows on
+        exit.
+        """
+        self._should_defer = should_defer
         try:
             yield
             self._fetch(self.missing, with_code=True)
         finally:
-            self._stands_in = None
+            self._should_defer = None
             self.missing.clear()
 
     def _fetch(self, rows: Mapping[Row, ShardKey], *, with_code: bool) -> None:
-        """Get rows that will probably be wanted, with as few queries to each shard as it allows. Raises nothing."""
+        """Prefetch `rows`, with as few queries to each shard as its limits allow. Errors are ignored."""
         by_shard = defaultdict[ShardId, list[tuple[bytes, ShardKey]]](list)
         for (shard_id, name), key in rows.items():
             by_shard[shard_id].append((name, key))
         for shard_id, wanted in by_shard.items():
-            # The shard may be away, and only a wrong guess may have led to it.
+            # The shard may be unreachable, and the guess that led to it may be wrong.
             with suppress(QuarkparsecError):
                 for start in range(0, len(wanted), LENT_AT_ONCE_MAX):
-                    lends = self._lends(wanted[start : start + LENT_AT_ONCE_MAX], with_code)
+                    lends = self._lend_queries(wanted[start : start + LENT_AT_ONCE_MAX], with_code)
                     self._fetch_from(shard_id, lends)
 
-    def _lends(self, wanted: list[tuple[bytes, ShardKey]], with_code: bool) -> list[Lend]:
-        """The queries for some rows of a shard: one for each account, with all its words."""
+    def _lend_queries(self, wanted: list[tuple[bytes, ShardKey]], with_code: bool) -> list[Lend]:
+        """Build the queries for the `wanted` rows of one shard: one `Lend` for each account, with all its slots."""
         slots = defaultdict[tuple[Any, ShardKey], list[Any]](list)
         for name, key in wanted:
             of_account = slots[name[len(STORAGE) : _SLOT_START], key]
             if slot := name[_SLOT_START:]:
                 of_account.append(slot)
         return [
-            Lend(to, key, self.epoch, tuple(some), with_code and not some and key == home_key(to))
-            for (to, key), some in slots.items()
+            Lend(
+                to, key, self.epoch, tuple(group), with_code and not group and key == home_key(to)
+            )
+            for (to, key), group in slots.items()
         ]
 
     def _fetch_from(self, shard_id: ShardId, lends: list[Lend]) -> None:
+        """Send `lends` to `shard_id` and cache the copies, until all are answered or too much code was fetched."""
         while lends and self._code_bytes < SCOUTED_CODE_BYTES_MAX:
             copies = self.ask(LendMany(shard_id, lends))
             for copy in copies:
-                self._keep_copy(shard_id, copy)
-            self._fetch_entries(shard_id, [each.recipient for each in copies if _may_hide(each)])
+                self._store_copy(shard_id, copy)
+            self._fetch_entries(
+                shard_id, [copy.recipient for copy in copies if _may_hide_entry(copy)]
+            )
             lends = lends[len(copies) :]
 
     def _fetch_entries(self, shard_id: ShardId, recipients: list[Recipient]) -> None:
+        """Fetch and cache the entries of `recipients` in `shard_id`, under whichever keys they have."""
         for start in range(0, len(recipients), READ_ACCOUNTS_MAX):
             query = ReadAccounts(
                 shard_id, self.epoch, recipients[start : start + READ_ACCOUNTS_MAX]
             )
             for recipient, entry in zip(query.recipients, self.ask(query), strict=True):
-                self._keep((shard_id, ACCOUNT + recipient), entry)
+                self._store((shard_id, ACCOUNT + recipient), entry)
 
-    def _has(self, row: Row, key: ShardKey) -> bool:
-        """Whether a row is in `rows`, after a look into the cache."""
-        cached = self.cache.get(row, key, self.epoch, self._check)
+    def _load_cached(self, row: Row, key: ShardKey) -> bool:
+        """Copy `row` from the cache into `rows` if it is valid there. Return whether `rows` has it."""
+        cached = self.cache.get(row, key, self.epoch, self._evict_changed)
         if cached is None:
             return row in self.rows
         self.rows[row] = cached[1]
         return True
 
-    def _check(self, shard_id: ShardId, after: Epoch) -> None:
+    def _evict_changed(self, shard_id: ShardId, after: Epoch) -> None:
+        """Evict the rows that `shard_id` has changed since block `after`. With prefetching, refetch those in use."""
         changed = self.ask(ReadChangedKeys(shard_id, after, self.epoch))
         in_use = self.cache.drop(shard_id, changed, self.epoch)
         if self.fetches_ahead:
             self._fetch(in_use, with_code=False)
-            for row in in_use:  # the cache has to see which of them are still wanted
+            for row in in_use:  # so the cache sees which of them are read again
                 self.rows.pop(row, None)
 
-    def _is_put_off(self, row: Row, key: ShardKey) -> bool:
-        if self._stands_in is None or not self._stands_in(row[0]):
+    def _try_defer(self, row: Row, key: ShardKey) -> bool:
+        """Record `row` as missing if its read is to be deferred. Return whether the caller must use a placeholder."""
+        if self._should_defer is None or not self._should_defer(row[0]):
             return False
         self.missing[row] = key
         return True
 
-    def _keep_copy(self, shard_id: ShardId, copy: EntryCopy) -> None:
-        if not _may_hide(copy):
-            self._keep((shard_id, ACCOUNT + copy.recipient), account_of(copy))
+    def _store_copy(self, shard_id: ShardId, copy: EntryCopy) -> None:
+        if not _may_hide_entry(copy):
+            self._store((shard_id, ACCOUNT + copy.recipient), account_of(copy))
         prefix = STORAGE + copy.recipient
         for slot, word in copy.slots:
-            self._keep((shard_id, prefix + slot), int.from_bytes(word))
+            self._store((shard_id, prefix + slot), int.from_bytes(word))
         if copy.code:
-            self._keep_code(keccak(copy.code), copy.code)
+            self._store_code(keccak(copy.code), copy.code)
 
-    def _keep(self, row: Row, value: Account | int | None) -> None:
+    def _store(self, row: Row, value: Account | int | None) -> None:
         self.rows[row] = value
         self.cache.put(row, self.epoch, value)
 
-    def _keep_code(self, code_hash: Hash32, code: bytes) -> None:
+    def _store_code(self, code_hash: Hash32, code: bytes) -> None:
         self.cache.codes.put(code_hash, code)
         if code_hash not in self._codes and self._code_bytes < SCOUTED_CODE_BYTES_MAX:
             self._codes[code_hash] = code
             self._code_bytes += len(code)
 
 
-def _may_hide(copy: EntryCopy) -> bool:
-    """Whether a copy only says to ask the home. The shard may still have an entry, under another key."""
+def _may_hide_entry(copy: EntryCopy) -> bool:
+    """Return whether `copy` merely redirects to the home. The shard may still have an entry under another key."""
     return copy.is_reference and not copy.account

@@ -1,6 +1,7 @@
-"""The tips that the coinbase hasn't got yet before each transaction of a block (`coinbase`).
+"""Prefix sums of tips: what the coinbase has earned, but not received, before each transaction of a block.
 
-A gateway adds them up, so this module doesn't import the EVM.
+Tracers add them to its balance (`tracing.PastCoinbase`). A gateway computes them, so this module doesn't import the
+EVM.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from quarkparsec.types import ShardId
 def unpaid_tips(
     order: BlockOrder, receipts: Mapping[ShardId, Sequence[Receipt]], base_fee: int, pending: int
 ) -> dict[ShardId, list[int]]:
-    """For each transaction of each shard, the unpaid tips before it. Earlier blocks have left some `pending`."""
+    """Return, by shard, the unpaid tips before each transaction. `pending` is what earlier blocks left unpaid."""
     found: dict[ShardId, list[int]] = {shard_id: [] for shard_id in receipts}
     for run in order.runs:
         for position in run.positions:

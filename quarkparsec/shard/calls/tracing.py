@@ -1,16 +1,16 @@
-"""Traces transactions and calls, with one of the tracers.
+"""Tracing by re-execution: runs committed transactions, or a call, under one of the tracers.
 
-A committed transaction is traced by running its block again. The body of a shard block has everything that its
-transactions have read of other shards (`chain.legs`). So its shard can run them again alone, in their serial order,
-on its state before the block. The transaction that is wanted runs under the eyes of a tracer. It must have the same
-result as in its receipt. If the shard has been split since, the other half has a part of that state (`past_shard`).
+The body of a shard block records everything that its transactions read from other shards (`chain.legs`). So the shard
+can re-execute them alone, in their serial order, on its state before the block. The requested transaction runs with a
+tracer attached, and must produce the result in its receipt. If the shard has been split since, the other half holds
+part of that state (`past_shard`).
 
-Only a transfer to another shard leaves something open: the block doesn't know the recipient, because the money
-arrived there later. A tracer that shows accounts gets it from `transfer_parties`. For the others, and in a block that
-isn't a true one, its home is asked what it was before the block. Nor does a block have the accounts of contracts that
-were used through references (`referred_accounts`).
+The block doesn't record the recipient's account for a transfer to another shard, because the money arrived there
+later. A tracer that reports accounts gets it from `transfer_parties`. For other tracers, and in a block that isn't in
+execution order, the account is read from its home as it was before the block. Nor does a block record the accounts of
+contracts that were used through forwarding pointers (`referred_accounts`).
 
-A call is traced as if it were a transaction with the next nonce.
+A call is traced as if it were a transaction with the sender's next nonce.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ from quarkparsec.runners.trial import Trial
 from quarkparsec.runners.validity import GasTerms, check
 from quarkparsec.shard.blocks.replay import Due, run_lanes
 from quarkparsec.shard.blocks.store import BlockStore
-from quarkparsec.shard.calls.execution import Scene
+from quarkparsec.shard.calls.execution import CallContext
 from quarkparsec.shard.calls.messages import ChainParameters
 from quarkparsec.shard.calls.overriding import top_up
 from quarkparsec.shard.calls.past_epoch import PastEpoch
@@ -64,12 +64,11 @@ from quarkparsec.wire.borrowing import EntryCopy
 from quarkparsec.wire.traces import Trace, TraceCall, TraceOptions, Traces, TraceTransactions
 
 TIMED_OUT: Final = "execution timeout"
-"""The error of a trace that takes too long, as geth says it."""
+"""geth's error text for a trace that takes too long."""
 
 
 def trace_timed_out(limits: Limits, options: TraceOptions | None = None) -> Rejected:
-    """The error of a trace that takes too long. It names the operator's limit, unless the client has set a lower
-    one."""
+    """Return the error for a trace that timed out. It cites the operator's limit, unless the client's was lower."""
     if options is not None and options.time_ms < limits.trace_time_ms:
         return Rejected(TIMED_OUT)
     return Rejected(f"{TIMED_OUT}; {limits.cite('rpc.tracetimeout')}")
@@ -81,15 +80,14 @@ def trace_again(
     query: TraceTransactions,
     out_of_time: Clock,
 ) -> Traces:
-    """Trace transactions of one shard block. Raises Rejected, Elsewhere, Unavailable, PrunedHistory."""
-    query = replace(query, options=_limited(query.options, chain))
+    """Trace the requested transactions of one shard block. Raises Rejected, Elsewhere, Unavailable, PrunedHistory."""
+    query = replace(query, options=_with_size_limit(query.options, chain))
     try:
-        return _traces(_Replay(chain, reader, query, out_of_time), query)
+        return _collect_traces(_Replay(chain, reader, query, out_of_time), query)
     except OutOfTime as error:
         raise trace_timed_out(chain.limits, query.options) from error
-    except (
-        Corrupt
-    ) as error:  # no reason to stop the shard: if its disk is damaged, that is found elsewhere
+    except Corrupt as error:
+        # This must not stop the shard: a damaged disk is detected elsewhere.
         raise Rejected(f"the block can't be run again: {error}") from error
 
 
@@ -100,20 +98,20 @@ def trace_call(
     out_of_time: Clock,
 ) -> Traces:
     """Trace a call on committed state. Raises Rejected, Elsewhere, Unavailable, PrunedHistory."""
-    scene = Scene(chain, reader, query)
-    journal, wanted, block = scene.journal, scene.call, scene.block
+    context = CallContext(chain, reader, query)
+    journal, call, block = context.journal, context.call, context.block
     if query.options.tracer == "parityReplay":
-        # trace_call does so in Parity; geth's tracers don't
-        top_up(journal, wanted)
-    block, terms = prepare(journal, wanted, block)
-    nonce = Nonce(journal.entry(wanted.sender).nonce)
+        # Parity's trace_call funds the sender; geth's tracers don't.
+        top_up(journal, call)
+    block, terms = prepare(journal, call, block)
+    nonce = Nonce(journal.entry(call.sender).nonce)
     if nonce > NONCE_MAX:
         raise Rejected(f"nonce has max value: {nonce}")
-    transaction = replace(wanted.unsigned(), nonce=nonce)
-    journal.begin_transaction(wanted.frame_key)
-    tracer, trial = tracer_for(_limited(query.options, chain)), Trial(Gas(0), out_of_time)
+    transaction = replace(call.unsigned(), nonce=nonce)
+    journal.begin_transaction(call.frame_key)
+    tracer, trial = tracer_for(_with_size_limit(query.options, chain)), Trial(Gas(0), out_of_time)
     try:
-        state = TracedState(scene.working, coinbase=Coinbase(block.coinbase))
+        state = TracedState(context.working, coinbase=Coinbase(block.coinbase))
         done = run_traced(state, transaction, block, terms, trial, tracer)
     except OutOfTime as error:
         raise trace_timed_out(chain.limits, query.options) from error
@@ -131,7 +129,10 @@ def run_traced(
     trial: Trial,
     tracer: Tracer,
 ) -> Outcome:
-    """Let a tracer watch the journal's open transaction, and undo it. Raises OutOfTime, Rejected."""
+    """Run the journal's open transaction under `tracer`, undo it, and return its outcome.
+
+    Raises OutOfTime, Rejected.
+    """
     tracer.see_before(state)
     outcome = run_again(state.journal, transaction, block, terms, trial, tracer)
     if isinstance(outcome, Done):
@@ -140,11 +141,12 @@ def run_traced(
     return outcome
 
 
-def _limited(options: TraceOptions, chain: ChainParameters) -> TraceOptions:
+def _with_size_limit(options: TraceOptions, chain: ChainParameters) -> TraceOptions:
     return replace(options, bytes_max=chain.limits.trace_bytes)
 
 
-def _traces(replay: _Replay, query: TraceTransactions) -> Traces:
+def _collect_traces(replay: _Replay, query: TraceTransactions) -> Traces:
+    """Run `replay` up to the last requested transaction, and trace those that `query` requests."""
     last, bytes_max = max(query.only, default=query.position), query.options.bytes_max
     traces, size_bytes = [], 0
     for position, due in enumerate(replay.run()):
@@ -159,7 +161,7 @@ def _traces(replay: _Replay, query: TraceTransactions) -> Traces:
 
 
 class _Replay:
-    """A shard's block that runs again."""
+    """The re-execution of one shard block for a trace."""
 
     def __init__(
         self,
@@ -173,7 +175,10 @@ class _Replay:
         past = self._past = PastEpoch(chain, reader, query)
         block = self._block = past.own_block
         self._receipts: Final = BlockStore(reader.snapshot).receipts(past.number)
-        self._logs_before: Final = [0, *accumulate(len(each.logs) for each in self._receipts)]
+        self._logs_before: Final = [
+            0,
+            *accumulate(len(receipt.logs) for receipt in self._receipts),
+        ]
         past.before.own.expect(_parties(block, query.position))
         self._draft: Final = BlockDraft(*past.start_of(past.own_id))
         participants = query.environment.participants
@@ -186,31 +191,31 @@ class _Replay:
             )
 
     def run(self) -> Iterator[Due]:
-        """Run all transactions. Stops before each one."""
+        """Run the block's transactions in order, yielding each one before it runs."""
         for due in run_lanes(self._draft, self._block):
             if self._out_of_time():
                 raise OutOfTime(TIMED_OUT)
             yield due
             if self._parties and due.lane is Lane.TRANSFERS:
-                self._parties.pass_by(due.signed.transaction, due.signed.frame_key)
+                self._parties.record_transfer(due.signed.transaction, due.signed.frame_key)
 
     def trace(self, position: int, due: Due) -> Trace:
-        """Trace the transaction that runs next. Its own changes are undone."""
+        """Trace `due`, the next transaction, which is at `position`. Its changes are undone afterwards."""
         transaction, frame_key, trial = due.signed
         working, context = self._draft.state, self._draft.context
         if self._parties and due.lane is Lane.TRANSFERS:
             self._parties.catch_up(working, transaction)
         working.journal.begin_transaction(frame_key, transaction.named)
         working.borrowed.begin_loan(self._borrowed(due))
-        if due.lane is not Lane.TRANSFERS:  # lane 3 has asked the target's home
+        if due.lane is not Lane.TRANSFERS:  # lane 3 has already queried the target's home
             find_target(working, transaction, context)
         terms = check(working, transaction, context, self._draft.gas_left)
         tracer = tracer_for(self._query.options)
         trial = trial._replace(out_of_time=self._out_of_time)
         state = TracedState(working, self._others, self._coinbase_at(position, due))
         outcome = run_traced(state, transaction, context, terms, trial, tracer)
-        if not (isinstance(outcome, Done) and _agree(outcome, self._receipts[position])):
-            raise Corrupt(f"the transaction has another result than in its receipt: {outcome}")
+        if not (isinstance(outcome, Done) and _matches_receipt(outcome, self._receipts[position])):
+            raise Corrupt(f"the transaction's result differs from its receipt: {outcome}")
         environment = self._query.environment
         traced = Traced(
             transaction,
@@ -225,13 +230,14 @@ class _Replay:
         return Trace(transaction.hash, tracer.json(traced))
 
     def is_wanted(self, position: int) -> bool:
-        """Whether the query asks for the transaction at a position."""
+        """Return whether the query requests a trace of the transaction at `position`."""
         query = self._query
         is_left_out = query.options.only_failed and self._receipts[position].status
         is_named = position in query.only if query.only else query.position in (position, None)
         return is_named and not is_left_out
 
     def _coinbase_at(self, position: int, due: Due) -> Coinbase | None:
+        """Return the coinbase for the transaction at `position`; None if the query has no unpaid tips for it."""
         tips = self._query.environment.unpaid_tips
         if not tips:
             return None
@@ -242,14 +248,14 @@ class _Replay:
         )
 
     def _first_log_index(self, position: int) -> int:
-        """How many logs the cluster's block has before a transaction."""
+        """Return how many logs the root block has before the transaction at `position`."""
         others = self._query.environment.other_logs
-        if not others:  # the history index shows no logs
+        if not others:  # the history index's tracer needs no log indexes
             return self._logs_before[position]
         return self._logs_before[position] + others[position - (self._query.position or 0)]
 
     def _borrowed(self, due: Due) -> tuple[EntryCopy, ...]:
-        """What the transaction sees of other shards."""
+        """Return the copies of other shards' accounts that the transaction `due` sees."""
         transaction, frame_key, _ = due.signed
         to = transaction.to
         if due.lane is not Lane.TRANSFERS or to is None or self._draft.state.shard.owns(frame_key):
@@ -261,14 +267,14 @@ class _Replay:
 
 
 def _parties(block: ShardBlock, last: int | None) -> Iterator[Recipient]:
-    """The senders and targets of a block's transactions, up to a position."""
+    """Yield the senders and targets of the transactions of `block`, up to position `last` (all if None)."""
     for entry in block.entries[: None if last is None else last + 1]:
         yield entry.sender
         if (to := decode_transaction(entry.raw, entry.sender).to) is not None:
             yield to
 
 
-def _agree(done: Done, receipt: Receipt) -> bool:
+def _matches_receipt(done: Done, receipt: Receipt) -> bool:
     return (done.status, done.gas_used, done.logs) == (
         receipt.status,
         receipt.gas_used,
@@ -276,15 +282,13 @@ def _agree(done: Done, receipt: Receipt) -> bool:
     )
 
 
-# The coinbase, as differences of state show it: paid by each transaction at once.
-#
-# In truth it gets all tips at the end of the block, or of a later one if its shard is away. So a difference adds the
-# *unpaid* tips of the earlier transactions to its balance. Then each difference begins where the one before has
-# ended, and the last one ends at its balance after the block.
-
-
 class PastCoinbase:
-    """The coinbase's account while one shard's block runs again, without the unpaid tips."""
+    """Reads the coinbase's account, without its unpaid tips, while one shard's block is re-executed.
+
+    The coinbase really gets all tips at the end of the block, or of a later block if its shard is unreachable. But
+    state diffs show it as paid by each transaction at once, by adding the *unpaid* tips of earlier transactions to
+    its balance. Then each diff starts where the previous one ended, and the last ends at the balance after the block.
+    """
 
     def __init__(
         self,
@@ -299,7 +303,10 @@ class PastCoinbase:
         self._participants: Final = participants
 
     def account(self, parties: TransferParties | None) -> tuple[BalanceAndNonce, bytes]:
-        """The account and its code before the next transaction. `parties` if that is a transfer."""
+        """Return the coinbase's account and code before the next transaction.
+
+        Pass `parties` if that is a transfer.
+        """
         address, journal = self._address, self._draft.journal
         if self._draft.state.shard.owns(address.shard_key):
             entry, owed = journal.entry(address.recipient), parties.owed(address) if parties else 0
@@ -309,13 +316,13 @@ class PastCoinbase:
         shard_id = self._past.before.shard(address.shard_key).place.shard_id
         if parties and shard_id in self._participants:
             return balance_and_nonce_of(parties.recipient(address)), self._code
-        # Earlier transactions of the open leg may have changed what that has borrowed.
+        # Earlier transactions of the open leg may have changed the leg's borrowed copy.
         borrowed = TracedState(self._draft.state).balance_and_nonce(address.recipient)
         return borrowed or self._others.at(address), self._code
 
     @cached_property
     def _address(self) -> Address:
-        """The place of the coinbase: its home, unless that refers to a contract elsewhere."""
+        """The coinbase's address with its shard key: its home key, unless the home has a forwarding pointer."""
         coinbase = self._draft.context.coinbase
         copy = self._past.after.lend(Lend(coinbase, home_key(coinbase), self._past.number))
         account = account_of(copy)

@@ -1,14 +1,14 @@
-"""The sender and the recipient of a transfer in lane 3, as one EVM would find them that runs the block in order.
+"""Reconstructs the sender and the recipient of a lane 3 transfer, as a serial execution of the block finds them.
 
-The shards debit all their transfers first, and credit them in lane 4. A true block lists the transfers shard after
-shard, so there each one finds the money of those before it.
+The shards debit all their transfers first, and credit them in lane 4. A block in execution order lists the transfers
+shard after shard, so each transfer must see the money of all those before it.
 
-- An account of the shard that runs again gets its earlier credits before a transfer is traced. The shard's own block
+- An account of the re-executed shard gets its earlier credits before a transfer is traced. The shard's own block
   lists them by source.
-- A recipient in another shard is read after the block. Then everything is taken back that its shard's block did to
-  it from this transfer on: credits, its own transfers, and the fees of a coinbase.
+- A recipient in another shard is read after the block. Then everything is subtracted that its shard's block did to it
+  from this transfer on: credits, its own transfers, and the fees of a coinbase.
 
-So a trace reads at most one more block for each shard that gets money, and executes nothing there.
+So a trace reads at most one more block for each shard that receives money, and executes nothing there.
 """
 
 from __future__ import annotations
@@ -32,27 +32,28 @@ from quarkparsec.wire.borrowing import EntryCopy
 
 
 class TransferParties:
-    """Follows the transfers of one shard's true block."""
+    """Tracks the transfers of one shard block that is in execution order."""
 
     def __init__(self, block: ShardBlock, fork: Fork, after: PastShards, ask: AskAny) -> None:
-        """`after`: all shards after the block's epoch."""
+        """`after`: the states of all shards after the block's epoch."""
         self._epoch: Final = block.number
         self._fork: Final = fork
         self._after: Final = after
         self._ask: Final = ask
         self._place: Final = after.own.place
         self._owed: Final[Counter[Address]] = Counter()
-        """What earlier transfers have sent to this shard, and the journal doesn't have yet."""
+        """By account of this shard, the wei from earlier transfers that the journal hasn't been credited yet."""
         for source, credit in _credits(block):
             if source < self._place.shard_id:
                 self._owed[Address(credit.recipient, credit.shard_key)] += credit.amount
         self._keys: Final = {address.recipient: address.shard_key for address in self._owed}
+        """The shard key of each recipient in `_owed`."""
         self._sent: Final[Counter[tuple[ShardId, Recipient]]] = Counter()
-        """What this shard's earlier transfers have sent to other shards."""
-        self._later: Final[dict[ShardId, _Later]] = {}
+        """By remote shard and recipient, the wei that this shard's earlier transfers have sent."""
+        self._later: Final[dict[ShardId, _LaterChanges]] = {}
 
-    def pass_by(self, transfer: Transaction, frame_key: ShardKey) -> None:
-        """Note that a transfer is over."""
+    def record_transfer(self, transfer: Transaction, frame_key: ShardKey) -> None:
+        """Record the value of `transfer`, which has just run, as sent to its recipient under `frame_key`."""
         if transfer.to is None:
             return
         if self._place.owns(frame_key):
@@ -62,18 +63,18 @@ class TransferParties:
             self._sent[shard_of(frame_key, self._place.shard_count), transfer.to] += transfer.value
 
     def catch_up(self, state: WorkingState, transfer: Transaction) -> None:
-        """Credit the two parties of the next transfer with what they have been sent here so far."""
+        """Credit the sender and the recipient of `transfer` in `state` with the wei that they are still owed."""
         for party in (transfer.sender, transfer.to):
             if party in self._keys:
                 address = Address(party, self._keys.pop(party))
                 state.credit(address, self._owed.pop(address))
 
     def owed(self, address: Address) -> int:
-        """What earlier transfers have sent to an account of this shard, and the journal doesn't have yet."""
+        """Return the wei from earlier transfers to the local `address` that the journal hasn't been credited yet."""
         return self._owed[address]
 
     def recipient(self, address: Address) -> EntryCopy:
-        """The account in another shard to which the next transfer goes."""
+        """Return the remote account at `address` as it is just before the next transfer."""
         recipient, shard_key = address
         copy = self._after.lend(Lend(recipient, shard_key, self._epoch))
         if copy.is_reference or not copy.account:
@@ -81,7 +82,9 @@ class TransferParties:
         shard_id = shard_of(shard_key, self._place.shard_count)
         if shard_id not in self._later:
             block = self._ask(ReadBlock(shard_id, self._epoch))
-            self._later[shard_id] = _Later(block, shard_id, self._place.shard_id, self._fork)
+            self._later[shard_id] = _LaterChanges(
+                block, shard_id, self._place.shard_id, self._fork
+            )
         account, (gain, sent) = Account.decode(copy.account), self._later[shard_id].of(recipient)
         account = account._replace(
             nonce=Nonce(account.nonce - sent),
@@ -90,8 +93,8 @@ class TransferParties:
         return EntryCopy(recipient, b"" if account.is_blank else account.encode())
 
 
-class _Later:
-    """What the block of one shard does to its accounts from the first transfer of the shard `source` on."""
+class _LaterChanges:
+    """The changes that one shard's block makes to its accounts, from the first transfer of the shard `source` on."""
 
     def __init__(self, block: ShardBlock, shard_id: ShardId, source: ShardId, fork: Fork) -> None:
         self._base_fee: Final = block.header.base_fee
@@ -106,7 +109,7 @@ class _Later:
         self._counts: Final[Counter[Recipient]] = Counter()
 
     def of(self, account: Recipient) -> tuple[int, int]:
-        """By how much the balance and the nonce of an account rise."""
+        """Return by how much these changes raise the balance and the nonce of `account`."""
         for entry in self._transfers.pop(account, ()):
             transfer = decode_transaction(entry.raw, entry.sender)
             gas = max(intrinsic_gas(transfer, self._fork), floor_gas(transfer, self._fork))
@@ -118,10 +121,10 @@ class _Later:
 
 
 def _credits(block: ShardBlock) -> list[tuple[ShardId, Credit]]:
-    """The money that a block has received, with the shards that sent it."""
+    """Return the credits that `block` received, each with the shard that sent it."""
     return [
         (source, credit)
-        for source, some in block.legs.credits
-        for credit in some
+        for source, credits_of_source in block.legs.credits
+        for credit in credits_of_source
         if isinstance(credit, Credit)
     ]

@@ -1,4 +1,4 @@
-"""The parts of a range of blocks that the index has, and the rows of the transactions in the others."""
+"""Candidate selection: divides a range of blocks into indexed and unindexed parts, and reads their rows."""
 
 from __future__ import annotations
 
@@ -17,25 +17,30 @@ from quarkparsec.shard.index.segments import Segment, SegmentBlocks, is_valid, r
 from quarkparsec.types import Epoch
 
 WINDOW_ROWS: Final = 64
-"""A scan from the newest block back reads about so many rows at once."""
+"""The target number of rows in one window of a backward scan."""
 
 _BLOCK_KEY: Final = slice(len(rows.ENTRY) + rows.EPOCH_BYTES)
 
 BlockRows = tuple[int, Iterable[tuple[int, bytes]]]
-"""A block up to which a search has come, and the rows of some of its transactions, each with its position. They are
-read as they are asked for, so a large block takes many steps."""
+"""A block number that a search has reached, and some of its transactions as (position, row).
+
+The rows are read lazily, so a large block takes many steps.
+"""
 
 
 def own_epochs(reader: Reader, first: int, last: int) -> range:
-    """The epochs first … last, without those that are pruned, or that the shard has only inherited in a split."""
+    """Return the epochs `first` to `last`, without those that are pruned or predate the split that made the shard."""
     blocks = BlockStore(reader)
     return range(max(first, blocks.born + 1, blocks.first_kept), last + 1)
 
 
-def stretches(reader: Reader, epochs: range) -> list[tuple[range, Segment | None]]:
-    """Divide a range into stretches, each with the segment that has it, or None. Raises Corrupt."""
+def split_by_segments(reader: Reader, epochs: range) -> list[tuple[range, Segment | None]]:
+    """Divide `epochs` into consecutive ranges, each with the valid segment that covers it, or None.
+
+    Raises Corrupt.
+    """
     later = read_segments(reader, epochs.start) if epochs else ()
-    segments = list(takewhile(lambda each: each.first < epochs.stop, later))
+    segments = list(takewhile(lambda segment: segment.first < epochs.stop, later))
     while segments and not is_valid(reader, segments[-1]):
         segments.pop()
     found: list[tuple[range, Segment | None]] = []
@@ -44,16 +49,16 @@ def stretches(reader: Reader, epochs: range) -> list[tuple[range, Segment | None
         own = range(max(start, segment.first), min(segment.last + 1, epochs.stop))
         found += [(range(start, own.start), None), (own, segment)]
         start = own.stop
-    return [each for each in (*found, (range(start, epochs.stop), None)) if each[0]]
+    return [stretch for stretch in (*found, (range(start, epochs.stop), None)) if stretch[0]]
 
 
 def within(numbers: BitMap, blocks: SegmentBlocks, epochs: range) -> BitMap:
-    """The transactions of a segment that are among these, and in these blocks."""
+    """Return those of a segment's transaction `numbers` that belong to the blocks `epochs`."""
     return numbers & BitMap(range(blocks.start_of(epochs.start), blocks.start_of(epochs.stop)))
 
 
 def read_rows(reader: Reader, epoch: int, positions: list[int]) -> Iterator[tuple[int, bytes]]:
-    """The rows of some transactions of a block, each with its position. Raises Corrupt."""
+    """Yield (position, row) for the transactions at `positions` of block `epoch`. Raises Corrupt."""
     for position in positions:
         row = reader.get(rows.ENTRY + rows.place_row(Epoch(epoch), position))
         if row is None:
@@ -62,18 +67,20 @@ def read_rows(reader: Reader, epoch: int, positions: list[int]) -> Iterator[tupl
 
 
 def scan_blocks(reader: Reader, epochs: range) -> Iterator[BlockRows]:
-    """The blocks with transactions, in order. A block's rows must be read before the next block."""
+    """Yield the non-empty blocks in `epochs`, oldest first. Consume a block's rows before the next block."""
     return _by_block(_scan(reader, epochs))
 
 
 def scan_blocks_backwards(reader: Reader, epochs: range) -> Iterator[BlockRows]:
-    """The blocks with transactions, the newest first. A store only scans forwards, so this reads windows."""
+    """Yield the non-empty blocks in `epochs`, newest first. A store only scans forwards, so this reads windows."""
     stop, width = epochs.stop, 1
     while stop > epochs.start:
         window = range(max(epochs.start, stop - width), stop)
         found = list(islice(_scan(reader, window), 2 * WINDOW_ROWS))
         if len(found) < 2 * WINDOW_ROWS:
-            yield from reversed([(epoch, list(some)) for epoch, some in _by_block(found)])
+            yield from reversed(
+                [(epoch, list(block_rows)) for epoch, block_rows in _by_block(found)]
+            )
         elif width == 1:
             yield from scan_blocks(reader, window)
         else:
@@ -83,9 +90,12 @@ def scan_blocks_backwards(reader: Reader, epochs: range) -> Iterator[BlockRows]:
 
 
 def _scan(reader: Reader, epochs: range) -> Iterator[tuple[bytes, bytes]]:
-    return reader.scan(*(rows.epoch_key(rows.ENTRY, each) for each in (epochs.start, epochs.stop)))
+    return reader.scan(
+        *(rows.epoch_key(rows.ENTRY, epoch) for epoch in (epochs.start, epochs.stop))
+    )
 
 
 def _by_block(found: Iterable[tuple[bytes, bytes]]) -> Iterator[BlockRows]:
-    for key, some in groupby(found, key=lambda row: row[0][_BLOCK_KEY]):
-        yield rows.epoch_of(key, rows.ENTRY), enumerate(map(itemgetter(1), some))
+    """Group the (key, row) pairs `found` by block, and number each block's rows from 0."""
+    for key, block_rows in groupby(found, key=lambda row: row[0][_BLOCK_KEY]):
+        yield rows.epoch_of(key, rows.ENTRY), enumerate(map(itemgetter(1), block_rows))

@@ -1,10 +1,10 @@
-"""Builds the index of one database, in bulk: it collects new postings in memory, and writes many at once.
+"""Bulk indexing of one database: buffers new postings in memory, and writes many at once.
 
-It also drops the segments that are outdated: the last ones after a rewind, and the first ones after pruning or in a
-shard that was split off. A move or a backup copies the index with all other rows.
+The indexer also drops obsolete segments: the last ones after a rewind, and the first ones after pruning or in a shard
+that was split off. A move or a backup copies the index with all other rows.
 
-A block that an earlier release has executed is *untraced*: its internal calls are unknown. It is indexed without
-them, so that all other searches are quick at once. Whoever traces it later passes its callees to `add_callees`.
+A block that an earlier release executed is *untraced*: its internal calls are unknown. It is indexed without them, so
+that all other searches are fast at once. After tracing it, the caller passes its callees to `add_callees`.
 """
 
 from __future__ import annotations
@@ -37,38 +37,38 @@ from quarkparsec.shard.index.segments import (
     Segment,
     SegmentBlocks,
     anchor_of,
-    dropping_batch,
+    deletion_batch,
     is_valid,
     part_key,
     read_bucket,
     read_segments,
     record_batch,
 )
-from quarkparsec.shard.index.skimming import whole_rows
+from quarkparsec.shard.index.skimming import malformed_rows_as_corrupt
 from quarkparsec.shard.index.steps import Steps
 from quarkparsec.state.stored import read_head
 from quarkparsec.state.tables import encode_epoch
 
 BATCH_POSTINGS_MIN: Final = 1_024
-"""Fewer aren't worth a row in every bucket. A search scans their 512 transactions at most in about 2 ms."""
+"""The fewest postings that are worth a row in every bucket. A search scans their 512 transactions in about 2 ms."""
 
 BATCH_POSTINGS_MAX: Final = 2**16
-"""A batch ends with the block that reaches so many, after about 0.1 s of work."""
+"""A batch ends with the block that reaches this many postings, after about 0.1 s of work."""
 
 SEGMENT_POSTINGS_MAX: Final = 2**18
-"""With more, a bucket would take too long to read, and more than one term in 64 would find a false candidate."""
+"""The postings of a full segment. With more, a bucket reads slowly, and over 1 term in 64 has a false positive."""
 
 PARTS_MAX: Final = 16
-"""A segment's parts are merged before it has more. Merging writes it all again, and a lookup reads every part."""
+"""The most parts of a segment before they are merged. Merging rewrites it all, but a lookup reads every part."""
 
 ROWS_IN_STEP: Final = 128
-"""The transactions between two points at which indexing can be interrupted: well under a millisecond."""
+"""The transactions that are indexed between two yields: well under a millisecond."""
 
 _pack_posting: Final = Struct(">BI").pack
 
 
 class _Draft:
-    """A segment, with the postings that it will get next."""
+    """A stored segment, with the buffered postings that will be added to it."""
 
     def __init__(self, reader: Reader, stored: Segment) -> None:
         self.stored: Final = stored
@@ -76,18 +76,18 @@ class _Draft:
             SegmentBlocks.read(reader, stored) if stored.parts else SegmentBlocks(stored.first)
         )
         self._new: Final = bytearray()
-        """The new postings, each after its bucket."""
+        """The buffered postings, each as one byte for its bucket and four for the posting."""
         self.last, self.anchor, self.transactions = stored.last, stored.anchor, stored.transactions
         self.has_untraced = False
         """Whether one of the new blocks is untraced."""
 
     @property
     def postings(self) -> int:
-        """How many new postings there are."""
+        """The number of buffered postings."""
         return len(self._new) // POSTING_BYTES
 
-    def has_room(self, epoch: int, transactions: int) -> bool:
-        """Whether a block can be added."""
+    def has_capacity(self, epoch: int, transactions: int) -> bool:
+        """Return whether the segment can take block `epoch`, which has the given number of `transactions`."""
         return (
             self.transactions + transactions <= TRANSACTIONS_MAX
             and self.stored.postings + self.postings < SEGMENT_POSTINGS_MAX
@@ -95,7 +95,7 @@ class _Draft:
         )
 
     def add_block(self, epoch: int, entries: list[bytes], callees: bytes | None) -> Steps[None]:
-        """Add the postings of a block, from its rows."""
+        """Buffer the postings of block `epoch` from its rows `entries`. `callees` is None if that row is missing."""
         start, has_run_code = self.transactions, False
         for first in range(0, len(entries), ROWS_IN_STEP):
             packed = msgpack.encode(entries[first : first + ROWS_IN_STEP])
@@ -114,13 +114,13 @@ class _Draft:
             self.has_untraced = True
 
     def add_callees(self, start: int, row: bytes) -> None:
-        """Add the postings of a block's internal calls. `start`: the number of its first transaction."""
+        """Buffer the postings of a block's callees `row`. `start` is the number of the block's first transaction."""
         for position, callee in rows.CALLEE.iter_unpack(row):
             term = crc32(callee, ACCOUNT)
             self._new.extend(_pack_posting(term % BUCKETS, term & TERM_BITS | start + position))
 
     def batch(self, reader: Reader, *, merges: bool) -> Steps[WriteBatch]:
-        """The rows that add the postings as a new part, or that merge them with all parts."""
+        """Build the batch that stores the buffered postings: as a new part, or merged with all parts into one."""
         stored, untraced = self.stored, self.blocks.untraced
         merges |= stored.parts >= PARTS_MAX
         part = 0 if merges else stored.parts
@@ -130,7 +130,7 @@ class _Draft:
             if merges:
                 postings |= read_bucket(reader, stored, bucket)
                 postings.run_optimize()
-                batch |= {part_key(stored, bucket, each): None for each in range(1, stored.parts)}
+                batch |= {part_key(stored, bucket, old): None for old in range(1, stored.parts)}
             if postings:
                 batch[part_key(stored, bucket, part)] = postings.serialize()
             yield
@@ -140,7 +140,7 @@ class _Draft:
         return batch | record_batch(stored, segment, self.blocks)
 
     def _buckets(self) -> list[Iterable[int]]:
-        """The new postings of each bucket."""
+        """Return the buffered postings, grouped by bucket."""
         with borrowed(Postings, len(self._new)) as kernel:
             kernel.sort(bytes(self._new))
             postings = array("I", bytes(kernel.results.since(0)))
@@ -151,49 +151,53 @@ class _Draft:
 
 
 class Indexer:
-    """The indexing of one open database. Each batch that it returns must be written before it is asked again."""
+    """Indexes one open database. Each batch that it returns must be written before the next call."""
 
     def __init__(self, *, is_enabled: bool = True) -> None:
-        """An indexer that isn't enabled only drops all segments."""
+        """A disabled indexer only deletes the existing segments."""
         self.is_behind = False
-        """Whether the last batch has left work to do."""
+        """Whether more work was left after the last batch."""
         self._is_enabled: Final = is_enabled
         self._draft: _Draft | None = None
-        self._seen: tuple[object, ...] = ()
-        """What the database was like when there was last nothing to write."""
+        """The postings that are buffered because they were too few to write. None while steps are running."""
+        self._idle_at: tuple[object, ...] = ()
+        """The first kept epoch and the head's anchor when there was last nothing to write."""
 
     def next_batch(self, reader: Reader) -> Steps[WriteBatch]:
-        """The next rows to write; none if too little is new. `reader` mustn't change meanwhile. Raises Corrupt."""
+        """Build the next batch to write, which is empty if too little is new.
+
+        `reader` must be a snapshot, or otherwise not change meanwhile. Raises Corrupt.
+        """
         head = read_head(reader).epoch
         epochs = own_epochs(reader, 1, head)
-        seen = epochs.start, anchor_of(reader, head)
-        if seen == self._seen:
+        position_now = epochs.start, anchor_of(reader, head)
+        if position_now == self._idle_at:
             return {}
-        draft, self._draft = self._draft, None  # whoever leaves the steps unfinished spoils it
+        draft, self._draft = self._draft, None  # it is inconsistent if the steps are abandoned
         segments, self.is_behind = list(read_segments(reader)), True
-        if (outdated := self._outdated(reader, segments, epochs)) is not None:
-            return dropping_batch(outdated) | ({} if self._is_enabled else {TRIED: None})
+        if (obsolete := self._find_obsolete(reader, segments, epochs)) is not None:
+            return deletion_batch(obsolete) | ({} if self._is_enabled else {TRIED: None})
         if self._is_enabled:
             if draft is None or draft.last < epochs.start or not _is_current(reader, draft):
                 draft = _Draft(reader, segments[-1] if segments else _empty(epochs.start))
-            with whole_rows():
+            with malformed_rows_as_corrupt():
                 if batch := (yield from self._extend(reader, draft, head)):
                     return batch
-        self._seen = seen
+        self._idle_at = position_now
         return {}
 
     def add_callees(
         self, reader: Reader, tried: Mapping[int, Callees | None]
     ) -> Steps[WriteBatch]:
-        """The rows for the callees of the next untraced blocks (`tracing`). Raises Corrupt.
+        """Build the batch that adds the callees of the untraced blocks in `tried` (see `tracing`). Raises Corrupt.
 
-        A block with None couldn't be traced, and isn't tried again.
+        A block that maps to None couldn't be traced, and isn't tried again.
         """
         batch: WriteBatch = {TRIED: encode_epoch(max(tried))}
         traced = {epoch: callees for epoch, callees in tried.items() if callees is not None}
         if not traced:
             return batch
-        self._draft, self._seen = None, ()
+        self._draft, self._idle_at = None, ()
         segment = next(read_segments(reader, min(traced)))
         draft = _Draft(reader, segment)
         for epoch, callees in traced.items():
@@ -202,20 +206,23 @@ class Indexer:
             draft.blocks.untraced.discard(epoch - segment.first)
         return batch | (yield from draft.batch(reader, merges=not draft.blocks.untraced))
 
-    def _outdated(self, reader: Reader, segments: list[Segment], epochs: range) -> Segment | None:
+    def _find_obsolete(
+        self, reader: Reader, segments: list[Segment], epochs: range
+    ) -> Segment | None:
+        """Return a segment to delete: any if indexing is disabled, one before `epochs`, or one that was rewound."""
         if segments and (not self._is_enabled or segments[0].last < epochs.start):
             return segments[0]
         return segments[-1] if segments and not is_valid(reader, segments[-1]) else None
 
     def _extend(self, reader: Reader, draft: _Draft, head: int) -> Steps[WriteBatch]:
-        """Add the blocks after those of a draft. Keeps the draft if there is nothing to write yet."""
+        """Add the next blocks up to `head` to `draft`, and return its batch. If that is too small, keep the draft."""
         is_full = False
         for epoch, found in scan_blocks(reader, range(draft.last + 1, head + 1)):
             entries = []
             for _, row in found:
                 entries.append(row)
                 yield
-            if not draft.has_room(epoch, len(entries)):
+            if not draft.has_capacity(epoch, len(entries)):
                 if is_full := bool(draft.postings or draft.stored.parts > 1):
                     break
                 first = draft.last + 1
@@ -237,4 +244,5 @@ def _empty(first: int) -> Segment:
 
 
 def _is_current(reader: Reader, draft: _Draft) -> bool:
+    """Return whether the database still has the blocks that `draft` has indexed."""
     return is_valid(reader, replace(draft.stored, last=draft.last, anchor=draft.anchor))

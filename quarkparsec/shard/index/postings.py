@@ -1,4 +1,4 @@
-"""A kernel that finds the terms in transactions' rows (`skimming` has their layout), and sorts their postings."""
+"""A kernel that extracts the terms from transactions' rows (laid out as in `skimming`), and sorts their postings."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from quarkparsec.shard.index.segments import (
 )
 
 POSTING_BYTES: Final = 5
-"""A posting after its bucket, in big-endian order."""
+"""The size of a buffered posting: one byte for its bucket, then four in big-endian order."""
 
 _ONES: Final = 0xFFFF_FFFF
 _CRC_POLYNOMIAL: Final = 0xEDB8_8320
@@ -35,19 +35,22 @@ _SERIAL_MAX: Final = 2**30
 
 
 class Postings(Record):
-    """The postings of some transactions."""
+    """The kernel's memory for extracting and sorting postings."""
 
     ends: Array[int] = array(BUCKETS)
+    """After `sort`, the offset in `results` at which each bucket ends."""
     _remainders: Array[int] = array(256)
+    """The lookup table of CRC-32."""
     _seen: Array[int] = array(_SEEN_MAX)
-    """Recent terms, each below the serial number of its transaction. A repeated posting would only take room."""
+    """A hash table of `serial << 32 | term`, which skips most repeated terms of one transaction to save space."""
     _serial: int
+    """A counter of transactions, which makes older items of `_seen` stale. That is cleared when this wraps."""
     _input: Unpacker
     results: Buffer = rest()
 
     @entry
     def collect(self, rows: Bytes, first: int, is_untraced: bool) -> bool:
-        """Leave the postings of a list of rows, whose transactions have the numbers from `first` on.
+        """Write the postings of `rows`, a msgpack list, to `results`. Their transactions are numbered from `first`.
 
         Returns whether any of them may have run code. Raises IndexError if a row is cut short.
         """
@@ -62,7 +65,7 @@ class Postings(Record):
 
     @entry
     def sort(self, postings: Bytes) -> None:
-        """Leave the postings without their buckets, little-endian, and in `ends` where each bucket's end."""
+        """Sort `postings` by bucket (counting sort) into `results`, as 4 little-endian bytes each, and set `ends`."""
         count, ends = len(postings) // POSTING_BYTES, self.ends
         for bucket in range(BUCKETS):
             ends[bucket] = 0
@@ -79,6 +82,7 @@ class Postings(Record):
             ends[posting[0]] += 4
 
     def _prepare(self) -> None:
+        """Reset the input and the results, and build the CRC table on first use."""
         self._input.position, self.results.size = 0, 0
         for byte in range(0 if self._remainders[-1] else 256):
             remainder = byte
@@ -92,7 +96,7 @@ class Postings(Record):
             self._seen[index] = 0
 
     def _add_row(self, row: Bytes, number: int, is_untraced: bool) -> bool:
-        """Returns whether the transaction may have run code."""
+        """Add the postings of transaction `number` from its `row`. Return whether it may have run code."""
         fields = rlp_payload(row, 0)
         body, receipt = _item(fields, 1), rlp_payload(_item(fields, 2), 0)
         raw = _item(body, 0)
@@ -134,7 +138,7 @@ class Postings(Record):
 
 
 def _item(items: Bytes, index: int) -> Bytes:
-    """The payload of one of some items of RLP."""
+    """Return the payload of item `index` in a sequence of RLP `items`."""
     start = 0
     for _ in range(index):
         start = rlp_end(items, start)

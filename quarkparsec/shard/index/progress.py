@@ -1,4 +1,4 @@
-"""How far the index of a database is."""
+"""Reports how much of a database's history is indexed."""
 
 from __future__ import annotations
 
@@ -8,30 +8,30 @@ from typing import NamedTuple
 from quarkparsec.primitives.store import Reader
 from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.index import indexer
-from quarkparsec.shard.index.candidates import own_epochs, stretches
+from quarkparsec.shard.index.candidates import own_epochs, split_by_segments
 from quarkparsec.shard.index.segments import SegmentBlocks
 from quarkparsec.shard.index.tracing import first_to_trace
 from quarkparsec.state.stored import read_head
 
 
 class IndexProgress(NamedTuple):
-    """The progress in one shard."""
+    """The progress of the history index in one shard."""
 
     percent: int
-    """The share of its block numbers that the index has passed. It is 100 once the rest is quick to scan."""
+    """The share of the shard's block numbers that are indexed. It is 100 once the rest is quick to scan."""
     untraced: int
-    """The blocks of earlier releases that still have to be traced, and can be."""
+    """The number of blocks from earlier releases that still have to be traced, and whose state is kept."""
 
 
 def read_progress(reader: Reader) -> IndexProgress:
-    """Raises Corrupt."""
+    """Compute the progress of the index in `reader`. Raises Corrupt."""
     epochs = own_epochs(reader, 1, read_head(reader).epoch)
-    segments = [segment for _, segment in stretches(reader, epochs) if segment is not None]
+    segments = [segment for _, segment in split_by_segments(reader, epochs) if segment is not None]
     traceable = range(first_to_trace(reader), epochs.stop)
     untraced = sum(
-        len(SegmentBlocks.read(reader, each).untraced_in(traceable))
-        for each in segments
-        if each.last_untraced in traceable
+        len(SegmentBlocks.read(reader, segment).untraced_in(traceable))
+        for segment in segments
+        if segment.last_untraced in traceable
     )
     start = segments[-1].last + 1 if segments else epochs.start
     rest = reader.scan(rows.epoch_key(rows.ENTRY, start), rows.epoch_key(rows.ENTRY, epochs.stop))

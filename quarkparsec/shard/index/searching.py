@@ -1,4 +1,4 @@
-"""Answers a search with the function for its kind."""
+"""Paged searches of one shard's history: for logs, and for the transactions that involve some accounts."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from quarkparsec.shard.index.candidates import (
     own_epochs,
     read_rows,
     scan_blocks,
-    stretches,
+    split_by_segments,
     within,
 )
 from quarkparsec.shard.index.segments import (
@@ -32,7 +32,7 @@ from quarkparsec.shard.index.segments import (
     look_up,
     rarest_first,
 )
-from quarkparsec.shard.index.skimming import skim, skim_logs, whole_rows
+from quarkparsec.shard.index.skimming import malformed_rows_as_corrupt, skim, skim_logs
 from quarkparsec.shard.index.steps import Steps
 from quarkparsec.state.stored import read_first_kept, read_oldest
 from quarkparsec.types import Hash32, Recipient
@@ -47,37 +47,41 @@ from quarkparsec.wire.queries import (
 )
 
 NEEDLES_MAX: Final = 16
-"""Looking for so many values in a row is quicker than reading its logs."""
+"""The most values that are searched as substrings of a row. Up to here, that is faster than parsing its logs."""
 
 _Block = tuple[int, Iterable[tuple[int, bytes]], bool]
-"""A block up to which the search has come, its transactions that may match with their positions, and whether the
-index knows it to be untraced."""
+"""A block number that the search has reached, its candidate transactions as (position, row), and whether the index
+lists the block as untraced.
+"""
 
 
 def search(
     reader: Reader, query: SearchQuery, is_over: Callable[[], bool]
 ) -> Steps[LogsResponse | Involved]:
-    """The next page. It ends soon after `is_over`, but never without progress. Raises PrunedHistory, Corrupt."""
+    """Return the next page of `query`.
+
+    It ends soon after `is_over`, but always makes progress. Raises PrunedHistory, Corrupt.
+    """
     if isinstance(query, ReadLogs):
         return find_logs(reader, query, is_over)
     return find_involved(reader, query, is_over)
 
 
-# The search for logs in the blocks of one shard (eth_getLogs).
-#
-# Where the index has no segment, it scans the blocks' bloom filters. A page ends when it is full, even in the middle
-# of a block, or after a block when its time is over. It names the place where the next one begins.
-
-
 def find_logs(reader: Reader, query: ReadLogs, is_over: Callable[[], bool]) -> Steps[LogsResponse]:
-    """One page of the matching logs, in order. Raises PrunedHistory, Corrupt."""
+    """Return one page of the logs that match `query`, in order (eth_getLogs). Raises PrunedHistory, Corrupt.
+
+    Blocks that aren't indexed are filtered by their blooms. A page ends when it is full, even within a block, or
+    after a block once `is_over`. It names the position at which the next page starts.
+    """
     if query.last and max(1, query.first) < read_first_kept(reader):
         raise PrunedHistory(f"the logs of block {query.first} are no longer kept")
     topics = tuple(frozenset(map(Hash32, choices)) or None for choices in query.topics)
     wanted = LogFilter(frozenset(map(Recipient, query.recipients)), topics)
     page = _Page(query, wanted)
-    with skimming.whole_rows():
-        for block in _blocks(reader, own_epochs(reader, query.first, query.last), wanted):
+    with skimming.malformed_rows_as_corrupt():
+        for block in _candidate_blocks(
+            reader, own_epochs(reader, query.first, query.last), wanted
+        ):
             yield
             if block is None:
                 continue
@@ -93,23 +97,24 @@ def find_logs(reader: Reader, query: ReadLogs, is_over: Callable[[], bool]) -> S
 
 
 class _Page:
-    """The logs that have been found."""
+    """One page of matching logs, while it is being filled."""
 
     def __init__(self, query: ReadLogs, wanted: LogFilter) -> None:
         self.next: tuple[int, int] | None = None
-        """Where the next page begins, once this one is over."""
+        """The block and the log index at which the next page starts; None until this page has ended early."""
         self._query: Final = query
         self._wanted: Final = wanted
         self._needles: Final = next(
             (values for _, values in rarest_first(wanted) if len(values) <= NEEDLES_MAX), (b"",)
         )
+        """Byte strings of which a matching row must contain at least one: a cheap prefilter."""
         self._logs: Final[list[LogRow]] = []
         self._size_bytes = 0
 
     def add(self, epoch: int, position: int, row: bytes) -> Steps[None]:
-        """Add the matching logs of a transaction, until the page is full."""
+        """Add the matching logs of the transaction in `row`. If the page becomes full, set `next` and stop."""
         yield
-        if not any(each in row for each in self._needles):
+        if not any(needle in row for needle in self._needles):
             return
         query, transaction_hash = self._query, b""
         first = query.first_position if epoch == query.first else 0
@@ -133,13 +138,15 @@ class _Page:
             )
 
     def response(self) -> LogsResponse:
-        return LogsResponse(self._logs, sum(each.json_bytes for each in self._logs), self.next)
+        return LogsResponse(self._logs, sum(log.json_bytes for log in self._logs), self.next)
 
 
-def _blocks(reader: Reader, epochs: range, wanted: LogFilter) -> Iterator[BlockRows | None]:
-    """The blocks to search, in order. None is a step without one."""
+def _candidate_blocks(
+    reader: Reader, epochs: range, wanted: LogFilter
+) -> Iterator[BlockRows | None]:
+    """Yield the blocks in `epochs` that may match `wanted`, in order. None is only a point for interruption."""
     clauses = log_clauses(wanted)
-    for own, segment in stretches(reader, epochs) if clauses else [(epochs, None)]:
+    for own, segment in split_by_segments(reader, epochs) if clauses else [(epochs, None)]:
         if segment is None:
             yield from _scan(reader, own, wanted)
             continue
@@ -151,7 +158,8 @@ def _blocks(reader: Reader, epochs: range, wanted: LogFilter) -> Iterator[BlockR
 
 
 def _scan(reader: Reader, epochs: range, wanted: LogFilter) -> Iterator[BlockRows]:
-    start, stop = (rows.epoch_key(rows.BLOOM, each) for each in (epochs.start, epochs.stop))
+    """Yield the blocks in `epochs`, with their rows only if their bloom may match `wanted`."""
+    start, stop = (rows.epoch_key(rows.BLOOM, bound) for bound in (epochs.start, epochs.stop))
     for key, bloom in reader.scan(start, stop):
         epoch = rows.epoch_of(key, rows.BLOOM)
         if wanted.may_match(bloom):
@@ -160,19 +168,18 @@ def _scan(reader: Reader, epochs: range, wanted: LogFilter) -> Iterator[BlockRow
             yield epoch, ()
 
 
-# The search for the transactions of accounts in the blocks of one shard (ots_searchTransactions*, trace_filter).
-#
-# A transaction *involves* its sender, its target or new contract, and its callees. In an untraced block, the
-# contracts that have emitted its logs stand in for the callees. Whoever wants the others has to trace that block.
-
-
 def find_involved(
     reader: Reader, query: FindInvolved, is_over: Callable[[], bool]
 ) -> Steps[Involved]:
-    """One page of the blocks with such transactions. Raises Corrupt."""
+    """Return one page of the blocks whose transactions involve the accounts of `query`. Raises Corrupt.
+
+    This serves ots_searchTransactions* and trace_filter. A transaction *involves* its sender, its target or new
+    contract, and its callees. In an untraced block, the contracts that emitted its logs approximate the callees. A
+    caller that needs the others has to trace that block.
+    """
     search, count = _Search(reader, query), 0
     found: list[InvolvedBlock] = []
-    with whole_rows():
+    with malformed_rows_as_corrupt():
         for block in search.blocks():
             yield
             if block is None:
@@ -187,39 +194,41 @@ def find_involved(
 
 
 class _Search:
-    """One page of a search."""
+    """The state of a search for involved accounts, for one page."""
 
     def __init__(self, reader: Reader, query: FindInvolved) -> None:
         self.epochs: Final = candidates.own_epochs(reader, query.first, query.last)
         self.passed_over: int | None = None
-        """The first untraced block that isn't reported as one."""
+        """The first untraced block, in search order, that isn't reported as untraced."""
         self._reader: Final = reader
         self._query: Final = query
-        self._groups: Final = [frozenset(each) for each in query.accounts]
+        self._groups: Final = [frozenset(group) for group in query.accounts]
         self._wanted: Final = frozenset[bytes]().union(*self._groups)
         self._first_reported: Final = (
             read_oldest(reader) + 1 if query.with_untraced else query.last + 1
         )
-        """From which block on untraced ones are reported. A trace needs the state before its block."""
+        """The first block that is reported if it is untraced. A trace needs the state before its block."""
 
     def blocks(self) -> Iterator[_Block | None]:
-        """The blocks to check, in the order of the search. None is a step without one."""
+        """Yield the candidate blocks in search order. None is only a point for interruption."""
         reader, is_reversed = self._reader, self._query.is_newest_first
         parts = (
-            candidates.stretches(reader, self.epochs) if self._groups else [(self.epochs, None)]
+            candidates.split_by_segments(reader, self.epochs)
+            if self._groups
+            else [(self.epochs, None)]
         )
         scan = candidates.scan_blocks_backwards if is_reversed else candidates.scan_blocks
         for own, segment in reversed(parts) if is_reversed else parts:
             if segment is None:
-                yield from ((epoch, some, False) for epoch, some in scan(reader, own))
+                yield from ((epoch, group_rows, False) for epoch, group_rows in scan(reader, own))
             else:
-                yield from self._looked_up(own, segment)
+                yield from self._indexed_blocks(own, segment)
                 yield own[0 if is_reversed else -1], (), False
 
     def check(
         self, epoch: int, entries: Iterable[tuple[int, bytes]], is_untraced: bool
     ) -> Steps[InvolvedBlock | None]:
-        """What a block has for the search, if anything."""
+        """Check the candidate `entries` of block `epoch`. Return the block if any matches or it must be traced."""
         stored = self._reader.get(rows.epoch_key(rows.CALLEES, epoch)) if self._groups else b""
         callees = defaultdict[int, list[bytes]](list)
         for position, callee in rows.CALLEE.iter_unpack(stored or b""):
@@ -236,11 +245,12 @@ class _Search:
                 positions.append(position)
             yield
         if is_untraced and epoch < self._first_reported:
-            self._pass_over(epoch)
+            self._record_skipped(epoch)
             is_untraced = False
         return InvolvedBlock(epoch, positions, is_untraced) if positions or is_untraced else None
 
-    def _looked_up(self, epochs: range, segment: Segment) -> Iterator[_Block | None]:
+    def _indexed_blocks(self, epochs: range, segment: Segment) -> Iterator[_Block | None]:
+        """Yield the blocks in `epochs` that `segment` lists as candidates or as untraced, in search order."""
         reader, is_reversed = self._reader, self._query.is_newest_first
         numbers = yield from look_up(reader, segment, account_clauses(self._groups))
         if not numbers and segment.last_untraced < epochs.start:
@@ -248,18 +258,19 @@ class _Search:
         blocks, direction = SegmentBlocks.read(reader, segment), -1 if is_reversed else 1
         border = min(max(epochs.start, self._first_reported), epochs.stop)
         if passed := blocks.untraced_in(range(epochs.start, border)):
-            self._pass_over(segment.first + (passed.max() if is_reversed else passed.min()))
+            self._record_skipped(segment.first + (passed.max() if is_reversed else passed.min()))
         offsets = blocks.untraced_in(range(border, epochs.stop))
         untraced = (
-            (segment.first + each, list[int]()) for each in offsets.to_array()[::direction]
+            (segment.first + offset, list[int]()) for offset in offsets.to_array()[::direction]
         )
         hits = blocks.places(candidates.within(numbers, blocks, epochs), is_reversed=is_reversed)
         both = merge(hits, untraced, key=itemgetter(0), reverse=is_reversed)
         for epoch, same in groupby(both, key=itemgetter(0)):
-            positions = [position for _, some in same for position in some]
+            positions = [position for _, group_rows in same for position in group_rows]
             entries = candidates.read_rows(reader, epoch, positions)
             yield epoch, entries, epoch - segment.first in offsets
 
-    def _pass_over(self, epoch: int) -> None:
+    def _record_skipped(self, epoch: int) -> None:
+        """Update `passed_over` with the untraced block `epoch`, which isn't reported."""
         first = max if self._query.is_newest_first else min
         self.passed_over = first(epoch, self.passed_over or epoch)

@@ -3,7 +3,7 @@
     rlp([earlier logs, [transaction, sender, key, abandoned gas], receipt])      (`shard.blocks.rows`)
     receipt: rlp([type, status, cumulative gas, gas used, price, contract, [[address, [topic …], data] …]])
 
-We have written these rows ourselves, so nothing is checked. A row that is cut short raises IndexError.
+The node wrote these rows itself, so nothing is validated. A row that is cut short raises IndexError.
 """
 
 from __future__ import annotations
@@ -19,13 +19,13 @@ from quarkparsec.errors import Corrupt
 from quarkparsec.types import RECIPIENT_BYTES
 
 TOPIC_STEP: Final = 33
-"""A topic and its prefix."""
+"""The size of a topic with its RLP prefix."""
 
 _PREFIX: Final = bytes([0] * 0x80 + [1] * 56 + [*range(2, 10)] + [1] * 56 + [*range(2, 10)])
-"""By an item's first byte: the size of its prefix."""
+"""The size of an RLP item's prefix, indexed by the item's first byte."""
 
 _SHORT: Final = bytes([1] * 0x80 + [*range(1, 57)] + [1] * 72)
-"""By the first byte of a number or an address: its size with the prefix."""
+"""The size of an encoded number or address with its prefix, indexed by its first byte."""
 
 _FIELDS_BEFORE_TO: Final = {ACCESS_LIST: 4, DYNAMIC_FEE: 5, SET_CODE: 5, NATIVE: 7}
 _LEGACY_FIELDS_BEFORE_TO: Final = 3
@@ -36,7 +36,7 @@ _from_bytes: Final = int.from_bytes
 
 
 def skim(row: bytes) -> tuple[bytes, bytes, bool, int]:
-    """The sender, the target or the new contract, whether code may have run, and where the logs begin."""
+    """Return the sender, the target or new contract, whether code may have run, and the offset of the logs."""
     at = _PREFIX[row[0]]
     at += _SHORT[row[at]]
     start, end = _payload(row, at + _PREFIX[row[at]])
@@ -66,7 +66,7 @@ def skim(row: bytes) -> tuple[bytes, bytes, bool, int]:
 
 
 def skim_logs(row: bytes, at: int) -> Iterator[tuple[bytes, range, int]]:
-    """For each log from the offset `at` on: its address, where its topics begin, and where the log ends."""
+    """Yield for each log from offset `at` on: its address, the offsets of its topics, and the offset of its end."""
     while at < len(row):
         start, at = _payload(row, at)
         topics = start + 1 + RECIPIENT_BYTES
@@ -75,19 +75,19 @@ def skim_logs(row: bytes, at: int) -> Iterator[tuple[bytes, range, int]]:
 
 
 def data_of(row: bytes, topics: range, end: int) -> bytes:
-    """The data of a log that `skim_logs` has found."""
+    """Return the data of the log for which `skim_logs` yielded `topics` and `end`."""
     at = topics.stop - 1
     return row[at + _PREFIX[row[at]] : end]
 
 
 def logs_before(row: bytes) -> int:
-    """The number of logs of earlier transactions in the block."""
+    """Return how many logs the block has before the transaction in `row`."""
     at = _PREFIX[row[0]]
     return _from_bytes(row[at + _PREFIX[row[at]] : at + _SHORT[row[at]]])
 
 
 def signed_transaction(row: bytes) -> bytes:
-    """The transaction as it was sent."""
+    """Return the raw signed transaction in `row`."""
     at = _PREFIX[row[0]]
     at += _SHORT[row[at]]
     start, end = _payload(row, at + _PREFIX[row[at]])
@@ -95,8 +95,8 @@ def signed_transaction(row: bytes) -> bytes:
 
 
 @contextmanager
-def whole_rows() -> Iterator[None]:
-    """A context that raises Corrupt if a row that is skimmed is cut short, or has an absurd size in it."""
+def malformed_rows_as_corrupt() -> Iterator[None]:
+    """Turn the errors of skimming a truncated row, or a row with an impossible size, into Corrupt."""
     try:
         yield
     except (IndexError, OverflowError) as error:
@@ -104,7 +104,7 @@ def whole_rows() -> Iterator[None]:
 
 
 def _payload(row: bytes, at: int) -> tuple[int, int]:
-    """Where the payload of a list or of a string of several bytes begins and ends."""
+    """Return the start and the end of the payload at offset `at`, which is a list or a string of several bytes."""
     first = row[at]
     start = at + _PREFIX[first]
     if start == at + 1:

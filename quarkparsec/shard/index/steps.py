@@ -1,4 +1,4 @@
-"""Long work as a generator. It yields wherever it can be interrupted, and returns its result."""
+"""Cooperative multitasking: long work is a generator that yields where it can be interrupted."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ Steps = Generator[None, None, Result]
 
 
 def finish(steps: Steps[Result]) -> Result:
-    """Do all steps at once."""
+    """Run `steps` to completion without interruption, and return their result."""
     try:
         while True:
             next(steps)

@@ -40,30 +40,30 @@ from quarkparsec.types import (
 from quarkparsec.wire.borrowing import EntryCopy
 
 PROOF_LIGHT_SLOTS_MAX: Final = 32
-"""The most slots that are proved without a thread. They take about a millisecond."""
+"""The most slots that are proved without a worker thread. They take about a millisecond."""
 
 PROOF_LIGHT_CHANGES_BYTES_MAX: Final = 2**10
-"""The most bytes of later changes that a proof undoes without a thread. They take some milliseconds."""
+"""The most bytes of later changes that a proof undoes without a worker thread. They take a few milliseconds."""
 
 READ_ACCOUNTS_MAX: Final = 200
-"""Accounts in one `ReadAccounts`. Each takes two seeks, while the slave's shards wait."""
+"""The most accounts in one `ReadAccounts`. Each takes two seeks, during which the slave's shards are blocked."""
 
 SentProof = tuple[bytes, list[bytes], list[tuple[bytes, list[bytes]]]]
 """The encoded account (b"" if there is none), its proof, and the word and the proof of each slot."""
 
 SentAccountInfo = tuple[bytes, int]
-"""A balance and a nonce."""
+"""A balance, as big-endian bytes, and a nonce."""
 
 
 class AccountInfo(Struct, frozen=True, gc=False):
-    """What wallets want to know of an account."""
+    """The balance and the nonce of an account."""
 
     balance: int
     nonce: int
 
 
 def info_of(account: Account | None) -> AccountInfo:
-    """The balance and the nonce of an account that may not exist."""
+    """Return the balance and the nonce of `account`; zeros if it is None."""
     return AccountInfo(0, 0) if account is None else AccountInfo(account.balance, account.nonce)
 
 
@@ -81,7 +81,7 @@ class StateQuery(KeyQuery[Sent, Result], frozen=True):
         return self.epoch
 
     def seen(self, view: StateView) -> Account | None:
-        """The account as it appears under the key."""
+        """Return the account in `view` as it appears under the query's key; None if it is absent or hidden there."""
         account = view.account(self.recipient, self.key)
         return None if account is None else seen_under(self.key, account, view.code)
 
@@ -109,14 +109,14 @@ class EntriesQuery(ShardQuery[Sent, Result], frozen=True):
 
 
 class ReadAccounts(EntriesQuery[list[bytes], list[Account | None]], frozen=True):
-    """Read accounts as one shard sees them, wherever they live; None for those of which it has nothing."""
+    """Read one shard's entries for `recipients`, whether it owns them or not; None where it has no entry."""
 
     def handle(self, shard: Shard) -> list[bytes]:
         accounts = map(shard.view(self.epoch).account, self.recipients)
-        return [b"" if each is None else each.encode() for each in accounts]
+        return [b"" if account is None else account.encode() for account in accounts]
 
     def read(self, sent: list[bytes]) -> list[Account | None]:
-        return [Account.decode(each) if each else None for each in sent]
+        return [Account.decode(encoded) if encoded else None for encoded in sent]
 
 
 class ReadAccountInfos(
@@ -126,18 +126,21 @@ class ReadAccountInfos(
 ):
     """Read the balances and nonces of accounts in one shard; None for contracts that live elsewhere.
 
-    A home knows which those are (`state/visibility.py`), so nobody has to ask the directory first.
+    An account's home has a forwarding pointer to such a contract
+    (`state/visibility.py`), so the caller needn't query the directory first.
     """
 
     def handle(self, shard: Shard) -> list[SentAccountInfo | None]:
         view = shard.view(self.epoch)
         return [
-            _sent_account_info(each) if each is None or view.place.owns(each.shard_key) else None
-            for each in map(view.account, self.recipients)
+            _sent_account_info(account)
+            if account is None or view.place.owns(account.shard_key)
+            else None
+            for account in map(view.account, self.recipients)
         ]
 
     def read(self, sent: list[SentAccountInfo | None]) -> list[AccountInfo | None]:
-        return [None if each is None else _read_account_info(each) for each in sent]
+        return [None if info is None else _read_account_info(info) for info in sent]
 
 
 def _sent_account_info(account: Account | None) -> SentAccountInfo:
@@ -167,7 +170,7 @@ class ReadCode(StateQuery[bytes, bytes], frozen=True):
 
 
 class ReadStorage(StateQuery[list[bytes], Sequence[int]], frozen=True):
-    """Read the words in some slots of an account; none if it is spread, because then its parts have them."""
+    """Read the words in `slots` of an account. Returns [] for a spread contract, whose partitions hold its words."""
 
     slots: tuple[Slot, ...]
 
@@ -186,10 +189,10 @@ class ReadStorage(StateQuery[list[bytes], Sequence[int]], frozen=True):
 
 
 class Lend(AccountQuery[EntryCopy, EntryCopy], frozen=True):
-    """Read what one shard has of an account, as a transaction of another shard would borrow it."""
+    """Read one shard's entry of an account, in the form in which a transaction of another shard would borrow it."""
 
     shard_key: ShardKey
-    """The shard to ask is the one with this key."""
+    """The query goes to the shard that owns this key."""
     epoch: Epoch
     slots: tuple[Slot, ...] = ()
     with_code: bool = False
@@ -206,7 +209,7 @@ class Lend(AccountQuery[EntryCopy, EntryCopy], frozen=True):
         return self.lent_by(shard.view(self.epoch))
 
     def lent_by(self, view: ShardView) -> EntryCopy:
-        """The answer from a state that is at hand."""
+        """Answer this query from `view`."""
         address = Address(self.recipient, self.shard_key)
         return ShardReader(view, view.place).lend(address, self.slots, with_code=self.with_code)
 
@@ -215,22 +218,22 @@ class Lend(AccountQuery[EntryCopy, EntryCopy], frozen=True):
 
 
 class LendMany(ShardQuery[list[EntryCopy], list[EntryCopy]], frozen=True):
-    """Answer several `Lend`s of one shard: at least the first, and the others until there is much code."""
+    """Answer several `Lend`s of one shard: at least the first, and more until the code reaches its size limit."""
 
     wanted: list[Lend]
 
     @property
     def since(self) -> Epoch:
-        return max((each.epoch for each in self.wanted), default=Epoch(0))
+        return max((lend.epoch for lend in self.wanted), default=Epoch(0))
 
     def handle(self, shard: Shard) -> list[EntryCopy]:
-        if sum(len(each.slots) or 1 for each in self.wanted) > LENT_AT_ONCE_MAX:
+        if sum(len(lend.slots) or 1 for lend in self.wanted) > LENT_AT_ONCE_MAX:
             raise Rejected(f"a shard lends at most {LENT_AT_ONCE_MAX} entries at once")
-        views = {epoch: shard.view(epoch) for epoch in {each.epoch for each in self.wanted}}
+        views = {epoch: shard.view(epoch) for epoch in {lend.epoch for lend in self.wanted}}
         copies: list[EntryCopy] = []
         code_bytes = 0
-        for each in self.wanted:
-            copies.append(each.lent_by(views[each.epoch]))
+        for lend in self.wanted:
+            copies.append(lend.lent_by(views[lend.epoch]))
             code_bytes += len(copies[-1].code)
             if code_bytes >= LENT_CODE_BYTES_MAX:
                 break
@@ -241,7 +244,7 @@ class LendMany(ShardQuery[list[EntryCopy], list[EntryCopy]], frozen=True):
 
 
 class ReadWords(ShardQuery[list[bytes], list[int]], frozen=True):
-    """Read words by recipient ‖ slot, without their accounts. The asker knows that those live in this shard."""
+    """Read words by recipient ‖ slot, without their accounts. The caller knows that those live in this shard."""
 
     epoch: Epoch
     keys: list[bytes]
@@ -264,9 +267,9 @@ class ReadWords(ShardQuery[list[bytes], list[int]], frozen=True):
 
 
 class ReadChangedKeys(ShardQuery[list[bytes] | None, list[bytes] | None], frozen=True):
-    """Read the keys of the accounts and words that the blocks after one epoch have changed, up to another.
+    """Read the keys of the accounts and words that changed in the blocks after `after`, up to `until`.
 
-    None if they are many, or no longer known.
+    Returns None if there are too many, or if those blocks are pruned.
     """
 
     after: Epoch
@@ -280,14 +283,14 @@ class ReadChangedKeys(ShardQuery[list[bytes] | None, list[bytes] | None], frozen
         return shard.changed_lists(self.after, self.until)
 
     def read(self, sent: list[bytes] | None) -> list[bytes] | None:
-        return None if sent is None else [key for each in sent for key in decode_flat_keys(each)]
+        return None if sent is None else [key for keys in sent for key in decode_flat_keys(keys)]
 
 
 class ReadPendingNonce(KeyQuery[int, Nonce], frozen=True, kw_only=True):
-    """Read the nonce after all executable transactions of an account in the pool."""
+    """Read an account's next nonce, counting its pending transactions in the txpool."""
 
     head: int = 0
-    """The gateway sets it to its latest block. A leader that lacks that one may not know that a nonce is used up."""
+    """The gateway's latest block. A leader that hasn't applied it may not know that a nonce has been used."""
 
     @property
     def since(self) -> Epoch:
@@ -331,7 +334,7 @@ class Prove(KeyQuery[SentProof, Proof], frozen=True):
         )
 
     def proof_of(self, shard: Shard) -> Proof:
-        """The proof, whatever key the account has."""
+        """Build the proof, whichever shard key the account has."""
         return shard.prove(self.recipient, self.slots, self.epoch)
 
     def handle(self, shard: Shard) -> SentProof:
@@ -352,20 +355,23 @@ class Prove(KeyQuery[SentProof, Proof], frozen=True):
 
 
 class ProveBeforeSplit(Prove, frozen=True, kw_only=True):
-    """Prove an account after an epoch that a split has followed: the new half lacks the headers of that time."""
+    """Prove an account at an epoch before a split.
+
+    The new half lacks the headers of that time, so it gets `roots`.
+    """
 
     roots: tuple[Hash32, ...]
-    """The state roots of all shards then."""
+    """The state roots of all shards after that epoch."""
 
     def proof_of(self, shard: Shard) -> Proof:
         return shard.prove(self.recipient, self.slots, self.epoch, self.roots)
 
 
-# The query for the epoch in which an account used a nonce.
-
-
 class FindNonce(StateQuery[int | None, Epoch | None], frozen=True):
-    """Find the epoch in which an account used a nonce; None if none has, up to `epoch`. Raises PrunedHistory."""
+    """Find by binary search the epoch in which an account used `nonce`; None if not by `epoch`.
+
+    Raises PrunedHistory.
+    """
 
     nonce: int
 

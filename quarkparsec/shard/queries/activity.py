@@ -1,6 +1,6 @@
-"""Queries for those who watch the chain: what some blocks did, and how much money a shard has.
+"""Monitoring queries: samples of recent blocks, and the sum of a shard's balances.
 
-They are asked all the time, also under full load. So each takes a few milliseconds at most, however large the blocks
+They are sent continuously, also under full load. So each takes a few milliseconds at most, however large the blocks
 and the state are.
 """
 
@@ -22,11 +22,11 @@ from quarkparsec.shard.queries.shard import Shard
 from quarkparsec.types import Epoch, Hash32, Recipient
 
 SUMMED_ACCOUNTS_MAX: Final = 200
-"""Accounts in one answer. Each takes two seeks, while the slave's shards wait."""
+"""The most accounts in one sum. Each takes two seeks, during which the slave's shards are blocked."""
 
 
 class Specimen(Struct, frozen=True, array_like=True):
-    """One transaction that stands for its block."""
+    """A sample transaction of a block."""
 
     hash: Hash32
     sender: Recipient
@@ -36,7 +36,7 @@ class Specimen(Struct, frozen=True, array_like=True):
 
 
 class Glance(Struct, frozen=True, array_like=True):
-    """What can be said about a shard block without decoding it."""
+    """A summary of a shard block that is available without decoding it: its cross-shard traffic, and a sample."""
 
     epoch: Epoch
     crossings: Crossings
@@ -44,10 +44,10 @@ class Glance(Struct, frozen=True, array_like=True):
 
 
 class ReadGlances(ShardQuery[list[Glance], Sequence[Glance]], frozen=True):
-    """Glance at some blocks of a shard."""
+    """Read the `Glance` of some blocks of a shard. Blocks that the shard doesn't have are omitted."""
 
     places: tuple[TransactionPlace, ...]
-    """The place of each block's specimen, ascending."""
+    """The position of each block's sample transaction, in ascending order."""
 
     @property
     def since(self) -> Epoch:
@@ -66,17 +66,17 @@ class ReadGlances(ShardQuery[list[Glance], Sequence[Glance]], frozen=True):
 
 
 class Subtotal(Struct, frozen=True, array_like=True):
-    """The balances of some accounts that a shard owns."""
+    """The sum of the balances in one page of the accounts that a shard owns."""
 
     balances: bytes
     accounts: int
-    """How many of the summed accounts have money."""
+    """How many of the summed accounts have a positive balance."""
     last: bytes
-    """The sum goes on after this recipient; b"" if it is complete."""
+    """The recipient after which the next page starts; b"" if this page is the last."""
 
 
 class SumBalances(ShardQuery[Subtotal, Subtotal], frozen=True):
-    """Sum the balances that the next accounts had after an epoch. Raises Unavailable after a split."""
+    """Sum the balances at `epoch` of one page of accounts, following `after`. Raises Unavailable after a split."""
 
     epoch: Epoch
     shard_count: int

@@ -19,7 +19,7 @@ from quarkparsec.wire.queries import FoundTransaction
 
 
 class BlockId(NamedTuple):
-    """A shard block. The shard must have taken part in that epoch."""
+    """The identity of a shard block. The shard must have taken part in that epoch."""
 
     shard_id: ShardId
     epoch: Epoch
@@ -37,7 +37,7 @@ class MinedTransaction(NamedTuple):
 
     @classmethod
     def of(cls, found: FoundTransaction) -> MinedTransaction:
-        """Read a transaction that a shard has found in its blocks."""
+        """Decode a transaction that a shard has found in its blocks."""
         return cls(
             BlockId(ShardId(found.shard_id), Epoch(found.epoch)),
             found.index,
@@ -87,7 +87,7 @@ class ReadReceipts(BlockQuery[list[bytes], Sequence[Receipt]], frozen=True):
     """Read the block's receipts, in the order of its transactions."""
 
     def handle(self, shard: Shard) -> list[bytes]:
-        return [one.encoded_receipt for one in shard.blocks().transactions(self.epoch)]
+        return [stored.encoded_receipt for stored in shard.blocks().transactions(self.epoch)]
 
     def read(self, sent: list[bytes]) -> Sequence[Receipt]:
         return [Receipt.decode_stored(encoded) for encoded in sent]
@@ -106,7 +106,7 @@ class ReadBodySize(BlockQuery[int, int], frozen=True):
 class ReadPage(
     BlockQuery[list[tuple[BodyEntry, bytes]], Sequence[tuple[BodyEntry, bytes]]], frozen=True
 ):
-    """Read the block's transactions from a position on, each with its stored receipt or with b""."""
+    """Read a page of the block's transactions from position `first`, each with its stored receipt or with b""."""
 
     first: int
     size_bytes: int
@@ -115,9 +115,9 @@ class ReadPage(
 
     def handle(self, shard: Shard) -> list[tuple[BodyEntry, bytes]]:
         page, size_bytes = [], 0
-        for each in shard.blocks().transactions(self.epoch, self.first):
-            page.append((each.entry, each.encoded_receipt if self.has_receipts else b""))
-            size_bytes += len(each.entry.raw) + len(each.encoded_receipt)
+        for stored in shard.blocks().transactions(self.epoch, self.first):
+            page.append((stored.entry, stored.encoded_receipt if self.has_receipts else b""))
+            size_bytes += len(stored.entry.raw) + len(stored.encoded_receipt)
             if size_bytes >= self.size_bytes:
                 break
         return page
@@ -127,7 +127,7 @@ class ReadPage(
 
 
 class ReadTransaction(ShardQuery[FoundTransaction | None, MinedTransaction | None], frozen=True):
-    """Read the transaction with a fingerprint in a shard; None if there is none."""
+    """Read the shard's transaction with `fingerprint`; None if there is none."""
 
     fingerprint: Fingerprint
 
@@ -148,13 +148,13 @@ class ReadTransaction(ShardQuery[FoundTransaction | None, MinedTransaction | Non
 
 
 class ReadWithoutLogs(BlockQuery[list[FoundTransaction], Sequence[MinedTransaction]], frozen=True):
-    """Read some transactions of the block. Their receipts come without logs, which may be very many."""
+    """Read the block's transactions at `positions`. Their receipts omit the logs, which may be very many."""
 
     positions: list[int]
 
     def handle(self, shard: Shard) -> list[FoundTransaction]:
         blocks, found = shard.blocks(), []
-        for place in (TransactionPlace(self.epoch, each) for each in self.positions):
+        for place in (TransactionPlace(self.epoch, position) for position in self.positions):
             if (stored := blocks.transaction(place)) is None:
                 raise Unavailable(f"block {self.epoch} has no transaction {place.position}")
             found.append(to_found(self.shard_id, place, stored.without_logs()))
@@ -165,7 +165,7 @@ class ReadWithoutLogs(BlockQuery[list[FoundTransaction], Sequence[MinedTransacti
 
 
 class ReadIndexProgress(ShardQuery[IndexProgress, IndexProgress], frozen=True):
-    """Read how far a shard's history index is."""
+    """Read the progress of a shard's history index."""
 
     def is_heavy(self, shard: Shard) -> bool:
         return True

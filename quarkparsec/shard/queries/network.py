@@ -12,13 +12,16 @@ from quarkparsec.shard.queries.shard import Shard
 from quarkparsec.types import Epoch
 
 LIGHT_BODIES_MAX: Final = 4
-"""More are read in a thread, for a follower that is catching up. One that keeps up asks for one, and mustn't wait."""
+"""The most bodies that are read without a worker thread. A follower at the head requests one, and mustn't wait."""
 
 _Page = tuple[list[tuple[bytes, bytes]], bytes]
 
 
 class ReadBodies(ShardQuery[list[bytes], Sequence[bytes]], frozen=True):
-    """Read the encoded bodies of the shard's blocks in these epochs. Raises TooManyResults if fewer would fit."""
+    """Read the encoded bodies of the shard's blocks in `epochs`.
+
+    Raises TooManyResults if they exceed one response.
+    """
 
     epochs: list[Epoch]
 
@@ -48,7 +51,7 @@ class ReadBodies(ShardQuery[list[bytes], Sequence[bytes]], frozen=True):
 
 
 class ReadStatePage(ShardQuery[_Page, _Page], frozen=True):
-    """Read some rows of the state after an epoch that had `shard_count` shards, and where the rest begins."""
+    """Read a page of the state after `epoch`, which had `shard_count` shards, and the next page's first key."""
 
     epoch: Epoch
     shard_count: int

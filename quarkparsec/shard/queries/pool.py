@@ -1,4 +1,4 @@
-"""Queries about the transactions that wait in a shard's pool."""
+"""Queries about a shard's txpool."""
 
 from __future__ import annotations
 
@@ -15,22 +15,22 @@ from quarkparsec.types import Recipient
 
 
 class PoolSize(NamedTuple):
-    """The numbers of waiting transactions."""
+    """The numbers of pending and of queued transactions in a txpool."""
 
     pending: int
     queued: int
 
 
 class WaitingTransaction(NamedTuple):
-    """A transaction in a pool."""
+    """A transaction in a txpool."""
 
     transaction: Transaction
     is_queued: bool
-    """Whether it waits for an earlier nonce or for money."""
+    """Whether it can't run yet, because an earlier nonce or money is missing."""
 
 
 class SentTransaction(Struct, frozen=True, array_like=True):
-    """A `WaitingTransaction` in the form in which it is sent."""
+    """The wire form of a `WaitingTransaction`."""
 
     raw: bytes
     sender: Recipient
@@ -38,7 +38,7 @@ class SentTransaction(Struct, frozen=True, array_like=True):
 
 
 class ReadPoolSize(ShardQuery[PoolSize, PoolSize], frozen=True):
-    """Count the waiting transactions."""
+    """Count the pending and the queued transactions in the txpool."""
 
     @property
     def reads_pool(self) -> bool:
@@ -54,11 +54,11 @@ class ReadPoolSize(ShardQuery[PoolSize, PoolSize], frozen=True):
 
 
 class ReadWaiting(ShardQuery[list[SentTransaction], Sequence[WaitingTransaction]], frozen=True):
-    """Read the waiting transactions of all senders, or of one. Raises TooManyResults."""
+    """Read the txpool's transactions: those of `sender`, or all if that is None. Raises TooManyResults."""
 
     sender: Recipient | None
     bytes_max: int
-    """The total size of the transactions."""
+    """The limit on the total size of the transactions."""
 
     @property
     def reads_pool(self) -> bool:
@@ -66,16 +66,18 @@ class ReadWaiting(ShardQuery[list[SentTransaction], Sequence[WaitingTransaction]
 
     def handle(self, shard: Shard) -> list[SentTransaction]:
         pool = shard.pool()
-        wanted = [each for each in pool if self.sender in (None, each.transaction.sender)]
-        if sum(len(each.transaction.raw) for each in wanted) > self.bytes_max:
+        wanted = [pooled for pooled in pool if self.sender in (None, pooled.transaction.sender)]
+        if sum(len(pooled.transaction.raw) for pooled in wanted) > self.bytes_max:
             raise TooManyResults("too many transactions are waiting, ask for those of one sender")
         return [
-            SentTransaction(each.transaction.raw, each.transaction.sender, pool.is_queued(each))
-            for each in wanted
+            SentTransaction(
+                pooled.transaction.raw, pooled.transaction.sender, pool.is_queued(pooled)
+            )
+            for pooled in wanted
         ]
 
     def read(self, sent: list[SentTransaction]) -> Sequence[WaitingTransaction]:
         return [
-            WaitingTransaction(decode_transaction(each.raw, each.sender), each.is_queued)
-            for each in sent
+            WaitingTransaction(decode_transaction(item.raw, item.sender), item.is_queued)
+            for item in sent
         ]

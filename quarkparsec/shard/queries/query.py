@@ -1,13 +1,13 @@
 """The base classes of all queries.
 
 A query is about an account (`AccountQuery`) or about a shard (`ShardQuery`). `place` tells the gateway which
-shard to ask. The slave that holds the shard calls `handle` once the shard has applied root block `since`. The result
+shard gets it. The slave that holds the shard calls `handle` once the shard has applied root block `since`. The result
 is sent back as msgpack and checked against the annotation of `handle`. Then `read` converts it for the caller.
 Integers in msgpack have at most 64 bits, so amounts are sent as bytes.
 
-Shards can be split while a query is on its way, so it is sent with the shard count that the gateway knows. If the
+Shards can be split while a query is in flight, so it is sent with the shard count that the gateway knows. If the
 slave knows a lower count, it waits until it learns of the split. If it knows a higher one, it raises Elsewhere, and
-the gateway asks again.
+the gateway retries.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ class Query(Struct, Generic[Sent, Result], frozen=True, tag=True, array_like=Tru
     @property
     @abstractmethod
     def place(self) -> ShardKey | Recipient | Address:
-        """The shard to ask: that of a shard key, or the one where an account lives."""
+        """Where to route the query: to the shard of a shard key, or to the shard where an account lives."""
 
     @property
     def since(self) -> Epoch:
@@ -42,29 +42,29 @@ class Query(Struct, Generic[Sent, Result], frozen=True, tag=True, array_like=Tru
 
     @property
     def as_of(self) -> Epoch | None:
-        """The epoch after which its account is to be found; None for the latest one."""
+        """The epoch as of which the gateway locates the query's account; None for the latest epoch."""
         return None
 
     @property
     def reads_pool(self) -> bool:
-        """Whether the answer depends on the waiting transactions."""
+        """Whether the result depends on the txpool, which only the shard's leader has."""
         return False
 
     def under(self, key: ShardKey) -> Self:
-        """This query under a shard key, unless it already has one or doesn't depend on it."""
+        """Return this query with the shard key `key`, unless it already has a key or doesn't depend on one."""
         return self
 
     def is_heavy(self, shard: Shard) -> bool:
-        """Whether the answer takes so long that it needs a thread. Then it may only read snapshots."""
+        """Return whether `handle` is slow enough to need a worker thread. There it may only read snapshots."""
         return False
 
     @abstractmethod
     def handle(self, shard: Shard) -> Sent:
-        """Answer the query from the shard's data."""
+        """Answer the query from the data of `shard`."""
 
     @abstractmethod
     def read(self, sent: Sent) -> Result:
-        """Convert the shard's answer for the caller."""
+        """Convert the shard's response `sent` into the caller's result."""
 
 
 class ShardQuery(Query[Sent, Result], frozen=True):
@@ -88,7 +88,7 @@ class AccountQuery(Query[Sent, Result], frozen=True):
 
 
 class KeyQuery(AccountQuery[Sent, Result], frozen=True, kw_only=True):
-    """A query about an account, perhaps as it appears under a shard key (`state/visibility.py`).
+    """A query about an account, optionally as it appears under the shard key `key` (`state/visibility.py`).
 
     A contract is the same whatever the key. A user has an account at home, and others for each key that is named.
     """

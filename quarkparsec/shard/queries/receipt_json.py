@@ -18,7 +18,7 @@ from quarkparsec.shard.queries.shard import Shard
 from quarkparsec.types import Recipient, Wei
 
 RENDERED_BYTES_MAX: Final = 2**15
-"""The stored transactions and receipts after which a page ends: 90 token transfers, a few milliseconds of a slave."""
+"""The stored bytes of transactions and receipts at which a page ends: 90 token transfers, a few milliseconds."""
 
 _TARGET_FIELDS: Final = {ACCESS_LIST: 4, DYNAMIC_FEE: 5, SET_CODE: 5, NATIVE: 7}
 _LEGACY_TARGET_FIELD: Final = 3
@@ -34,7 +34,7 @@ class BlockMark(NamedTuple):
 
 
 class Unrendered(NamedTuple):
-    """A receipt that is left to the gateway: a long one, or a failed one, which may get a `revertReason`."""
+    """A receipt that the gateway must render: it is too long, or it failed and may need a `revertReason`."""
 
     entry: BodyEntry
     encoded_receipt: bytes
@@ -43,11 +43,11 @@ class Unrendered(NamedTuple):
 
 
 class RenderReceipts(BlockQuery[list[bytes | Unrendered], list[bytes | Unrendered]], frozen=True):
-    """Read a page of the block's receipts from a position on, each in JSON."""
+    """Read a page of the block's receipts from position `first`, each rendered as JSON."""
 
     first: int
     shifts: list[Offsets]
-    """For each receipt that the page may have, what other shards have before it."""
+    """For each receipt that the page may include, the other shards' transactions, logs and gas before it."""
     mark: tuple[str, str, str]
     """The root block's hash, number and timestamp."""
 
@@ -74,7 +74,10 @@ class RenderReceipts(BlockQuery[list[bytes | Unrendered], list[bytes | Unrendere
 
 
 def start_after(shift: Offsets, position: int, logs_before: int, receipt: Receipt) -> Offsets:
-    """What a block has before a transaction, from what other shards have and what its own shard has."""
+    """Return the transactions, logs and gas that the root block has before one transaction.
+
+    `shift` is the share of other shards. `position`, `logs_before` and `receipt` give that of its own shard.
+    """
     gas_before = receipt.cumulative_gas_used - receipt.gas_used
     return Offsets(shift.transactions + position, shift.logs + logs_before, shift.gas + gas_before)
 
@@ -82,7 +85,7 @@ def start_after(shift: Offsets, position: int, logs_before: int, receipt: Receip
 def receipt_view(
     entry: BodyEntry, receipt: Receipt, block: BlockMark, start: Offsets
 ) -> dict[str, Any]:
-    """A receipt. `start` is what its block has before it."""
+    """Render a receipt as a JSON object. `start` has the root block's totals before its transaction."""
     transaction_hash, index = data(keccak(entry.raw)), quantity(start.transactions)
     return {
         "type": quantity(receipt.type),
@@ -108,7 +111,7 @@ def receipt_view(
 def log_view(
     log: Log, block: BlockMark, transaction_hash: str, transaction_index: str, log_index: int
 ) -> dict[str, Any]:
-    """A log of a committed transaction."""
+    """Render a log of a committed transaction as a JSON object."""
     return {
         "address": data(log.recipient),
         "topics": [data(topic) for topic in log.topics],
@@ -124,11 +127,14 @@ def log_view(
 
 
 def target_in(raw: bytes) -> Recipient | None:
-    """The `to` of a committed transaction. Checking all its fields again would take a fifth of a receipt's time."""
+    """Extract `to` from the committed transaction `raw`.
+
+    Validating all fields would take a fifth of a receipt's time.
+    """
     fields: list[Any] = rlp.decode_list(raw, 1 if raw[0] in _TARGET_FIELDS else 0)
     return fields[_TARGET_FIELDS.get(raw[0], _LEGACY_TARGET_FIELD)] or None
 
 
 def optional_recipient(recipient: Recipient | None) -> str | None:
-    """An address, or null."""
+    """Render `recipient` as hex, or return None if it is None."""
     return None if recipient is None else data(recipient)

@@ -1,4 +1,4 @@
-"""The data that a shard answers queries from: its current state, blocks and pool."""
+"""The data from which a shard answers queries: its state, its blocks and its txpool."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from quarkparsec.types import Epoch, Hash32, Nonce, Recipient, ShardId, Slot
 
 
 class Shard:
-    """One shard, as one of `shard_count`."""
+    """Read access to one shard for queries that assume `shard_count` shards."""
 
     def __init__(
         self,
@@ -31,17 +31,20 @@ class Shard:
         store: Source,
         shard_count: int,
     ) -> None:
-        """`pool`: None in a replica that doesn't lead."""
+        """`pool` is None in a replica that isn't the leader."""
         self._genesis: Final = genesis
         self._shard_id: Final = shard_id
         self._pool: Final = pool
         self._store: Final = store
         self._shard_count: Final = shard_count
         self._last: tuple[Epoch, StateView] | None = None
-        """The view that was last asked for by its epoch."""
+        """The last view that was requested for an explicit epoch, cached with that epoch."""
 
     def view(self, epoch: Epoch | None = None) -> StateView:
-        """The state after an epoch, by default the last one. Raises PrunedHistory, and Elsewhere after a split."""
+        """Return the state after `epoch`, by default the latest.
+
+        Raises PrunedHistory, and Elsewhere after a split.
+        """
         if self._last is not None and self._last[0] == epoch:
             return self._last[1]
         view = StateView(self._store.snapshot(), epoch)
@@ -52,19 +55,19 @@ class Shard:
         return view
 
     def blocks(self) -> BlockStore:
-        """The committed blocks."""
+        """Return a snapshot of the committed blocks."""
         return BlockStore(self._store.snapshot())
 
     def shows_code_to_all(self, contract: Recipient) -> bool:
-        """Whether contracts with any shard key see this one's code (`runners/evm/contract_rule.py`)."""
+        """Return whether callers under any shard key see the code of `contract` (`runners/evm/contract_rule.py`)."""
         return self._genesis.contract_calls == "any_key" or contract in self._genesis.everywhere
 
     def pending_nonce(self, sender: Recipient) -> Nonce | None:
-        """The nonce after a sender's executable transactions in the pool, or None if there are none."""
+        """Return the nonce after the pending transactions of `sender`; None if the txpool has none."""
         return self.pool().pending_nonce(sender)
 
     def pool(self) -> Pool:
-        """The waiting transactions. Raises Elsewhere if another replica has them."""
+        """Return the txpool. Raises Elsewhere if this replica isn't the leader."""
         if self._pool is None:
             raise Elsewhere(f"another replica leads shard {self._shard_id}")
         return self._pool
@@ -76,7 +79,7 @@ class Shard:
         epoch: Epoch | None,
         roots: Sequence[Hash32] = (),
     ) -> Proof:
-        """An account and some of its slots, with the trie nodes that prove them after an epoch, or now.
+        """Build the Merkle proof of `recipient` and its `slots` after `epoch`, or at the head if that is None.
 
         `roots`: the state roots of all shards after that epoch, if known.
         """
@@ -88,11 +91,11 @@ class Shard:
         return prove(snapshot, recipient, slots, then)
 
     def changes_exceed(self, epoch: Epoch, size_bytes: int) -> bool:
-        """Whether the keys that have changed after an epoch take more than this."""
+        """Return whether the lists of keys that changed after `epoch` are larger than `size_bytes`."""
         return changes_bytes(self._store, epoch, None, size_bytes) > size_bytes
 
     def changed_lists(self, after: Epoch, until: Epoch) -> list[bytes] | None:
-        """The `few_changed_lists` of this shard. Raises Elsewhere after a split."""
+        """Return `few_changed_lists` for this shard. Raises Elsewhere after a split."""
         snapshot = self._store.snapshot()
         if read_place(snapshot).shard_count != self._shard_count:
             raise Elsewhere(f"shard {self._shard_id} has been split")
@@ -101,7 +104,7 @@ class Shard:
     def state_page(
         self, epoch: Epoch, shard_count: int, start: bytes
     ) -> tuple[list[tuple[bytes, bytes]], bytes]:
-        """Some rows of the state after an epoch with so many shards, and where the rest begins.
+        """Return a page of the state after `epoch`, which had `shard_count` shards, and the next page's first key.
 
         Raises PrunedHistory.
         """
@@ -110,20 +113,23 @@ class Shard:
         return state_page(snapshot, epoch, start, is_split=is_split)
 
     def oldest_state(self) -> Epoch:
-        """The oldest epoch whose state is still kept."""
+        """Return the oldest epoch whose state is still kept."""
         return read_oldest(self._store)
 
     def index_progress(self) -> IndexProgress:
-        """How far the history index is."""
+        """Return the progress of the history index."""
         return read_progress(self._store.snapshot())
 
     def size_bytes(self) -> int:
-        """The approximate size of the database."""
+        """Return the approximate size of the database."""
         return self._store.size_bytes()
 
 
 def few_changed_lists(snapshot: Reader, after: Epoch, until: Epoch) -> list[bytes] | None:
-    """For each block between two epochs, the encoded keys that it has changed. None if they are many, or pruned."""
+    """Return the encoded list of changed keys for each block after `after`, up to `until`.
+
+    Return None if the lists are too many or too large, or if they have been pruned.
+    """
     if after < read_oldest(snapshot):
         return None
     lists: list[bytes] = []

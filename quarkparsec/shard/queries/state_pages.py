@@ -1,4 +1,4 @@
-"""Pages of a shard's state after a block, for snap sync: how a source reads them, and which rows they may have."""
+"""Paging of a shard's state after a block, for snap sync: reads and merges pages, and validates their rows."""
 
 from __future__ import annotations
 
@@ -16,17 +16,17 @@ from quarkparsec.state.tables import ACCOUNT, CODE, STORAGE, code_key
 from quarkparsec.types import SLOT_BYTES, Epoch
 
 STATE_PAGE_BYTES: Final = 2**21
-"""A page of a state ends with the code that reaches this."""
+"""A page ends with the row that brings its values to this size."""
 
 StatePage = tuple[list[tuple[bytes, bytes]], bytes]
-"""Rows in order, and the key with which the rest begins."""
+"""Rows in key order, and the first key of the next page."""
 
 
 def state_page(reader: Reader, epoch: Epoch, start: bytes, *, is_split: bool = False) -> StatePage:
-    """Some rows of the state after an epoch that `reader` still shows, and the key with which the rest begins.
+    """Return the page from key `start` of the state after `epoch`, and the next page's first key (b"" at the end).
 
-    That key is b"" after the last page. The work is limited, however much has changed since.
-    If the shard `is_split` since, this has only the storage of the accounts that are still its own.
+    `reader` must still keep that state. The work is bounded, however much has changed since. If the shard `is_split`
+    since then, the page has only the storage of the accounts that the shard still owns.
     """
     is_garbage = foreign_words(reader, epoch) if is_split else garbage_in(reader)
     rows, size_bytes = list[tuple[bytes, bytes]](), 0
@@ -41,25 +41,25 @@ def state_page(reader: Reader, epoch: Epoch, start: bytes, *, is_split: bool = F
 
 
 def merged_page(pages: Sequence[StatePage]) -> StatePage:
-    """The page of a shard that has been split since, from the pages of all its parts."""
+    """Merge the `pages` of all successors of a shard that has been split into one page of that shard."""
     if len(pages) == 1:
         return pages[0]
     rest = min((rest for _, rest in pages if rest), default=b"")
-    rows = sorted(row for some, _ in pages for row in some if not rest or row[0] < rest)
+    rows = sorted(row for page_rows, _ in pages for row in page_rows if not rest or row[0] < rest)
     if len(rows) > STATE_PAGE_ROWS:
         return rows[:STATE_PAGE_ROWS], rows[STATE_PAGE_ROWS][0]
     return rows, rest
 
 
 def is_state_row(key: bytes, value: bytes) -> bool:
-    """Whether a row of somebody else's page has the form of an account, a word or a code."""
+    """Return whether a row from an untrusted page has the form of an account, a storage word or a code."""
     if key.startswith(STORAGE):
         return len(key) == SLOT_START + SLOT_BYTES
     return len(key) == SLOT_START if key.startswith(ACCOUNT) else key == code_key(keccak(value))
 
 
 def _keys_from(reader: Reader, start: bytes) -> Iterator[bytes]:
-    """The keys of accounts, codes and words that exist, or have existed in a state that is still shown."""
+    """Yield from `start` on the keys of accounts, codes and words that exist now or in any kept state."""
     for table in (ACCOUNT, CODE, STORAGE):
         first, stop = max(start, table), prefix_stop(table)
         if first < stop:

@@ -1,4 +1,4 @@
-"""All queries, and the encoding of queries and answers."""
+"""The registry of all queries, and the encoding of queries and responses."""
 
 from __future__ import annotations
 
@@ -80,12 +80,12 @@ _decoder: Final[msgspec.msgpack.Decoder[Query[Any, Any]]] = msgspec.msgpack.Deco
 
 
 def encode_query(query: Query[Any, Any]) -> bytes:
-    """Encode a query."""
+    """Encode `query` as msgpack, tagged with its type."""
     return _encoder.encode(query)
 
 
 def decode_query(encoded: bytes) -> Query[Any, Any]:
-    """Read a query. Raises InvalidInput."""
+    """Decode a query of any registered type. Raises InvalidInput."""
     try:
         return _decoder.decode(encoded)
     except MALFORMED as error:
@@ -93,12 +93,12 @@ def decode_query(encoded: bytes) -> Query[Any, Any]:
 
 
 def encode_response(query: Query[Any, Any], shard: Shard) -> bytes:
-    """Answer a query, and encode the answer. Raises the errors of `Query.handle`."""
+    """Answer `query` from `shard`, and encode the response. Raises the errors of `Query.handle`."""
     return _encoder.encode(query.handle(shard))
 
 
 def read_response(query: Query[Any, Result], encoded: bytes) -> Result:
-    """Read an answer. Raises InvalidInput."""
+    """Decode the response to `query` into the caller's result. Raises InvalidInput."""
     try:
         return query.read(_answer_decoder(type(query)).decode(encoded))
     except MALFORMED as error:

@@ -170,7 +170,7 @@ TAMPERINGS = [
     Tampering(an_own_entry_swept, "supply", "differ from the supply by -"),
     Tampering(an_own_entry_swept, "state", "the accounts give state root"),
     Tampering(an_entry_left_out, "state", "wasn't swept"),
-    Tampering(a_sweep_that_goes_on, "state", "sweep isn't the one"),
+    Tampering(a_sweep_that_goes_on, "state", "sweep cursor doesn't match"),
     Tampering(another_number_of_shards, "state", "this is the database of shard"),
     Tampering(another_birth, "state", "the shard's blocks begin after"),
     Tampering(an_earlier_birth, "state", "the shard's blocks begin after"),

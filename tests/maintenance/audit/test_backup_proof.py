@@ -31,7 +31,7 @@ from tests.simulation.theft.joining import BOUNDARY, LAST, Offer
 from tests.simulation.theft.master import Master, store_of
 
 LACKS = {
-    "no certificate vouches for its state": [rows.CERTIFIED_ROW],
+    "no certificate covers its state": [rows.CERTIFIED_ROW],
     "what it keeps of pruned blocks": [rows.LINKED_ROW],
     f"lacks the state of block {LAST}": [],
 }
@@ -57,7 +57,7 @@ def test_an_unproved_backup_is_refused_unless_it_may_be_old_and_no_anchor_is_nam
 
 
 def test_an_anchor_vouches_for_the_state_but_not_for_pruned_blocks():
-    assert "Warning" not in str(prove("no certificate vouches for its state", 4, LAST))
+    assert "Warning" not in str(prove("no certificate covers its state", 4, LAST))
     offer = Offer(False)
     offer.withhold(rows.CERTIFIED_ROW, rows.LINKED_ROW)
     with pytest.raises(Rejected, match="what it keeps of pruned blocks"):
@@ -135,7 +135,10 @@ FALSE_ROWS = {
         "belong to no block",
         lambda rich, head: {key + bytes(8): rich for key in diff_keys([NOBODY], head)},
     ),
-    "a code without an account": ("has another hash", lambda *_: {CODE + bytes(32): b"false"}),
+    "a code without an account": (
+        "doesn't match its hash",
+        lambda *_: {CODE + bytes(32): b"false"},
+    ),
 }
 
 

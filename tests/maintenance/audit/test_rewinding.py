@@ -46,7 +46,7 @@ def test_a_rewind_that_was_interrupted_between_the_shards_is_completed():
     [
         (FOLLOWER._replace(keys={address_of("A"): key_of("A")}), 2, "would sign two histories"),
         (FOLLOWER, LAST, f"the last block is {LAST}"),
-        (FOLLOWER, None, "no block of this cluster is known to be lost"),
+        (FOLLOWER, None, "no block of this cluster is known to be orphaned"),
     ],
 )
 def test_a_rewind_is_refused_with_its_reason(settings, number, words):

@@ -54,7 +54,7 @@ def test_code_with_the_wrong_hash_is_reported_once() -> None:
     store, root = created()
     put(store, code_key(keccak(CODE)), b"\x60\x01")
     (words,) = audit(store, root)[0]
-    assert "has another hash" in words
+    assert "doesn't match its hash" in words
 
 
 def test_missing_code_ends_the_audit_of_the_state() -> None:
@@ -89,5 +89,5 @@ def test_a_database_with_the_wrong_shard_or_cursor_is_found() -> None:
     TableAudit(store, PLACE, Epoch(0), FIRST, noted.append).check(root)
     assert noted == [
         "the database belongs to another shard",
-        "the database's sweep isn't the one in the root block",
+        "the database's sweep cursor doesn't match the root block",
     ]

@@ -125,7 +125,7 @@ def test_what_is_no_repository_of_this_release_is_named():
     with pytest.raises(InvalidInput, match="has no continuous backup"):
         RestorePlan(Repository(files), RestoreTarget())
     empty_chain().writer(files).store_next(0)
-    with pytest.raises(Rejected, match="no whole full backup"):
+    with pytest.raises(Rejected, match="no complete full backup"):
         RestorePlan(Repository(files), RestoreTarget())
     files.contents[layout.MARK_FILE] = b'{"format": 2}'
     with pytest.raises(Incompatible, match="has format 2"):

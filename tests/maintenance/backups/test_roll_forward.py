@@ -44,7 +44,7 @@ FOREIGN = {
     "another chain": lambda _: second_file_of(empty_chain(has_members=True)),
     "doesn't follow block 3": other_history,
     "is signed by 0x": other_signer,
-    "no block file": lambda _: b"a photograph",
+    "isn't a block file": lambda _: b"a photograph",
     "malformed": lambda _: b"QuarkParsec blocks 1\n\xc1",
     "before its name says": lambda chain: BlockFile(chain.genesis.hash, [], [], False).encode(),
 }

@@ -143,7 +143,7 @@ def test_a_function_that_reads_or_takes_too_much_is_explained_once(
     monkeypatch, is_in_time
 ) -> None:
     others = " ".join(f"{slot} SLOAD POP" for slot in range(READ_AHEAD_WORDS_MAX))
-    slave, explained = Slave(f"{others} {BALANCE}"), spy(monkeypatch, batch, "explain")
+    slave, explained = Slave(f"{others} {BALANCE}"), spy(monkeypatch, batch, "profile_call")
     slave.outcomes(HOLDERS[:5], out_of_time=lambda: not is_in_time)
     assert slave.run(HOLDERS[5:10]) + slave.run(HOLDERS[10:15]) == list(range(60, 160, 10))
     assert len(explained) == 1

@@ -153,7 +153,7 @@ def test_only_a_call_with_a_fee_sees_the_base_fee() -> None:
 def test_calls_in_a_row_share_a_scene_but_neither_their_input_nor_their_writes(monkeypatch):
     slave = Slave(f"0 SLOAD CALLDATASIZE ADD DUP1 0 SSTORE {ONE}")
     slave.small(query_at())
-    scenes = spy(monkeypatch, small_calls, "Scene")
+    scenes = spy(monkeypatch, small_calls, "CallContext")
     for size in range(small_calls.SERIES_LENGTH_MAX):
         assert int.from_bytes(slave.small(query_at(data=bytes(size))).output) == 7 + size
     assert len(scenes) == 1

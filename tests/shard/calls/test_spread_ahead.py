@@ -131,7 +131,7 @@ def test_words_that_do_not_come_ahead_are_borrowed(way, refusal):
 
 def test_a_function_without_formulas_is_seldom_explained(monkeypatch):
     token = Token(f"4 CALLDATALOAD DUP1 MUL SLOAD {returning(1)}")
-    explained = spy(monkeypatch, spread_ahead, "explain")
+    explained = spy(monkeypatch, spread_ahead, "profile_call")
     for holder in range(2 * spread_ahead.MISSES_MAX):
         assert token.small(query_of(holder)).output == bytes(32)
     assert len(explained) == 2

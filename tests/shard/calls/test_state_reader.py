@@ -29,7 +29,7 @@ def test_every_way_of_reading_agrees_with_an_uncached_run(seed):
 
 def the_home_vouches_for_a_word_of_an_absent_account(patch):
     """A batch fetches the word from the home, and that row serves when the account has appeared elsewhere."""
-    fetch_words, word = batch._fetch_words, StateReader.word
+    fetch_words, word = batch._prefetch_words, StateReader.word
 
     def also_of_absent_accounts(reader, keys):
         for recipient, slot in ((key[:20], key[20:]) for key in keys):
@@ -39,9 +39,13 @@ def the_home_vouches_for_a_word_of_an_absent_account(patch):
 
     def from_any_shard(reader, recipient, key, slot):
         row = home_key(recipient) % reader.place.shard_count, STORAGE + recipient + slot
-        return reader.rows[row] if reader._has(row, key) else word(reader, recipient, key, slot)
+        return (
+            reader.rows[row]
+            if reader._load_cached(row, key)
+            else word(reader, recipient, key, slot)
+        )
 
-    patch.setattr(batch, "_fetch_words", also_of_absent_accounts)
+    patch.setattr(batch, "_prefetch_words", also_of_absent_accounts)
     patch.setattr(StateReader, "word", from_any_shard)
 
 
@@ -57,14 +61,14 @@ def a_new_value_serves_an_old_block(patch):
 
 
 def caching_stand_ins(patch, table, value):
-    is_put_off = StateReader._is_put_off
+    is_put_off = StateReader._try_defer
 
     def and_cached(reader, row, key):
         if (stands_in := is_put_off(reader, row, key)) and row[1].startswith(table):
             reader.cache.put(row, reader.epoch, value)
         return stands_in
 
-    patch.setattr(StateReader, "_is_put_off", and_cached)
+    patch.setattr(StateReader, "_try_defer", and_cached)
 
 
 def a_stand_in_is_cached_as_an_account(patch):

@@ -205,7 +205,11 @@ def test_a_prestate_has_a_balance_that_changes_and_returns_within_the_block():
 
 PLANTS = {
     "takes equal ends for a constant balance": (referred_accounts, "can_pay", lambda _: False),
-    "overlooks what other shards have returned": (referred_accounts, "_returned", lambda *_: ()),
+    "overlooks what other shards have returned": (
+        referred_accounts,
+        "_write_set_changes",
+        lambda *_: (),
+    ),
 }
 
 

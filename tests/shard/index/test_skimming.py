@@ -93,7 +93,7 @@ def test_the_kernel_meets_a_damaged_row_as_python_does():
 
     def outcome(damaged):
         try:
-            with skimming.whole_rows():
+            with skimming.malformed_rows_as_corrupt():
                 return postings_in([damaged], False)
         except Corrupt:
             return None
@@ -118,5 +118,5 @@ def test_an_entry_is_read_by_its_offsets_as_decoding_reads_it(number, before):
 
 def test_a_row_that_is_cut_short_is_corrupt():
     row, _ = row_of(RAWS[0], (), 0, 21_000)
-    with pytest.raises(Corrupt, match="malformed"), skimming.whole_rows():
+    with pytest.raises(Corrupt, match="malformed"), skimming.malformed_rows_as_corrupt():
         skimming.skim(row[:100])

@@ -1,6 +1,6 @@
-"""callTracer: the calls of a transaction, nested, as geth shows them.
+"""callTracer: the nested calls of a transaction, in geth's format.
 
-They may be nested more deeply than orjson can write, so each is encoded by itself.
+Calls can be nested more deeply than orjson can encode, so each call is encoded separately.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from quarkparsec.shard.calls.tracers.tracer import Traced
 
 
 class CallTracer(CallTree):
-    """Shows the tree of calls."""
+    """Renders the tree of calls as nested JSON objects."""
 
     def result(self, traced: Traced) -> Any:
         parts: list[bytes] = []
@@ -25,18 +25,19 @@ class CallTracer(CallTree):
         return orjson.Fragment(b"".join(parts))
 
     def _write(self, call: CallNode, traced: Traced, parts: list[bytes]) -> None:
+        """Append the JSON text of `call` and all its subcalls to `parts`."""
         view = to_json(self._view(call, traced))
         if not call.calls:
             parts.append(view)
             return
         parts.append(view[:-1] + b',"calls":')
-        for number, each in enumerate(call.calls):
+        for number, subcall in enumerate(call.calls):
             parts.append(b"," if number else b"[")
-            self._write(each, traced, parts)
+            self._write(subcall, traced, parts)
         parts.append(b"]}")
 
     def _view(self, call: CallNode, traced: Traced) -> dict[str, Any]:
-        """A call without those that it has made."""
+        """Return the JSON fields of `call`, without its subcalls."""
         view: dict[str, Any] = {
             "from": data(call.sender),
             "gas": quantity(call.gas),
@@ -47,7 +48,7 @@ class CallTracer(CallTree):
         view["input"] = data(call.data)
         view |= outcome_view(call)
         if self.options.with_log and call.logs:
-            view["logs"] = [_log_view(each, traced.first_log_index) for each in call.logs]
+            view["logs"] = [_log_view(log, traced.first_log_index) for log in call.logs]
         if call.kind != "STATICCALL":
             view["value"] = quantity(call.value)
         view["type"] = call.kind
@@ -55,7 +56,7 @@ class CallTracer(CallTree):
 
 
 def outcome_view(call: CallNode) -> dict[str, str]:
-    """What a call returned, or why it failed."""
+    """Return the JSON fields for the output, the error and the revert reason of `call`, where it has them."""
     view = {}
     if call.output and call.error in (None, REVERTED):
         view["output"] = data(call.output)

@@ -1,10 +1,10 @@
-"""erc7562Tracer: the calls of a transaction, each with the instructions, slots and contracts that it has used.
+"""erc7562Tracer: the calls of a transaction, each with the opcodes, slots and contracts that it used.
 
-An ERC-4337 bundler checks with it that the validation of an operation keeps the rules of ERC-7562. The fields and
-their meanings are those of geth's tracer of this name. The comments name the rules.
+An ERC-4337 bundler uses it to check that an operation's validation follows the rules of ERC-7562. The fields and
+their meanings are those of geth's tracer of this name. Comments cite the rules by their numbers.
 
-A contract in Lua can read the block without an instruction. So that no bundler takes it for harmless, its call counts
-as one INVALID, which is what its code would be on Ethereum.
+A contract in Lua can read the block without an opcode. So that no bundler considers it safe, its call counts as one
+INVALID, which is what its code would be on Ethereum.
 """
 
 from __future__ import annotations
@@ -33,13 +33,13 @@ from quarkparsec.wire.traces import TraceOptions
 GAS_OVERFLOW: Final = "gas uint64 overflow"
 
 _LAST_END: Final = 2**64 - WORD_BYTES
-"""Memory grows by whole words."""
+"""The highest end of a memory range that still fits into 64 bits when it is rounded up to whole words."""
 
 _FIXED_SIZES: Final = {
     NAMES.index(name): size
     for name, size in (("MLOAD", WORD_BYTES), ("MSTORE", WORD_BYTES), ("MSTORE8", 1))
 }
-"""The instructions whose range begins at the top of the stack, with its size."""
+"""The size of the memory range of each opcode that takes only the range's start, from the top of the stack."""
 
 _RANGES: Final = {
     NAMES.index(name): ranges
@@ -54,7 +54,7 @@ _RANGES: Final = {
     )
     for name in names.split()
 }
-"""Where the other instructions have the start and the size of each range: the top of the stack is 1."""
+"""For the other opcodes, the stack positions of the start and the size of each memory range. The top is 1."""
 
 
 def _opcodes(names: str) -> list[int]:
@@ -74,40 +74,40 @@ _COUNTED_SLOTS: Final = dict(
     )
 )
 _CONDITIONAL: Final = frozenset((_GAS, *_CODE_READS))
-"""Instructions that are allowed before certain others only."""
+"""The opcodes that ERC-7562 allows only directly before certain others."""
 _WITH_OPERANDS: Final = frozenset((*_CODE_READS, *CALLS, *_COUNTED_SLOTS, _SLOAD, _KECCAK256))
-_HARMLESS: Final = frozenset(
+_IGNORED_BY_DEFAULT: Final = frozenset(
     (
         *range(NAMES.index("PUSH0"), NAMES.index("SWAP16") + 1),
         *_opcodes("POP ADD SUB MUL DIV EQ LT GT SLT SGT SHL SHR AND OR NOT ISZERO"),
     )
 )
-"""Instructions that aren't counted, unless the client names others."""
+"""The opcodes that aren't counted, unless the client gives its own list."""
 
 _OUT_OF_GAS: Final = (faults.OUT_OF_GAS, faults.CODE_STORE_OUT_OF_GAS)
 _USAGE_BYTES: Final = 200
 _ITEM_BYTES: Final = 150
-"""What one slot, contract or opcode takes in JSON, at most."""
+"""The most bytes that one slot, contract or opcode takes in JSON."""
 
 
 @dataclass(slots=True)
 class _Usage:
-    """What one call has used, without the calls that it has made."""
+    """The opcodes, slots and contracts that one call has used, without its subcalls."""
 
     opcodes: Counter[int] = field(default_factory=Counter)
     reads: dict[Slot, int] = field(default_factory=dict)
-    """The words of the slots that it read before it wrote them."""
+    """The values of the slots that the call read before writing them."""
     slots: dict[str, Counter[Slot]] = field(
         default_factory=lambda: {name: Counter() for name in _COUNTED_SLOTS.values()}
     )
     code_reads: list[Recipient] = field(default_factory=list)
     code_sizes: dict[Recipient, tuple[int, int]] = field(default_factory=dict)
-    """For each account whose code it has called or read: its size, and the first such instruction."""
+    """For each account whose code the call has run or read: the code's size, and the first opcode that did so."""
     has_steps: bool = False
     is_unfinished: bool = False
-    """Whether its last instruction was an ordinary one, after which it goes on."""
+    """Whether the call's last instruction neither halted nor failed. If the call ends then, it ran off its code."""
     has_overflow: bool = False
-    """Whether its last instruction names memory whose size doesn't fit into 64 bits."""
+    """Whether the call's last instruction accesses memory whose size doesn't fit into 64 bits."""
 
     @property
     def size_bytes(self) -> int:
@@ -133,7 +133,7 @@ class _Usage:
 
 
 class Erc7562(CallTracer):
-    """Shows the tree of calls, with what each has used, and everything that the transaction has hashed."""
+    """Renders the tree of calls with the usage of each, and all KECCAK256 preimages of the transaction."""
 
     sees_steps = True
     _state: TracedState
@@ -141,13 +141,13 @@ class Erc7562(CallTracer):
     def __init__(self, options: TraceOptions) -> None:
         super().__init__(replace(options, only_top_call=False))
         ignored = options.ignored_opcodes
-        self._ignored: Final = (_HARMLESS if ignored is None else ignored) | {_GAS}
+        self._ignored: Final = (_IGNORED_BY_DEFAULT if ignored is None else ignored) | {_GAS}
         self._usages: Final[list[_Usage]] = []
-        """What each call has used that hasn't ended yet."""
+        """The usage of each call on the call stack, outermost first."""
         self._last: tuple[int, int] | None = None
-        """The instruction before the present one with the top of its stack, if it is one of _CONDITIONAL."""
+        """The previous opcode and the top of its stack, if that opcode is in _CONDITIONAL."""
         self._hashing = 0, 0
-        """The start and the size of what the present KECCAK256 reads."""
+        """The start and the size of the memory that the current KECCAK256 reads."""
         self._preimages: Final[set[bytes]] = set()
 
     def see_before(self, state: TracedState) -> None:
@@ -166,8 +166,8 @@ class Erc7562(CallTracer):
         has_run = result.gas_used and result.error != faults.ADDRESS_COLLISION
         if has_run and not (usage.has_steps or call.is_precompile):
             usage.opcodes[_INVALID] += 1
-        self.room.take(usage.size_bytes)
-        # geth says that only of inner calls.
+        self.budget.take(usage.size_bytes)
+        # geth reports outOfGas only for subcalls.
         is_out_of_gas = call is not self.first and result.error in _OUT_OF_GAS
         call.details = usage.view(is_out_of_gas=is_out_of_gas)
         super().end(result, world)
@@ -175,19 +175,21 @@ class Erc7562(CallTracer):
     def before(self, frame: Frame, opcode: int, gas: int) -> None:
         usage, stack = self._usages[-1], frame.stack
         usage.has_steps |= frame.pc > 0
-        usage.has_overflow = gas <= frame.gas and overflows(opcode, stack)
+        usage.has_overflow = gas <= frame.gas and _memory_overflows(opcode, stack)
         self._count(usage, opcode, stack[-1] if stack else 0)
         if opcode in _WITH_OPERANDS:
             self._note_operands(usage, frame, opcode)
 
     def _count(self, usage: _Usage, opcode: int, top: int) -> None:
+        """Count `opcode` unless it is ignored, and settle a preceding conditional one. `top` is the stack's top."""
         if self._last is not None and opcode not in _RETURNS:
-            _judge(usage, *self._last, opcode)
+            _count_conditional(usage, *self._last, opcode)
         self._last = (opcode, top) if opcode in _CONDITIONAL else None
         if opcode not in self._ignored:
             usage.opcodes[opcode] += 1
 
     def _note_operands(self, usage: _Usage, frame: Frame, opcode: int) -> None:
+        """Record the account, slot or memory range that `opcode` is about to use."""
         stack = frame.stack
         if opcode in _CODE_READS and stack:
             self._note_code_size(usage, opcode, recipient_of(stack[-1]))
@@ -207,7 +209,7 @@ class Erc7562(CallTracer):
             start, size = self._hashing
             preimage = bytes(frame.memory[start : start + size]) if size else b""
             if preimage not in self._preimages:
-                self.room.take(2 * size + len('"0x",'))
+                self.budget.take(2 * size + len('"0x",'))
                 self._preimages.add(preimage)
 
     def root(self, traced: Traced) -> CallNode:
@@ -218,7 +220,7 @@ class Erc7562(CallTracer):
         return root
 
     def _note_code_size(self, usage: _Usage, opcode: int, recipient: Recipient) -> None:
-        """Remember the size of an account's code, for the rule OP-041."""
+        """Record the size of the code of `recipient`, for the rule OP-041."""
         if recipient not in usage.code_sizes:
             usage.code_sizes[recipient] = len(self._state.code(recipient) or b""), opcode
 
@@ -229,8 +231,8 @@ class Erc7562(CallTracer):
                 usage.reads[slot] = word
 
 
-def _judge(usage: _Usage, last: int, top: int, following: int) -> None:
-    """Count a conditional instruction, which had `top` on its stack, unless the following one allows it."""
+def _count_conditional(usage: _Usage, last: int, top: int, following: int) -> None:
+    """Record the conditional opcode `last`, which had `top` on its stack, unless the `following` one permits it."""
     if last == _GAS and following not in CALLS:  # OP-012
         usage.opcodes[_GAS] += 1
     elif last in _CODE_READS and (last, following) != (_EXTCODESIZE, _ISZERO):  # OP-051
@@ -241,12 +243,12 @@ def _word(value: int) -> bytes:
     return value.to_bytes(WORD_BYTES, "big")
 
 
-# Memory whose size doesn't fit into 64 bits. geth finds that out before it asks for the price, and has words of its
-# own for it. The interpreters here just run out of gas, which has the same effect.
+def _memory_overflows(opcode: int, stack: Sequence[int]) -> bool:
+    """Return whether `opcode`, about to run on `stack`, accesses memory whose size doesn't fit into 64 bits.
 
-
-def overflows(opcode: int, stack: Sequence[int]) -> bool:
-    """Whether an instruction that is about to run names such memory."""
+    geth detects that before it charges gas, and reports GAS_OVERFLOW. The interpreters here just run out of gas,
+    which has the same effect.
+    """
     if opcode in _FIXED_SIZES:
         return bool(stack) and stack[-1] + _FIXED_SIZES[opcode] > _LAST_END
     return any(

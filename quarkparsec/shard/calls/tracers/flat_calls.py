@@ -1,7 +1,7 @@
-"""flatCallTracer and the answers of trace_*: the calls of a transaction as a list, as Parity shows them.
+"""flatCallTracer and the results of trace_*: the calls of a transaction as a flat list, in Parity's format.
 
-Each call says where it is in the tree (`traceAddress`). Calls of precompiled contracts are left out, but
-trace_* show those that move money.
+Each call has its path in the tree (`traceAddress`). Calls of precompiles are omitted, but trace_* include those that
+transfer value.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ _PARITY_ERRORS: Final = {
     "stack limit reached": "Out of stack",
     "write protection": "Mutable Call In Static Context",
 }
-"""Parity's words, by the beginning of geth's."""
+"""Parity's error texts, by the prefix of geth's."""
 
 
 class FlatCalls(CallTree):
@@ -45,23 +45,28 @@ class FlatCalls(CallTree):
         return [view | place for view in self._views(self.root(traced), [])]
 
     def _views(self, call: CallNode, address: list[int]) -> Iterator[dict[str, Any]]:
-        calls = [each for each in call.calls if self._is_shown(each)]
+        """Yield the JSON of `call` and its subcalls that match the filter, depth first.
+
+        `address` is the call's path.
+        """
+        calls = [subcall for subcall in call.calls if self._is_shown(subcall)]
         view = _view(call) | {"subtraces": len(calls), "traceAddress": address}
         if call.error is not None:
-            view["error"] = self._words(call.error)
+            view["error"] = self._error_text(call.error)
             if call.error != REVERTED:
                 del view["result"]
         recipient = None if call.is_creation and call.error else call.to
         if self.options.calls.matches(call.sender, recipient):
             yield view
-        for number, each in enumerate(calls):
-            yield from self._views(each, [*address, number])
+        for number, subcall in enumerate(calls):
+            yield from self._views(subcall, [*address, number])
 
     def _is_shown(self, call: CallNode) -> bool:
         is_built_in = call.kind in ("CALL", "STATICCALL") and call.is_precompile
         return self.options.include_precompiles or not is_built_in
 
-    def _words(self, error: str) -> str:
+    def _error_text(self, error: str) -> str:
+        """Return geth's `error`, translated to Parity's text if the options ask for that."""
         if not self.options.convert_errors:
             return error
         found = (words for geth, words in _PARITY_ERRORS.items() if error.startswith(geth))
@@ -69,7 +74,7 @@ class FlatCalls(CallTree):
 
 
 class ParityCalls(FlatCalls):
-    """The answers of trace_*. The transaction's own call has only the gas that its code can use."""
+    """The tracer of trace_*. The gas of the top-level call excludes the intrinsic gas."""
 
     def __init__(self, options: TraceOptions) -> None:
         super().__init__(replace(options, convert_errors=True))
@@ -88,13 +93,14 @@ class ParityCalls(FlatCalls):
 
 
 class UnplacedCalls(ParityCalls):
-    """Parity's calls without the block and the transaction, as a replay shows them."""
+    """Parity's calls without the fields of the block and the transaction, as in trace_replayTransaction."""
 
     def result(self, traced: Traced) -> Any:
         return list(self._views(self.root(traced), []))
 
 
 def _view(call: CallNode) -> dict[str, Any]:
+    """Return Parity's `action`, `result` and `type` for `call`."""
     if call.kind == SELFDESTRUCT:
         action = {
             "address": data(call.sender),

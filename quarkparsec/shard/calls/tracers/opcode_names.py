@@ -32,4 +32,4 @@ _KNOWN: Final = {
 NAMES: Final = tuple(
     [_KNOWN.get(opcode, f"opcode {opcode:#x} not defined") for opcode in range(256)]
 )
-"""By opcode."""
+"""The name of each opcode, indexed by its byte."""

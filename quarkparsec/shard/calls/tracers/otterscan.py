@@ -1,4 +1,4 @@
-"""What the explorer Otterscan shows of a transaction, for the answers of ots_*."""
+"""Tracers for the ots_* methods of the explorer Otterscan."""
 
 from __future__ import annotations
 
@@ -16,41 +16,41 @@ _WITHOUT_VALUE: Final = ("DELEGATECALL", "STATICCALL")
 
 
 class CallList(CallTree):
-    """All calls, each with its depth."""
+    """Lists all calls, each with its depth."""
 
     def result(self, traced: Traced) -> Any:
         return list(_calls(self.root(traced), 0))
 
 
 class HasCall(CallTree):
-    """Whether any call is one of those that a search looks for."""
+    """Reports whether any call matches the filter of a search."""
 
     def result(self, traced: Traced) -> Any:
-        return self._is_within(self.root(traced))
+        return self._has_match(self.root(traced))
 
-    def _is_within(self, call: CallNode) -> bool:
+    def _has_match(self, call: CallNode) -> bool:
         is_wanted = self.options.calls.matches(call.sender, call.to)
-        return is_wanted or any(map(self._is_within, call.calls))
+        return is_wanted or any(map(self._has_match, call.calls))
 
 
 class Callees(Tracer):
-    """The targets of the internal calls, as the history index keeps them."""
+    """Lists the targets of the internal calls, as the history index stores them."""
 
     def result(self, traced: Traced) -> Any:
         return list(map(data, traced.done.callees))
 
 
 class Operations(CallTree):
-    """The payments, creations and deletions that contracts have made."""
+    """Lists the transfers, creations and self-destructions that contracts made."""
 
     def result(self, traced: Traced) -> Any:
         root = self.root(traced)
-        calls = () if root.error else _inner(root)
+        calls = () if root.error else _successful_subcalls(root)
         return [_operation(call) for call in calls if call.value or call.kind in _OPERATIONS]
 
 
 class RevertData(Tracer):
-    """What the transaction has reverted with."""
+    """Returns the transaction's revert data; empty if it didn't revert."""
 
     def result(self, traced: Traced) -> Any:
         done = traced.done
@@ -67,16 +67,16 @@ def _calls(call: CallNode, depth: int) -> Iterator[dict[str, Any]]:
         "input": data(call.data),
         "output": data(call.output),
     }
-    for each in call.calls:
-        yield from _calls(each, depth + 1)
+    for subcall in call.calls:
+        yield from _calls(subcall, depth + 1)
 
 
-def _inner(call: CallNode) -> Iterator[CallNode]:
-    """The calls within a call, as far as they took effect."""
-    for each in call.calls:
-        if each.error is None:
-            yield each
-            yield from _inner(each)
+def _successful_subcalls(call: CallNode) -> Iterator[CallNode]:
+    """Yield all direct and indirect subcalls of `call` that took effect, depth first."""
+    for subcall in call.calls:
+        if subcall.error is None:
+            yield subcall
+            yield from _successful_subcalls(subcall)
 
 
 def _operation(call: CallNode) -> dict[str, Any]:

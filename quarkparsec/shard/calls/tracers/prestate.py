@@ -1,10 +1,10 @@
-"""prestateTracer: the accounts and slots that a transaction has used, before it, and what it has changed.
+"""prestateTracer: the accounts and slots that a transaction used, as they were before it, and its changes.
 
-An access to an account or a slot costs more if it is the first one. So the EVM asks each time whether there was one
-before, and the journal records these queries.
+The first access to an account or a slot costs more (EIP-2929). So the EVM checks at each access whether it is warm,
+and the journal records these checks.
 
-A difference shows the coinbase as if each transaction paid it at once (`shard.calls.tracing`). What the block adds to
-rows of other shards isn't shown (`chain.rows`).
+A diff shows the coinbase as if each transaction paid its tip at once (`tracing.PastCoinbase`). It doesn't show the
+row credits that the block adds in other shards.
 """
 
 from __future__ import annotations
@@ -23,8 +23,8 @@ _ACCOUNT_BYTES: Final = 200
 _SLOT_BYTES: Final = 140
 
 
-class Seen(NamedTuple):
-    """An account with the slots that were used."""
+class AccountSnapshot(NamedTuple):
+    """An account at one moment, with the slots that the transaction used."""
 
     balance: int
     nonce: int
@@ -35,13 +35,13 @@ class Seen(NamedTuple):
     def is_empty(self) -> bool:
         return not (self.balance or self.nonce or self.code or any(self.storage.values()))
 
-    def richer(self, amount: int) -> Seen:
-        """The account with a higher balance."""
+    def credited(self, amount: int) -> AccountSnapshot:
+        """Return this snapshot with `amount` added to its balance."""
         return self._replace(balance=self.balance + amount)
 
 
 class Prestate(Tracer):
-    """Shows accounts before and after the transaction."""
+    """Reports the accounts before the transaction, or in diff mode their changes."""
 
     shows_accounts = True
     _state: TracedState
@@ -49,56 +49,68 @@ class Prestate(Tracer):
     def __init__(self, options: TraceOptions) -> None:
         super().__init__(options)
         self._accesses: dict[bytes, None] = {}
+        """The accessed addresses and slots (address ‖ slot), as an ordered set."""
         self._has_begun = False
-        self._after: dict[Recipient, Seen] = {}
+        self._after: dict[Recipient, AccountSnapshot] = {}
 
     def see_before(self, state: TracedState) -> None:
         self._state = state
         self._accesses = state.journal.record_accesses()
 
     def begin(self, call: CallBegun, world: World) -> None:
-        # The transaction's own sender and target are warm without a query.
+        # The transaction's own sender and target are warm from the start, so no check records them.
         if not self._has_begun:
             self._has_begun = True
             self._accesses.update({call.sender: None, call.to: None})
 
     def see_after(self) -> None:
-        touched, parts = self._state.journal.touched, self._state.working.spread.used_parts()
-        # A transaction that was given up has made no call, but its sender has paid.
-        self._accesses.update(dict.fromkeys(sorted(touched - parts)))
-        self._after = self._seen()
+        touched, partitions = self._state.journal.touched, self._state.working.spread.used_parts()
+        # An abandoned transaction has made no call, but its sender has paid.
+        self._accesses.update(dict.fromkeys(sorted(touched - partitions)))
+        self._after = self._snapshot_accounts()
 
     def result(self, traced: Traced) -> Any:
         if self.options.diff_mode:
             return self._difference(self._changes(traced))
-        pre = self._seen()
-        return {data(who): self._view(seen) for who, seen in pre.items() if self._is_shown(seen)}
+        pre = self._snapshot_accounts()
+        return {
+            data(address): self._view(seen)
+            for address, seen in pre.items()
+            if self._is_shown(seen)
+        }
 
-    def _changes(self, traced: Traced) -> dict[Recipient, tuple[Seen, Seen]]:
-        """The accounts that have changed, each before and after."""
-        pairs = {who: (old, self._after.get(who, old)) for who, old in self._seen().items()}
+    def _changes(self, traced: Traced) -> dict[Recipient, tuple[AccountSnapshot, AccountSnapshot]]:
+        """Return the snapshots before and after the transaction of each account that it changed."""
+        pairs = {
+            address: (old, self._after.get(address, old))
+            for address, old in self._snapshot_accounts().items()
+        }
         coinbase, tip = self._state.coinbase, traced.done.tip
         if coinbase is not None:
-            who, unpaid = coinbase.recipient, coinbase.unpaid_tips
-            if who not in pairs and tip and (unused := self._unused(coinbase)) is not None:
-                pairs[who] = unused, unused
-            if who in pairs:
-                old, new = pairs[who]
-                pairs[who] = old.richer(unpaid), new.richer(unpaid + tip)
-        return {who: (old, new) for who, (old, new) in pairs.items() if old != new}
+            address, unpaid = coinbase.recipient, coinbase.unpaid_tips
+            if (
+                address not in pairs
+                and tip
+                and (unused := self._untouched_coinbase(coinbase)) is not None
+            ):
+                pairs[address] = unused, unused
+            if address in pairs:
+                old, new = pairs[address]
+                pairs[address] = old.credited(unpaid), new.credited(unpaid + tip)
+        return {address: (old, new) for address, (old, new) in pairs.items() if old != new}
 
-    def _unused(self, coinbase: Coinbase) -> Seen | None:
-        """The coinbase, if the transaction hasn't used it."""
+    def _untouched_coinbase(self, coinbase: Coinbase) -> AccountSnapshot | None:
+        """Return the snapshot of a `coinbase` that the transaction hasn't accessed."""
         if coinbase.read is None:
             return self._account(coinbase.recipient, {})
         account, code = coinbase.read()
-        return Seen(*account, b"" if self.options.disable_code else code, {})
+        return AccountSnapshot(*account, b"" if self.options.disable_code else code, {})
 
-    def _is_shown(self, seen: Seen) -> bool:
+    def _is_shown(self, seen: AccountSnapshot) -> bool:
         return self.options.include_empty or not seen.is_empty
 
-    def _seen(self) -> dict[Recipient, Seen]:
-        """All accounts that were used, as they are now."""
+    def _snapshot_accounts(self) -> dict[Recipient, AccountSnapshot]:
+        """Snapshot all accessed accounts and slots from the current state."""
         slots: dict[Recipient, dict[bytes, int]] = {}
         for key in self._accesses:
             recipient, slot = Recipient(key[:RECIPIENT_BYTES]), Slot(key[RECIPIENT_BYTES:])
@@ -108,21 +120,20 @@ class Prestate(Tracer):
             if (word := self._state.word(recipient, slot)) is not None:
                 words[slot] = word
             elif recipient in self._after and slot in self._after[recipient].storage:
-                words[slot] = (
-                    0  # the transaction has created the contract, so it has borrowed no slot
-                )
+                # The transaction created this contract, so it borrowed none of its slots.
+                words[slot] = 0
         found = {recipient: self._account(recipient, words) for recipient, words in slots.items()}
         return {recipient: seen for recipient, seen in found.items() if seen is not None}
 
-    def _account(self, recipient: Recipient, words: dict[bytes, int]) -> Seen | None:
+    def _account(self, recipient: Recipient, words: dict[bytes, int]) -> AccountSnapshot | None:
         account = self._state.balance_and_nonce(recipient)
         if account is None:
             return None
         code = b"" if self.options.disable_code else self._state.code(recipient) or b""
-        self.room.take(_ACCOUNT_BYTES + 2 * len(code) + _SLOT_BYTES * len(words))
-        return Seen(*account, code, words)
+        self.budget.take(_ACCOUNT_BYTES + 2 * len(code) + _SLOT_BYTES * len(words))
+        return AccountSnapshot(*account, code, words)
 
-    def _view(self, seen: Seen) -> dict[str, Any]:
+    def _view(self, seen: AccountSnapshot) -> dict[str, Any]:
         view: dict[str, Any] = {"balance": quantity(seen.balance)}
         if seen.nonce:
             view["nonce"] = seen.nonce
@@ -132,35 +143,39 @@ class Prestate(Tracer):
             view["storage"] = _words_view(seen.storage)
         return view
 
-    def _difference(self, changes: Mapping[Recipient, tuple[Seen, Seen]]) -> dict[str, Any]:
-        """Only what has changed. A slot that is zero isn't shown on that side."""
+    def _difference(
+        self, changes: Mapping[Recipient, tuple[AccountSnapshot, AccountSnapshot]]
+    ) -> dict[str, Any]:
+        """Render `changes` as geth's diff mode does: only changed fields in `post`, and no slot that is zero."""
         before, after = {}, {}
-        for who, (old, new) in changes.items():
+        for address, (old, new) in changes.items():
             changed = [
                 slot for slot, word in old.storage.items() if word != new.storage.get(slot, word)
             ]
             if self._is_shown(old):
-                before[data(who)] = self._view(old._replace(storage=_nonzero(old, changed)))
+                before[data(address)] = self._view(old._replace(storage=_nonzero(old, changed)))
             if new.is_empty:
                 continue  # it was deleted
-            after[data(who)] = {
+            after[data(address)] = {
                 name: value
                 for name, value in self._view(new._replace(storage=_nonzero(new, changed))).items()
                 if name == "storage" or getattr(new, name) != getattr(old, name)
             }
             if old.code and not new.code:
-                after[data(who)]["code"] = data(b"")
+                after[data(address)]["code"] = data(b"")
         return {"post": after, "pre": before}
 
 
 class StateDiff(Prestate):
-    """Shows what the transaction has changed, as Parity does: "+" is new, "-" gone, "*" changed and "=" the same."""
+    """Reports changes as Parity's stateDiff: "+" is created, "-" deleted, "*" changed and "=" unchanged."""
 
     def result(self, traced: Traced) -> Any:
-        return {data(who): _account_diff(*pair) for who, pair in self._changes(traced).items()}
+        return {
+            data(address): _account_diff(*pair) for address, pair in self._changes(traced).items()
+        }
 
 
-def _account_diff(old: Seen, new: Seen) -> dict[str, Any]:
+def _account_diff(old: AccountSnapshot, new: AccountSnapshot) -> dict[str, Any]:
     def delta(was: str, now: str) -> Any:
         if old.is_empty:
             return {"+": now}
@@ -181,7 +196,7 @@ def _account_diff(old: Seen, new: Seen) -> dict[str, Any]:
     }
 
 
-def _nonzero(seen: Seen, slots: list[bytes]) -> dict[bytes, int]:
+def _nonzero(seen: AccountSnapshot, slots: list[bytes]) -> dict[bytes, int]:
     return {slot: seen.storage[slot] for slot in slots if seen.storage[slot]}
 
 

@@ -1,4 +1,4 @@
-"""The answer of trace_replayTransaction: up to three tracers watch the same run."""
+"""trace_replayTransaction: a composite of up to three tracers, which observe the same run."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _PARTS: Final[Mapping[str, type[Tracer]]] = {
 
 
 class Replay(Tracer):
-    """Shows the output, and the parts that are asked for."""
+    """Reports the output, and those of `trace`, `stateDiff` and `vmTrace` that the client requested."""
 
     def __init__(self, options: TraceOptions) -> None:
         super().__init__(options)

@@ -1,4 +1,4 @@
-"""4byteTracer: which functions were called, by the first four bytes of the input, and how long the arguments were."""
+"""4byteTracer: counts calls by their function selector and the size of their arguments."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _CALLS: Final = frozenset(CALLS.values())
 
 
 class Selectors(Tracer):
-    """Counts the functions."""
+    """Counts the calls under the key "selector-size". Calls of precompiles are omitted."""
 
     def __init__(self, options: TraceOptions) -> None:
         super().__init__(options)

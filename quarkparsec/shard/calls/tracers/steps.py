@@ -1,12 +1,12 @@
-"""The struct logger: every instruction with gas, stack, memory and storage, as geth shows them by default.
+"""The struct logger, geth's default tracer: every instruction with its gas, stack, memory and storage.
 
-Most of a step is known before it runs. Only its price is known later: when it has run, or when the call begins that
-it makes. The gas for that call is part of the price, but that of a creation isn't.
+Most fields of a step are known before it runs. Its cost is known only after it has run, or when the call that it
+makes starts. The gas forwarded to a call is part of the cost, but that of a creation isn't.
 
-Contracts in other languages have no steps, although they let some instructions run (`evm.frame_host`).
+Contracts in other languages have no steps, although they run some instructions (`evm.frame_host`).
 
-A step says why it failed if that was because of the gas or the stack. geth finds that out before the step runs. Other
-reasons are in the result of the call.
+A step has an `error` only if it failed for lack of gas or because of the stack, which geth detects before the step
+runs. Other errors appear in the result of the call.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ _SHOWN_FAULTS: Final = (OutOfGas, InsufficientStack, FullStack)
 
 
 class Steps(Tracer):
-    """Writes down each step."""
+    """Records each executed instruction."""
 
     sees_steps = True
 
@@ -50,11 +50,11 @@ class Steps(Tracer):
         super().__init__(options)
         self._steps: Final[list[orjson.Fragment]] = []
         self._running: _Step | None = None
-        """The step that runs, until its price is known."""
+        """The current step, until its cost is known."""
         self._storage: Final[dict[Recipient, dict[str, str]]] = defaultdict(dict)
-        """The words that each contract has used until now."""
+        """By contract, the storage words that it has read or written so far."""
         self._last: tuple[Frame, int] | None = None
-        """The last instruction, if its call hasn't ended yet."""
+        """The frame and the opcode of the last instruction, if its call hasn't ended yet."""
 
     def before(self, frame: Frame, opcode: int, gas: int) -> None:
         options = self.options
@@ -78,11 +78,13 @@ class Steps(Tracer):
 
     def begin(self, call: CallBegun, world: World) -> None:
         if self._running is not None and call.kind != SELFDESTRUCT:
-            self._write(self._running, call.gas if call.kind in CREATIONS.values() else 0)
+            self._append_with_cost(
+                self._running, call.gas if call.kind in CREATIONS.values() else 0
+            )
         self._last = None
 
     def end(self, result: CallEnded, world: World) -> None:
-        """The end of the code counts as STOP."""
+        """Record an implicit STOP if the call ran off the end of its code."""
         if self._last is not None and result.error is None:
             frame, opcode = self._last
             if opcode not in _HALTS:
@@ -98,11 +100,11 @@ class Steps(Tracer):
             return
         if isinstance(fault, _SHOWN_FAULTS):
             step.view["error"] = reason_for(fault)
-            self._keep(step)
+            self._append(step)
             return
         if step.opcode in (_SLOAD, _SSTORE) and fault is None:
-            self._use_storage(step)
-        self._write(step)
+            self._record_storage(step)
+        self._append_with_cost(step)
 
     def result(self, traced: Traced) -> Any:
         done = traced.done
@@ -114,8 +116,8 @@ class Steps(Tracer):
             "structLogs": self._steps,
         }
 
-    def _use_storage(self, step: _Step) -> None:
-        """Show all words that the contract has used, with the one that it has just read or written."""
+    def _record_storage(self, step: _Step) -> None:
+        """Add the word that `step` has read or written to its contract's storage, and attach that to the step."""
         frame, opcode, view, words = step
         view["refund"] = frame.state.refund
         if not self.options.disable_storage:
@@ -124,26 +126,28 @@ class Steps(Tracer):
             used[_word(words[-1])] = _word(word)
             view["storage"] = used
 
-    def _write(self, step: _Step, gas_aside: int = 0) -> None:
-        """Keep a step with its price. `gas_aside` is missing in the frame, but wasn't part of that."""
-        step.view["gasCost"] = step.view["gas"] - step.frame.gas - gas_aside
-        self._keep(step)
+    def _append_with_cost(self, step: _Step, creation_gas: int = 0) -> None:
+        """Compute the cost of `step`, and append it. `creation_gas` has left the frame, but isn't part of the
+        cost."""
+        step.view["gasCost"] = step.view["gas"] - step.frame.gas - creation_gas
+        self._append(step)
 
-    def _keep(self, step: _Step) -> None:
+    def _append(self, step: _Step) -> None:
+        """Encode `step` and add it to the trace. Raises Rejected if the trace becomes too large."""
         encoded = to_json(step.view)
-        self.room.take(len(encoded))
+        self.budget.take(len(encoded))
         self._steps.append(orjson.Fragment(encoded))
         self._running = None
 
 
 class _Step(NamedTuple):
-    """A step that runs."""
+    """A step that has started, and hasn't been added to the trace yet."""
 
     frame: Frame
     opcode: int
     view: dict[str, Any]
     words: list[int]
-    """The two topmost words of the stack before it."""
+    """The two topmost words of the stack before the step."""
 
 
 def _words(memory: bytearray) -> list[str]:

@@ -1,4 +1,4 @@
-"""The tracers by name."""
+"""The registry of tracers by name."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ TRACERS: Final[Mapping[str, type[Tracer]]] = {
 
 
 def tracer_for(options: TraceOptions) -> Tracer:
-    """A new tracer for one transaction."""
+    """Create the tracer that `options` name, for one transaction. Raises InvalidInput if there is none."""
     kind = TRACERS.get(options.tracer)
     if kind is None:
         raise InvalidInput(f"there is no tracer {options.tracer}")

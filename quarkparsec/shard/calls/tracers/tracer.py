@@ -1,4 +1,4 @@
-"""What all tracers have in common."""
+"""The base class of all tracers, their size limit, and their view of the state."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _Value = TypeVar("_Value")
 
 
 class Traced(NamedTuple):
-    """A transaction that has been traced."""
+    """A transaction that has been traced, with its outcome and its position."""
 
     transaction: Transaction
     done: Done
@@ -34,77 +34,71 @@ class Traced(NamedTuple):
     position: int
     """The transaction's index in the block."""
     first_log_index: int = 0
-    """How many logs the block has before the transaction's."""
+    """How many logs the block has before those of this transaction."""
 
 
 class Tracer:
-    """Watches a transaction, and then shows it. This base class is noopTracer, which shows nothing."""
+    """Receives the events of one transaction, and renders them as JSON. This base class is noopTracer."""
 
     sees_steps = False
+    """Whether the tracer needs `before` and `after` for each instruction."""
     shows_accounts = False
-    """Whether it shows balances and nonces. Some of them take extra work (`shard.calls.transfer_parties`)."""
+    """Whether the tracer reports balances and nonces, which can take extra work (`shard.calls.transfer_parties`)."""
 
     def __init__(self, options: TraceOptions) -> None:
         self.options: Final = options
-        self.room: Final = Room(options.bytes_max)
+        self.budget: Final = SizeBudget(options.bytes_max)
 
     def see_before(self, state: TracedState) -> None:
-        """The transaction is about to run on this state."""
+        """Receive the `state` on which the transaction is about to run."""
 
     def begin(self, call: CallBegun, world: World) -> None:
-        """A call begins."""
+        """Handle the start of a call frame."""
 
     def end(self, result: CallEnded, world: World) -> None:
-        """The last call that has begun ends."""
+        """Handle the end of the innermost open call frame."""
 
     def before(self, frame: Frame, opcode: int, gas: int) -> None:
-        """An instruction is about to run."""
+        """Handle an instruction that is about to run."""
 
     def after(self, frame: Frame, opcode: int, fault: VMError | None) -> None:
-        """An instruction has run, or failed."""
+        """Handle an instruction that has run, or has failed with `fault`."""
 
     def see_after(self) -> None:
-        """The transaction is over, and the state has its changes."""
+        """Handle the end of the transaction, while the state still has its changes."""
 
     def json(self, traced: Traced) -> bytes:
-        """The result, encoded. Raises Rejected if it is too large."""
+        """Return the encoded `result`. Raises Rejected if it is too large."""
         encoded = to_json(self.result(traced))
         if len(encoded) > self.options.bytes_max:
             raise too_large(self.options.bytes_max)
         return encoded
 
     def result(self, traced: Traced) -> Any:
-        """The JSON value. The transaction has been undone, so the state is as before it."""
+        """Return the trace as a JSON value. The transaction has been undone, so the state is as it was before."""
         return {}
 
 
-class Room:
-    """The room that one trace has left."""
+class SizeBudget:
+    """The number of bytes that one trace may still collect."""
 
     def __init__(self, bytes_max: int) -> None:
         self._left_bytes = self._bytes_max = bytes_max
 
     def take(self, size_bytes: int) -> None:
-        """Use some of it. Raises Rejected if there isn't enough."""
+        """Deduct `size_bytes` from the budget. Raises Rejected if that exceeds it."""
         self._left_bytes -= size_bytes
         if self._left_bytes < 0:
             raise too_large(self._bytes_max)
 
 
 def too_large(bytes_max: int) -> Rejected:
-    """The error of a trace that doesn't fit in so many bytes."""
+    """Return the error for a trace that is larger than `bytes_max`."""
     return Rejected(
         f"the trace is larger than {bytes_max} bytes; "
         "show less of each step, set a limit, or use another tracer; "
         + Limits(trace_bytes=bytes_max).cite("rpc.tracesizecap")
     )
-
-
-# The state that a tracer reads.
-#
-# A tracer wants to know more than the transaction has used: the code of a contract whose balance it has read, or the
-# balance of one whose code it has run. A shard's block doesn't have that if the contract lives in another shard, so a
-# tracer gets it from there. Reading changes nothing for the transactions that run afterwards.
 
 
 class BalanceAndNonce(NamedTuple):
@@ -115,27 +109,32 @@ class BalanceAndNonce(NamedTuple):
 
 
 class OtherShards(Protocol):
-    """What a shard's block lacks of the accounts that the traced transaction has used."""
+    """Provides the data of other shards' accounts that the traced transaction used, but its block doesn't record."""
 
     def balance_and_nonce(self, recipient: Recipient) -> BalanceAndNonce | None:
-        """An account that the transaction could use without borrowing it; None for any other."""
+        """Return the account of `recipient` if the transaction could use it without a loan; otherwise None."""
 
     def code(self, contract: Address) -> bytes:
-        """The code of a contract that the transaction has borrowed without it."""
+        """Return the code of `contract`, which the transaction borrowed without its code."""
 
 
 class Coinbase(NamedTuple):
-    """The account that gets the tip of the traced transaction (`shard.calls.tracing`)."""
+    """The account that gets the tip of the traced transaction (`tracing.PastCoinbase`)."""
 
     recipient: Recipient
     unpaid_tips: int = 0
-    """What earlier transactions have earned it, and its balance doesn't have yet."""
+    """The tips of earlier transactions that haven't been added to its balance yet."""
     read: Callable[[], tuple[BalanceAndNonce, bytes]] | None = None
-    """Gives its account and its code, if the journal may lack them."""
+    """Returns its account and its code. None if the journal is sure to have them."""
 
 
 class TracedState:
-    """Reads a journal. An answer is None if it is about something that the transaction ran out of gas for."""
+    """The state as a tracer reads it. Reading doesn't affect the transactions that run afterwards.
+
+    A tracer needs more than the transaction used: the code of a contract whose balance it read, or the balance of a
+    contract whose code it ran. A shard's block doesn't record that for a contract of another shard, so it is fetched
+    from there. A method returns None for data that the transaction never got, because it ran out of gas first.
+    """
 
     def __init__(
         self,
@@ -143,14 +142,14 @@ class TracedState:
         others: OtherShards | None = None,
         coinbase: Coinbase | None = None,
     ) -> None:
-        """`others`: None if the journal has the accounts of all shards."""
+        """`others` provides remote accounts. It is None if the journal has the accounts of all shards."""
         self.working: Final = working
         self.journal: Final = working.journal
         self._others: Final = others
         self.coinbase: Final = coinbase
 
     def balance_and_nonce(self, recipient: Recipient) -> BalanceAndNonce | None:
-        entry = self._if_present(lambda: self.journal.entry(recipient))
+        entry = self._read_if_available(lambda: self.journal.entry(recipient))
         if entry is not None:
             return BalanceAndNonce(entry.balance, self.journal.nonce(recipient))
         found = None if self._others is None else self._others.balance_and_nonce(recipient)
@@ -159,22 +158,23 @@ class TracedState:
         return found
 
     def code(self, recipient: Recipient) -> bytes | None:
-        code = self._if_present(lambda: self.journal.code(recipient))
+        code = self._read_if_available(lambda: self.journal.code(recipient))
         if code is not None or self._others is None:
             return code
-        key = self._if_present(lambda: self.journal.key_of_code(recipient))
+        key = self._read_if_available(lambda: self.journal.key_of_code(recipient))
         return None if key is None else self._others.code(Address(recipient, key))
 
     def word(self, recipient: Recipient, slot: Slot) -> int | None:
-        return self._if_present(lambda: self.journal.storage(recipient, slot))
+        return self._read_if_available(lambda: self.journal.storage(recipient, slot))
 
-    def _if_present(self, read: Callable[[], _Value]) -> _Value | None:
-        # A scouting run would put a stand-in into the journal, and count as one that has missed something.
+    def _read_if_available(self, read: Callable[[], _Value]) -> _Value | None:
+        """Return `read()`, or None if that needs a remote entry which hasn't been borrowed."""
+        # A reconnaissance run would put a placeholder into the journal, and be marked as incomplete.
         missing = self.working.borrowed.missing
-        was_scouting, missing.is_scouting = missing.is_scouting, False
+        was_reconnaissance, missing.is_scouting = missing.is_scouting, False
         try:
             return read()
         except KeysNeeded:
             return None
         finally:
-            missing.is_scouting = was_scouting
+            missing.is_scouting = was_reconnaissance

@@ -1,4 +1,4 @@
-"""Parity's vmTrace: the code of a call, and what each of its instructions has done.
+"""Parity's vmTrace: the code of each call, and the effects of each instruction.
 
 An instruction has its `cost`, and in `ex` the gas that is left (`used`), the words that it has pushed, and what it
 has written to memory and storage. `ex` is null if it has failed. A call or a creation has the callee's trace in
@@ -6,7 +6,7 @@ has written to memory and storage. `ex` is null if it has failed. A call or a cr
 
 Calls can be nested more deeply than a JSON encoder allows. So the text is written piece by piece, during the run.
 
-Contracts in other languages have no instructions, so the calls that they make have no place here.
+Contracts in other languages have no instructions, so the calls that they make don't appear here.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ from quarkparsec.shard.calls.tracers.tracer import Traced, Tracer
 from quarkparsec.wire.traces import TraceOptions
 
 _ARGUMENTS_MAX: Final = 7
-"""The most words that an instruction takes from the stack to use them: those of CALL."""
+"""The most stack words that any instruction uses as arguments: those of CALL."""
 
 _WORD_SIZES: Final = {"MLOAD": WORD_BYTES, "MSTORE": WORD_BYTES, "MSTORE8": 1}
 
@@ -39,28 +39,28 @@ _TARGETS: Final[Mapping[str, tuple[int, int]]] = {
     **dict.fromkeys(("CALL", "CALLCODE"), (5, 6)),
     **dict.fromkeys(("DELEGATECALL", "STATICCALL"), (4, 5)),
 }
-"""Which arguments of an instruction are the start and the size of the memory that it writes."""
+"""By opcode, the indexes of the arguments that give the start and the size of the memory that it writes."""
 
 _NO_CODE: Final = b'{"code":"0x","ops":['
 
 
 @dataclass(slots=True)
 class _Running:
-    """An instruction that runs."""
+    """An instruction that is being executed."""
 
     frame: Frame
     gas: int
     height: int
     """The height of the stack before the instruction."""
     arguments: list[int]
-    """The topmost words, from the top."""
+    """The topmost words of the stack before the instruction, top first."""
     cost: int | None = None
-    """Known early if it makes a call."""
+    """Set when the instruction's call starts; None if it makes no call."""
 
 
 @dataclass(slots=True)
 class _Call:
-    """A call that hasn't ended."""
+    """A call frame that hasn't ended yet."""
 
     is_shown: bool
     has_steps: bool = False
@@ -68,7 +68,7 @@ class _Call:
 
 
 class VmTrace(Tracer):
-    """Writes down each instruction."""
+    """Writes the JSON text of each instruction as it runs."""
 
     sees_steps = True
 
@@ -85,8 +85,8 @@ class VmTrace(Tracer):
             return
         step = None if call.kind == SELFDESTRUCT else self._open[-1].step
         if step is not None:
-            gas_aside = call.gas if call.kind in CREATIONS.values() else 0
-            step.cost = step.gas - step.frame.gas - gas_aside
+            creation_gas = call.gas if call.kind in CREATIONS.values() else 0
+            step.cost = step.gas - step.frame.gas - creation_gas
         self._open.append(_Call(is_shown=step is not None))
 
     def end(self, result: CallEnded, world: World) -> None:
@@ -123,10 +123,13 @@ class VmTrace(Tracer):
         return orjson.Fragment(bytes(self._text) or _NO_CODE + b"]}")
 
     def _effects(self, step: _Running, opcode: int) -> dict[str, Any]:
-        """DUP and SWAP count as taking all words down to the one that they need, and pushing them again."""
+        """Return the `ex` field of `step`.
+
+        DUP and SWAP count as popping and pushing all words down to their operand.
+        """
         frame, arguments = step.frame, step.arguments
         _, _, pops, _ = self._instructions[opcode]
-        start, size = _written(opcode, step)
+        start, size = _written_range(opcode, step)
         is_store = NAMES[opcode] == "SSTORE"
         return {
             "used": frame.gas,
@@ -138,16 +141,16 @@ class VmTrace(Tracer):
         }
 
     def _write(self, text: bytes) -> None:
-        self.room.take(len(text))
+        self.budget.take(len(text))
         self._text.extend(text)
 
 
-def _written(opcode: int, step: _Running) -> tuple[int, int]:
-    """The start and the size of the memory that an instruction has written. As in Parity, MLOAD counts, too."""
+def _written_range(opcode: int, step: _Running) -> tuple[int, int]:
+    """Return the start and the size of the memory that `step` wrote. As in Parity, MLOAD counts, too."""
     name = NAMES[opcode]
     if name in _WORD_SIZES:
         return step.arguments[0], _WORD_SIZES[name]
     if name not in _TARGETS:
         return 0, 0
-    start, size = (step.arguments[each] for each in _TARGETS[name])
+    start, size = (step.arguments[index] for index in _TARGETS[name])
     return start, min(size, len(step.frame.return_data)) if opcode in CALLS else size
