@@ -39,7 +39,7 @@ class MemoryDisks:
     def check_free_space(self) -> None:
         """Do nothing, because there is no disk that could be full."""
 
-    def went_back(self) -> None:
+    def on_rollback(self) -> None:
         """Do nothing, because deleted rows leave no tombstones in memory."""
 
     def close(self) -> None:
@@ -83,7 +83,7 @@ class FolderDisks:
         """Raise DiskFault if the disk is nearly full, or refuses writes."""
         disk_monitor.check_usable(self.root.path)
 
-    def went_back(self) -> None:
+    def on_rollback(self) -> None:
         """Count a revert, and flush the databases now and then, so that reverts don't get slower. Raises DiskFull,
         Damaged."""
         self._reverts += 1

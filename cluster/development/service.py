@@ -155,8 +155,8 @@ class ChainService:
         self._mined_s = -self._pause_s
         self._interval_ms = 0
         self._timer: asyncio.TimerHandle | None = None
-        self._chain.finish_sweep()
-        self._chain.reach_start(_clock_ms())
+        self._chain.finish_garbage_collection()
+        self._chain.mine_to_start_block(_clock_ms())
         self._crash_file: CrashFile | None = None
         self._journal: Final = (
             self._open_journal(identity) if isinstance(disks, FolderDisks) else None
@@ -245,9 +245,9 @@ class ChainService:
         self._notify_topology()
         self._notify(RootCommitted(sealed.root.encode(), 0))
 
-    def went_back(self, head: RootBlock, removed: list[RemovedLogs]) -> None:
+    def on_rollback(self, head: RootBlock, removed: list[RemovedLogs]) -> None:
         self._failures = Cache(FAILURES_KEPT)
-        self._disks.went_back()
+        self._disks.on_rollback()
         self._save_journal()
         self._notify(WentBack(head.encode(), tuple(removed)))
 

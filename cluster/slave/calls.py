@@ -189,14 +189,14 @@ class Calls:
         self, place: QueuePlace, shard: OpenShard, query: SandboxQuery, end_ms: float
     ) -> SandboxResponse | Stopped:
         """Run an admitted call in a sandbox. If it starves for CPU time, restart it at once in another sandbox."""
-        may_go_on = partial(self._may_go_on, place)
+        may_continue = partial(self._may_go_on, place)
         has_priority = partial(self._queue.has_priority, place)
         while True:
             with self._sandbox(is_long=self._queue.is_long(place)) as sandbox:
                 snapshot, time_ms = shard.store.snapshot(), end_ms - _now_ms()
-                answer = await sandbox.handle(query, snapshot, time_ms, may_go_on, has_priority)
+                answer = await sandbox.handle(query, snapshot, time_ms, may_continue, has_priority)
             if isinstance(answer, SandboxDone):
-                self._queue.has_computed(place, answer.computed_ms, _now_ms())
+                self._queue.record_cpu_time(place, answer.computed_ms, _now_ms())
                 return answer.response
             if answer is not Stopped.STARVING:
                 return answer
@@ -210,7 +210,7 @@ class Calls:
                 place.set_result(None)
 
     def _may_go_on(self, place: QueuePlace) -> bool:
-        return self._queue.may_go_on(place, _now_ms())
+        return self._queue.may_continue(place, _now_ms())
 
     @contextmanager
     def _sandbox(self, *, is_long: bool) -> Iterator[Sandbox]:

@@ -54,7 +54,7 @@ from quarkparsec.replication.txpools.store import admit
 from quarkparsec.root.failover.packet_loss import PacketLoss
 from quarkparsec.root.topology import Topology
 from quarkparsec.runners.dispatch import load_evm
-from quarkparsec.shard.calls.messages import PassedOn, SandboxQuery
+from quarkparsec.shard.calls.messages import ForwardedQuery, SandboxQuery
 from quarkparsec.shard.candidate import candidates_of
 from quarkparsec.shard.queries.table import decode_query
 from quarkparsec.shard.transaction_status import acknowledge
@@ -376,7 +376,7 @@ class Slave:
                 return shard.has()
         raise InvalidInput(f"a shard doesn't answer {type(message).__name__}")
 
-    async def _request_for_call(self, query: PassedOn) -> Message:
+    async def _request_for_call(self, query: ForwardedQuery) -> Message:
         """Send a call's `query` to the shard or the master that can answer it. Raises Elsewhere, Unavailable, and
         their errors.
         """

@@ -54,9 +54,9 @@ from quarkparsec.shard.calls.messages import (
     WAITED_TOO_LONG,
     AskShards,
     ChainParameters,
+    ForwardedQuery,
     FromSandbox,
     Get,
-    PassedOn,
     SandboxDone,
     SandboxQuery,
     SandboxRead,
@@ -67,7 +67,7 @@ from quarkparsec.shard.calls.messages import (
     ShardAnswers,
     Value,
 )
-from quarkparsec.shard.calls.remote_reader import asking_ms
+from quarkparsec.shard.calls.remote_reader import forwarding_cost_ms
 from quarkparsec.state.tables import (
     EPOCH_BYTES,
     HEAD_KEY,
@@ -87,7 +87,7 @@ _encoder: Final = msgspec.msgpack.Encoder()
 _decoder: Final[msgspec.msgpack.Decoder[FromSandbox]] = msgspec.msgpack.Decoder(FromSandbox)
 
 
-AskCluster = Callable[[PassedOn], Awaitable[Message]]
+AskCluster = Callable[[ForwardedQuery], Awaitable[Message]]
 """Sends a query to any shard of the cluster, or to the master. Raises Elsewhere, Unavailable."""
 
 
@@ -150,13 +150,13 @@ class Sandbox(asyncio.Protocol):
         query: SandboxQuery,
         snapshot: Reader,
         time_ms: float,
-        may_go_on: Callable[[], bool],
+        may_continue: Callable[[], bool],
         has_priority: Callable[[], bool],
     ) -> SandboxDone | Stopped:
         """Answer a query from a snapshot.
 
-        While that takes long, `may_go_on` is asked at intervals. Once it has computed for long, so is `has_priority`.
-        Raises Rejected if the sandbox dies, Unavailable if it isn't done in time.
+        While that takes long, `may_continue` is asked at intervals. Once it has computed for long, so is
+        `has_priority`. Raises Rejected if the sandbox dies, Unavailable if it isn't done in time.
         """
         self.is_free = False
         if self._transport is None:
@@ -170,10 +170,10 @@ class Sandbox(asyncio.Protocol):
                 if _now_ms() >= end_ms:
                     raise Unavailable(WAITED_TOO_LONG)
                 use.check()
-                has_computed = use.computed_ms >= LONG_COMPUTING_MS
-                if (has_computed or self._awaits_slave) and not may_go_on():
+                record_cpu_time = use.computed_ms >= LONG_COMPUTING_MS
+                if (record_cpu_time or self._awaits_slave) and not may_continue():
                     return Stopped.FOR_OTHERS
-                if not has_computed:
+                if not record_cpu_time:
                     continue
                 if not has_priority():
                     self._lower()
@@ -256,12 +256,12 @@ class Sandbox(asyncio.Protocol):
         self, snapshot: Reader, query: SandboxRead
     ) -> tuple[Value | Scanned | ShardAnswers | Message, float]:
         """Return the answer to a sandbox's read, and the milliseconds that it has cost this slave or other shards."""
-        if isinstance(query, PassedOn):
+        if isinstance(query, ForwardedQuery):
             answer = await pass_on(self._ask_cluster, query)
-            return answer, asking_ms(query, answer)
+            return answer, forwarding_cost_ms(query, answer)
         if isinstance(query, AskShards):
             answers: list[Any] = await pass_all_on(self._ask_cluster, query.requests)
-            return ShardAnswers(answers), sum(map(asking_ms, query.requests, answers))
+            return ShardAnswers(answers), sum(map(forwarding_cost_ms, query.requests, answers))
         return await _read(snapshot, query)
 
     async def _exchange(self, sent: Any) -> FromSandbox:
@@ -392,7 +392,7 @@ class ForkServerLink:
                 self._control.send(_padded(order))
 
 
-async def pass_on(ask: AskCluster, query: PassedOn) -> Message:
+async def pass_on(ask: AskCluster, query: ForwardedQuery) -> Message:
     """Forward `query` with a timeout. Return the answer of the shard or the master, or its error as a message."""
     try:
         async with asyncio.timeout(SANDBOX_READ_TIMEOUT_MS / 1000):

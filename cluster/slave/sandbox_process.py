@@ -48,9 +48,9 @@ from quarkparsec.shard.calls.messages import (
     ToSandbox,
     wait_ms_of,
 )
+from quarkparsec.shard.calls.reconnaissance import StartTimer, answer_in_sandbox
 from quarkparsec.shard.calls.remote_reader import reader_of
 from quarkparsec.shard.calls.row_cache import RowCache
-from quarkparsec.shard.calls.scouting import StartTimer, answer_in_sandbox
 from quarkparsec.wire.envelope import Failure, raise_failure, to_failure
 from quarkparsec.wire.frames import FrameBuffer, frame
 

@@ -1,7 +1,7 @@
 """The state of a shard after an epoch, for readers. It never changes, whatever is committed later.
 
 After a split, earlier epochs also show only the accounts that the shard still owns. So no balance is counted in two
-shards, whatever the epoch. `calls/past_shard.py` shows a shard as it was before the split.
+shards, whatever the epoch. `shard/calls/past_shard.py` shows a shard as it was before the split.
 """
 
 from __future__ import annotations

@@ -82,7 +82,7 @@ def history():
     chain = DevChain(genesis, disks, disks)
     chain.databases.sync()
     answers, blocks, returns = [(len(disks.writes), chain.head, 0)], {chain.head.hash}, []
-    disks.went_back = lambda head, _: returns.append(head.number)
+    disks.on_rollback = lambda head, _: returns.append(head.number)
     disks.committed = lambda sealed: blocks.add(sealed.root.hash)
     for _ in steps(chain):
         lowest = returns.pop() if returns else answers[-1][1].number
@@ -96,7 +96,7 @@ def reopened(history, writes):
     chain = DevChain(history.genesis, disks, disks)
     head = chain.head
     assert head.hash in history.blocks
-    chain.finish_sweep()
+    chain.finish_garbage_collection()
     send(chain, SENDERS[5], create_address(SENDERS[0], 0))
     assert chain.head.header.gas_used
     shards = {shard: {"slave-0": each} for shard, each in enumerate(chain.databases.stores)}

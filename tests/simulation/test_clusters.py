@@ -16,7 +16,7 @@ from quarkparsec.chain.rules import LATEST_REVISION
 from quarkparsec.chain.signed import appointment_text
 from quarkparsec.crypto.signatures import hash_message, sign_hash
 from quarkparsec.errors import ExecutionFault, InvariantBroken, Rejected, Unavailable
-from quarkparsec.maintenance.audit.accusations import Accusations
+from quarkparsec.maintenance.audit.accusations import EvidenceChecker
 from quarkparsec.maintenance.audit.findings import Findings
 from quarkparsec.maintenance.audit.replaying import ClusterReplay
 from quarkparsec.network.evidence import Evidence, invalid_block
@@ -67,7 +67,7 @@ def judged(evidence):
     """What a node of the honest chain makes of a file."""
     world = honest()
     shards = {each: process.disk for each, process in world.shards.items()}
-    judge = Accusations(
+    judge = EvidenceChecker(
         world.genesis, world.master.disk, shards, lambda _: MemoryStore(), untracked
     )
     return judge.check(Evidence.decode(evidence.encode()))

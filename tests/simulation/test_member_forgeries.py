@@ -11,7 +11,7 @@ from quarkparsec.chain.members.proposals import Proposal
 from quarkparsec.chain.members.quorum import Quorum
 from quarkparsec.chain.rules import LATEST_REVISION, RuleChange
 from quarkparsec.chain.signed import appointment_text
-from quarkparsec.maintenance.audit.accusations import Accusations
+from quarkparsec.maintenance.audit.accusations import EvidenceChecker
 from quarkparsec.network.evidence import Evidence
 from quarkparsec.primitives.progress import untracked
 from quarkparsec.primitives.store import MemoryStore
@@ -192,7 +192,7 @@ def test_a_forgery_is_caught_by_name_and_proved_to_another_node(name):
     evidence, member = follow(forge()).evidence, honest().clusters["M0"]
     assert re.search(reason, evidence.reason), evidence.reason
     shards = {0: member.shards[0].disk}
-    judge = Accusations(
+    judge = EvidenceChecker(
         honest().genesis, member.master.disk, shards, lambda _: MemoryStore(), untracked
     )
     assert judge.check(Evidence.decode(evidence.encode())) == evidence

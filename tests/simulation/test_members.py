@@ -154,7 +154,7 @@ def _wants_one_less(authority):
     return [Quorum(each.members, each.threshold - 1, each.since) for each in _QUORUMS(authority)]
 
 
-def _knows_no_certificate(rewind, *arguments, check=Rewind._target):
+def _knows_no_certificate(rewind, *arguments, check=Rewind._checked_target):
     rewind._certificates.last = None
     return check(rewind, *arguments)
 
@@ -221,7 +221,7 @@ PLANTED = {
     ),
     "a rewind may drop any block": (
         Rewind,
-        "_target",
+        "_checked_target",
         _knows_no_certificate,
         an_operator_rewinds_a_finalized_block,
         "a cluster drops",

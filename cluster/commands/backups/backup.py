@@ -51,7 +51,7 @@ from quarkparsec.codec.quantities import data
 from quarkparsec.errors import DiskFull, InvalidInput, Unavailable
 from quarkparsec.maintenance.audit.salvaging import Salvaged
 from quarkparsec.maintenance.backups.restore_plan import RestoreTarget
-from quarkparsec.maintenance.backups.roll_forward import Allowances
+from quarkparsec.maintenance.backups.roll_forward import RestoreOverrides
 from quarkparsec.primitives.progress import Track, untracked
 from quarkparsec.root.signers.role import without_urls
 from quarkparsec.root.store import RootStore, portable_rows
@@ -151,7 +151,7 @@ def _verify_repository(
         progress_bars() as track,
         TemporaryDirectory(prefix=UNFINISHED_PREFIX) as name,
     ):
-        reader, folder = RepositoryReader(place, target, key_files, Allowances()), Path(name)
+        reader, folder = RepositoryReader(place, target, key_files, RestoreOverrides()), Path(name)
         with reader.full_backup(folder) as backup:
             genesis = genesis_of(backup, track, checks_summary=bool(anchor))
             roll_forward = partial(reader.roll_forward, folder=folder, track=track)

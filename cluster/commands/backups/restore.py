@@ -60,7 +60,7 @@ from cluster.local.directory.shape import RpcPorts, new_config
 from cluster.network.keys import KEY_FILE
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import InvalidInput, Rejected
-from quarkparsec.maintenance.backups.roll_forward import Allowances
+from quarkparsec.maintenance.backups.roll_forward import RestoreOverrides
 from quarkparsec.primitives.progress import untracked
 from quarkparsec.root.signers.role import restored_batch
 from quarkparsec.types import Hash32
@@ -216,7 +216,7 @@ def _open_source(
         with open_backup(Path(source)) as backup:
             yield backup, None
         return
-    allowed = Allowances(force, options["before_certified"])
+    allowed = RestoreOverrides(force, options["before_certified"])
     reader = RepositoryReader(str(source), pop_target(options), options["key_files"], allowed)
     # The copy goes to the disk that is to have the chain, which is the one known to be large.
     scratch = next(

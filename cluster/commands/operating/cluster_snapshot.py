@@ -14,7 +14,7 @@ from quarkparsec.replication.placement.cluster_snapshot import ClusterSnapshot
 from quarkparsec.replication.placement.planner import RULES, Rule, level_leaders
 
 
-class ClusterSnapshot(NamedTuple):
+class PlannerInput(NamedTuple):
     """The planner's inputs: where the replicas are, how busy they are, and which rules apply."""
 
     survey: ClusterSnapshot
@@ -24,7 +24,7 @@ class ClusterSnapshot(NamedTuple):
     """The planner's rules whose moves this cluster's master can make."""
 
 
-async def read_snapshot(admin: RpcClient, leaving: str | None = None) -> ClusterSnapshot:
+async def read_snapshot(admin: RpcClient, leaving: str | None = None) -> PlannerInput:
     """Read the topology and the load of all slaves.
 
     Raises Rejected if a slave with replicas is disconnected, because it may reconnect soon.
@@ -45,4 +45,4 @@ async def read_snapshot(admin: RpcClient, leaving: str | None = None) -> Cluster
         unfit={process.name for process in status.processes if process.unreachable},
         leaving={*autopilot.leaving} if autopilot else set(),
     )
-    return ClusterSnapshot(survey, transactions, RULES if autopilot else [level_leaders])
+    return PlannerInput(survey, transactions, RULES if autopilot else [level_leaders])

@@ -9,7 +9,7 @@ from rich.console import Console
 from rich.progress import BarColumn, DownloadColumn, Progress, TextColumn, TimeElapsedColumn
 
 from cluster.access.rpc_client import RpcClient
-from cluster.commands.operating.cluster_snapshot import ClusterSnapshot
+from cluster.commands.operating.cluster_snapshot import PlannerInput
 from cluster.hosts.cluster_snapshot import topology_of
 from cluster.hosts.progress import OVER
 from cluster.local.directory.admin_port import read_status
@@ -24,7 +24,7 @@ SETTLING_S: Final = 5.0
 """How long to wait for leader transfers. They take less, unless the new leader is unable to lead."""
 
 
-async def balance_shards(admin: RpcClient, snapshot: ClusterSnapshot, console: Console) -> None:
+async def balance_shards(admin: RpcClient, snapshot: PlannerInput, console: Console) -> None:
     """Carry out the planner's moves until the load in `snapshot` is balanced.
 
     Raises Rejected at the first failure.

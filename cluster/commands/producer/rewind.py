@@ -108,7 +108,7 @@ def _print_effects(rewind: Rewind) -> None:
     click.echo(
         f"{blocks} will be removed, with {receipts:,} receipt{'' if receipts == 1 else 's'}."
     )
-    if first_orphaned := rewind.keeps_lost_from:
+    if first_orphaned := rewind.first_kept_orphan:
         click.echo(
             f"Warning: that keeps orphaned blocks, from {first_orphaned:,} on; leave out BLOCK to drop them, too."
         )

@@ -57,7 +57,7 @@ from quarkparsec.errors import (
     UnknownRules,
     malformed_as,
 )
-from quarkparsec.maintenance.audit.accusations import Accusations
+from quarkparsec.maintenance.audit.accusations import EvidenceChecker
 from quarkparsec.network.block_proof import Proven
 from quarkparsec.network.evidence import Evidence, MemberEvidence
 from quarkparsec.network.urls import check_url
@@ -253,7 +253,7 @@ def _check_producer_evidence(
                 )
             )
 
-        accusations = Accusations(identity.genesis, root, shards, empty_store, track)
+        accusations = EvidenceChecker(identity.genesis, root, shards, empty_store, track)
         try:
             return accusations.check(evidence, trusted or identity.config.trusted)
         except Rejected as error:

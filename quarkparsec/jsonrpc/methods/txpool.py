@@ -15,7 +15,7 @@ from quarkparsec.jsonrpc.limits import TXPOOL_BYTES_MAX
 from quarkparsec.jsonrpc.method import Cost, Method, Run
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.views.transaction import pending_transaction_view
-from quarkparsec.shard.queries.pool import ReadPoolSize, ReadWaiting, WaitingTransaction
+from quarkparsec.shard.queries.pool import PooledTransaction, ReadPoolSize, ReadWaiting
 from quarkparsec.types import Recipient, ShardId
 
 Result = TypeVar("Result")
@@ -66,13 +66,13 @@ async def _by_sender(node: Node, view: Callable[[Transaction], Any]) -> dict[str
     return await node.render_view(len(waiting), views)
 
 
-async def read_waiting(node: Node, sender: Recipient | None) -> Sequence[WaitingTransaction]:
+async def read_waiting(node: Node, sender: Recipient | None) -> Sequence[PooledTransaction]:
     """Read the txpools of all shards, or only the transactions of `sender`. Shards are asked in turn, because the
     size limit is for all together.
     """
 
-    async def read(shards: Sequence[ShardId]) -> list[WaitingTransaction]:
-        waiting: list[WaitingTransaction] = []
+    async def read(shards: Sequence[ShardId]) -> list[PooledTransaction]:
+        waiting: list[PooledTransaction] = []
         left_bytes = TXPOOL_BYTES_MAX
         for shard in shards:
             pooled_here = await node.request(ReadWaiting(shard, sender, left_bytes))

@@ -1,11 +1,14 @@
-"""A follower's epoch without its messages. So audits, accusations and followers have one definition of a valid block.
+"""Validates an epoch with a follower's code, but without its messages. So audits, accusations and followers share one
+definition of a valid block.
 
-    root.importing.importer.find_root_block_error     the root block follows from its parent
-    shard.checks.importing               each shard's block is valid, and executes to its header
-    find_lane_error and find_result_error there    the tips are paid as due, and the shards' results give the root block
+Three checks apply:
 
-Nobody can follow a development chain. Its user may choose a block's base fee and seed, and who is paid, so only the
-first two apply to it.
+1. The root block follows from its parent (`find_root_block_error` in `root.importing.importer`). Callers check this.
+2. Each shard's block is valid, and executes to its header (`shard.checks.importing`).
+3. The tips are paid as due, and the shards' results give the root block (`find_lane_error`, `find_result_error`).
+
+A development chain can't be followed. Its user may choose a block's base fee, seed and coinbase, so only the first
+two checks apply to it.
 """
 
 from __future__ import annotations
@@ -39,7 +42,7 @@ from quarkparsec.wire.epoch import Round
 
 
 class EpochImport:
-    """One root block with the bodies of its participants."""
+    """The validation of one root block with the bodies of its participants."""
 
     def __init__(
         self,
@@ -56,10 +59,10 @@ class EpochImport:
         self._genesis, self._chain, self._root, self._parent = genesis, chain, root, parent
         self._lane: Final = AwaitingLane(plan, Lane.IN_SHARD, {})
         self.built: Final[dict[ShardId, BuiltBlock]] = {}
-        """The blocks that have been executed to their headers."""
+        """The shard blocks that have been executed so far, and match their headers."""
 
     def execute(self, state: ShardState) -> BuiltBlock | str:
-        """Execute a participant's block on its state, which doesn't change. Returns it, or why it is invalid.
+        """Execute a participant's block on `state`, without changing that. Return the block, or why it is invalid.
 
         Raises ExecutionFault.
         """
@@ -74,8 +77,11 @@ class EpochImport:
             self.built[shard_id] = outcome
         return outcome
 
-    def verdict(self, states: Mapping[ShardId, ShardState]) -> str:
-        """Execute all participants' blocks, and return `fault`. Raises ExecutionFault, unless a shard finds a lie."""
+    def execute_and_find_error(self, states: Mapping[ShardId, ShardState]) -> str | None:
+        """Execute all participants' blocks on `states`. Return why the epoch is invalid, or None if it is valid.
+
+        Raises ExecutionFault if this node fails to execute a block, unless a shard has found a violation anyway.
+        """
         failure: ExecutionFault | None = None
         for shard_id in self._root.participants:
             try:
@@ -83,23 +89,29 @@ class EpochImport:
             except ExecutionFault as error:
                 failure = error
         if failure is None:
-            return self.fault()
-        if fault := find_reported_violation(self._lane):
-            return fault
+            return self.find_error()
+        if violation := find_reported_violation(self._lane):
+            return violation
         raise failure
 
-    def fault(self) -> str:
-        """Why the epoch is invalid; "" if it isn't. All participants have executed, and the root block is right."""
+    def find_error(self) -> str | None:
+        """Return why the shards' results don't give the root block, or None if they do.
+
+        All participants' blocks must have been executed, and the root block must follow from its parent.
+        """
         if self._genesis.development:
-            return ""
+            return None
         seals = awaiting_seals(self._parent, self._lane)
-        if fault := find_lane_error(self._lane, seals):
-            return fault
+        if violation := find_lane_error(self._lane, seals):
+            return violation
         for shard_id, block in self.built.items():
             seals.summaries[shard_id] = block.summary
             seals.list_parts[shard_id] = with_list_parts(block, seals.outlines).list_parts
-        return find_result_error(
-            self._root, self._parent, seals.summaries, seals.credited, seals.roots()
+        return (
+            find_result_error(
+                self._root, self._parent, seals.summaries, seals.credited, seals.roots()
+            )
+            or None
         )
 
     def _earlier_hash(self, number: int) -> Hash32 | None:

@@ -9,7 +9,7 @@ from quarkparsec.maintenance.backups.layout import BlockId, Manifest
 from quarkparsec.maintenance.backups.repository import Repository
 from quarkparsec.maintenance.backups.restore_plan import RestorePlan, RestoreTarget
 from quarkparsec.maintenance.backups.roll_forward import (
-    Allowances,
+    RestoreOverrides,
     RollForward,
     check_reaches_certified,
 )
@@ -201,7 +201,7 @@ def new_import(genesis):
 def restore(files, chain, *, unsigned=False, before_certified=False, **target):
     """The restored databases, with the restore's `notes`. The full backup is made from `chain`."""
     plan = RestorePlan(Repository(files), RestoreTarget(**target))
-    allowed = Allowances(unsigned, before_certified)
+    allowed = RestoreOverrides(unsigned, before_certified)
     plan.check_is_complete()
     check_reaches_certified(plan, allowed)
     databases = new_import(chain.genesis)

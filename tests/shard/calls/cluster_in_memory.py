@@ -24,9 +24,9 @@ from quarkparsec.shard.calls.messages import (
     Value,
     parameters_of,
 )
+from quarkparsec.shard.calls.reconnaissance import StartTimer, answer_in_sandbox
 from quarkparsec.shard.calls.remote_reader import reader_of, request_for
 from quarkparsec.shard.calls.row_cache import RowCache
-from quarkparsec.shard.calls.scouting import StartTimer, answer_in_sandbox
 from quarkparsec.shard.calls.state_reader import StateReader
 from quarkparsec.shard.queries.shard import Shard
 from quarkparsec.shard.queries.table import decode_query, encode_response, read_response

@@ -19,8 +19,8 @@ from quarkparsec.root.topology import SlavePlace
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.shard.calls import (
     execution,
+    reconnaissance,
     row_cache,
-    scouting,
     simulation,
     small_calls,
     state_reader,
@@ -74,7 +74,7 @@ LIMITS = {
     (row_cache, "CODE_CACHE_MAX"): (2,),
     (state_reader, "LENT_AT_ONCE_MAX"): (1, 3),
     (state_reader, "SCOUTED_CODE_BYTES_MAX"): (1,),
-    (scouting, "SCOUTED_ENTRIES_MAX"): (5,),
+    (reconnaissance, "SCOUTED_ENTRIES_MAX"): (5,),
     (shard, "CHANGED_BLOCKS_MAX"): (0, 1),
     (read_cache, "KNOWN_RESPONSES_MAX"): (2,),
 }
@@ -375,7 +375,7 @@ def play(seed):
     dice = random.Random(f"limits {seed}")
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(small_calls, "SKIPPED_CALLS", 0)
-        patch.setattr(scouting, "SINGLE_QUERIES_MAX", seed % 3)
+        patch.setattr(reconnaissance, "SINGLE_QUERIES_MAX", seed % 3)
         for limit in dice.sample(list(LIMITS), 5 * (seed % 2)):
             patch.setattr(*limit, dice.choice(LIMITS[limit]))
         chain = ReadChain(seed)

@@ -37,7 +37,7 @@ def test_the_client_whose_long_calls_used_the_least_time_goes_first() -> None:
     for call, used_ms in {"a1": 1_500, "b1": 900, "c1": 1_200}.items():
         some.enter(call[0], call)
         assert begun(some) == [call]
-        assert some.may_go_on(call, used_ms)
+        assert some.may_continue(call, used_ms)
         some.ended(call, used_ms)
     for call in ("a2", "b2", "c2"):
         some.enter(call[0], call)
@@ -69,7 +69,7 @@ def waits_of_busy_clients(costs_ms: dict[str, float], starts: int) -> dict[str, 
         if last is not None:
             some.enter(last, last)
             entered[last] = start + 1
-        some.has_computed(client, costs_ms[client], start)
+        some.record_cpu_time(client, costs_ms[client], start)
         some.ended(client, start)
         last = client
     for client, start in entered.items():
@@ -99,7 +99,7 @@ def test_a_client_with_cheap_calls_gets_its_share_of_the_time_and_not_only_of_th
         (client,) = begun(some, now_ms)
         now_ms += costs_ms[client]
         used_ms[client] += costs_ms[client]
-        some.has_computed(client, costs_ms[client] / 10, now_ms)  # the cores are busy
+        some.record_cpu_time(client, costs_ms[client] / 10, now_ms)  # the cores are busy
         some.ended(client, now_ms)
         some.enter(client, client)
     assert used_ms["cheap"] > now_ms / 20, "with a third of the calls, it would have an eightieth"
@@ -108,7 +108,7 @@ def test_a_client_with_cheap_calls_gets_its_share_of_the_time_and_not_only_of_th
 def test_a_call_that_was_never_answered_does_not_make_its_client_the_cheapest() -> None:
     some = queue("a1", places=1)
     begun(some)
-    assert some.may_go_on("a1", 200)
+    assert some.may_continue("a1", 200)
     some.ended("a1", 200)
     for call in ("b1", "a2"):
         some.enter(call[0], call)
@@ -118,7 +118,7 @@ def test_a_call_that_was_never_answered_does_not_make_its_client_the_cheapest() 
 def test_a_crowd_of_new_clients_does_not_delay_a_known_one() -> None:
     some = queue("a1", places=1)
     begun(some)
-    some.has_computed("a1", 90, 0)
+    some.record_cpu_time("a1", 90, 0)
     some.ended("a1", 0)
     for number in range(100):
         some.enter(f"new {number}", f"new {number}")
@@ -148,11 +148,11 @@ def test_a_single_place_can_be_used_by_any_client() -> None:
 def test_long_calls_leave_a_place_to_quick_ones() -> None:
     some = queue("a1", "b1", "c1", "d1")
     assert len(begun(some)) == PLACES
-    assert all(some.may_go_on(call, LONG_CALL_MS) for call in ("a1", "b1", "c1", "d1"))
+    assert all(some.may_continue(call, LONG_CALL_MS) for call in ("a1", "b1", "c1", "d1"))
     assert [some.is_long(call) for call in ("a1", "b1", "c1", "d1")] == [True, True, True, False]
     some.enter("e", "e1")
-    assert some.may_go_on("a1", 2 * LONG_CALL_MS)
-    assert not some.may_go_on("d1", 2 * LONG_CALL_MS)
+    assert some.may_continue("a1", 2 * LONG_CALL_MS)
+    assert not some.may_continue("d1", 2 * LONG_CALL_MS)
     some.ended("d1", 2 * LONG_CALL_MS)
     some.enter("d", "d1", is_long=True)
     assert begun(some, 2 * LONG_CALL_MS) == ["e1"]
@@ -166,7 +166,9 @@ def test_a_client_with_a_stopped_call_gets_no_quick_places_for_a_while() -> None
     some = queue("a1", "b1", "c1", "d1")
     begun(some)
     some.enter("e", "e1")
-    assert [some.may_go_on(call, 0) for call in ("a1", "b1", "c1", "d1")] == [True] * 3 + [False]
+    assert [some.may_continue(call, 0) for call in ("a1", "b1", "c1", "d1")] == [True] * 3 + [
+        False
+    ]
     some.ended("d1", 0)
     some.withdraw("e1")
     some.enter("d", "d2")
@@ -179,7 +181,7 @@ def test_one_client_leaves_a_place_for_long_calls_to_the_others() -> None:
     begun(some)
     some.enter("b", "b1")
     begun(some)
-    assert all(some.may_go_on(call, 0) for call in ("a1", "a2", "a3", "b1"))
+    assert all(some.may_continue(call, 0) for call in ("a1", "a2", "a3", "b1"))
     assert [some.is_long(call) for call in ("a1", "a2", "a3", "b1")] == [True, True, False, True]
 
 
@@ -214,7 +216,7 @@ def test_every_call_finishes_once_in_any_order_of_events(steps: list[str]) -> No
                 some.ended(first, now_ms)
                 del running[first]
         elif step == "outlast":
-            if first is not None and not some.may_go_on(first, now_ms):
+            if first is not None and not some.may_continue(first, now_ms):
                 some.ended(first, now_ms)
                 some.enter(running[first], first, is_long=True)
                 waiting[first] = running.pop(first)
@@ -247,12 +249,12 @@ def test_the_oldest_call_that_computes_for_long_has_priority_and_then_the_next()
 def test_a_client_that_has_used_much_loses_the_priority_to_a_later_one() -> None:
     some = queue("a1")
     assert begun(some) == ["a1"]
-    assert some.may_go_on("a1", 2_000)
+    assert some.may_continue("a1", 2_000)
     some.ended("a1", 2_000)
     for call in ("a2", "b1"):
         some.enter(call[0], call)
         assert begun(some, 2_000) == [call]
         assert some.has_priority(call)
-    assert some.may_go_on("b1", 9_000)
+    assert some.may_continue("b1", 9_000)
     assert some.has_priority("b1"), "its own time doesn't count against it"
     assert not some.has_priority("a2")

@@ -15,7 +15,7 @@ from quarkparsec.shard.calls.messages import ChainParameters
 from quarkparsec.shard.calls.row_cache import RowCache
 from quarkparsec.shard.calls.state_reader import StateReader
 from quarkparsec.shard.calls.tips import unpaid_tips
-from quarkparsec.shard.calls.tracing import trace_again
+from quarkparsec.shard.calls.tracing import trace_transactions
 from quarkparsec.shard.queries.shard import Shard
 from quarkparsec.state.place import Place
 from quarkparsec.state.working_state import WorkingState
@@ -121,7 +121,7 @@ class TracedChain:
         query = TraceTransactions(shard_id, self.shards.count, block, position, options, "")
         snapshot = self.shards.stores[shard_id].snapshot()
         reader = StateReader(snapshot, self._ask, self._cache, self.shards.count, number)
-        answer = trace_again(PARAMETERS, reader, query, lambda: False)
+        answer = trace_transactions(PARAMETERS, reader, query, lambda: False)
         return {each.transaction_hash: orjson.loads(each.json) for each in answer.traces}
 
     def _ask(self, query):

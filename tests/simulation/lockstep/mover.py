@@ -154,4 +154,4 @@ class _Mover(Sequencer):
         self._position = 1
         include_in_leg(draft, transaction, outcome)
         end_leg(draft, ExecutionLeg(1, 1, lender.borrowed()))
-        self._give_back(lender, draft.state.borrowed.returned())
+        self._apply_write_sets(lender, draft.state.borrowed.returned())

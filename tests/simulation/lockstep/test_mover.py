@@ -12,7 +12,7 @@ from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.shard.calls.messages import parameters_of
 from quarkparsec.shard.calls.row_cache import RowCache
 from quarkparsec.shard.calls.state_reader import StateReader
-from quarkparsec.shard.calls.tracing import trace_again
+from quarkparsec.shard.calls.tracing import trace_transactions
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.checks import importing, loans
 from quarkparsec.shard.lanes.tickets.decider import Decider
@@ -172,7 +172,7 @@ def test_a_first_payment_within_the_shard_of_its_key_can_be_traced():
     query = TraceTransactions(0, 4, block, 0, TraceOptions(), "")
     chain, disk = parameters_of(scene.genesis), follower.disks[0].snapshot()
     reader = StateReader(disk, None, RowCache(), query.shard_count, query.environment.epoch)
-    (trace,) = trace_again(chain, reader, query, lambda: False).traces
+    (trace,) = trace_transactions(chain, reader, query, lambda: False).traces
     assert orjson.loads(trace.json)["gas"] == 21_000
 
 

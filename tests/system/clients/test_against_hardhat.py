@@ -100,12 +100,12 @@ def snapshot_without_the_pool(monkeypatch):
 
 
 def other_shards_keep_their_words(monkeypatch):
-    give_back = Sequencer._give_back
+    give_back = Sequencer._apply_write_sets
 
     def without_words(self, lender, returned):
         give_back(self, lender, [replace(each, slots=()) for each in returned])
 
-    monkeypatch.setattr(Sequencer, "_give_back", without_words)
+    monkeypatch.setattr(Sequencer, "_apply_write_sets", without_words)
 
 
 def two_wait_for_a_block(script, later_tip=GWEI):

@@ -19,7 +19,7 @@ from quarkparsec.maintenance.backups.block_import import BlockImport
 from quarkparsec.maintenance.backups.repository import Repository
 from quarkparsec.maintenance.backups.restore_plan import RestorePlan, RestoreTarget, utc_text
 from quarkparsec.maintenance.backups.roll_forward import (
-    Allowances,
+    RestoreOverrides,
     RollForward,
     check_reaches_certified,
 )
@@ -30,7 +30,11 @@ class RepositoryReader:
     """One restore from a repository: a full backup, and the blocks from there to the target."""
 
     def __init__(
-        self, place: str, target: RestoreTarget, key_files: Sequence[Path], allowed: Allowances
+        self,
+        place: str,
+        target: RestoreTarget,
+        key_files: Sequence[Path],
+        allowed: RestoreOverrides,
     ) -> None:
         """Plan the restore, and refuse it if the file names already show it to be impossible.
 

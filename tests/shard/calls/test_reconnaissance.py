@@ -16,7 +16,7 @@ from quarkparsec.limits import (
     SINGLE_QUERIES_MAX,
 )
 from quarkparsec.operator_limits import DEFAULT_LIMITS
-from quarkparsec.shard.calls import dispatch, scouting, state_reader, tracing
+from quarkparsec.shard.calls import dispatch, reconnaissance, state_reader, tracing
 from quarkparsec.shard.queries import accounts
 from quarkparsec.shard.queries.accounts import Lend, LendMany
 from quarkparsec.shard.queries.table import decode_query
@@ -198,7 +198,7 @@ def test_a_shard_that_is_away_matters_only_if_the_call_really_needs_it() -> None
     [
         (accounts, "LENT_CODE_BYTES_MAX", range(30, 60)),
         (state_reader, "SCOUTED_CODE_BYTES_MAX", range(200, 302)),
-        (scouting, "SCOUTED_ENTRIES_MAX", range(200, 302)),
+        (reconnaissance, "SCOUTED_ENTRIES_MAX", range(200, 302)),
     ],
 )
 def test_limits_only_cost_queries(
