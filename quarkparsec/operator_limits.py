@@ -70,7 +70,7 @@ def _read_bytes(text: str) -> int:
 
 
 def _bytes_text(size_bytes: float) -> str:
-    unit = max((each for each in _BYTES if not size_bytes % _BYTES[each]), key=_BYTES.__getitem__)
+    unit = max((unit for unit in _BYTES if not size_bytes % _BYTES[unit]), key=_BYTES.__getitem__)
     return f"{int(size_bytes // _BYTES[unit])}{unit}"
 
 

@@ -83,7 +83,7 @@ ONLY_UPGRADED: Final = OUR_VERSIONS._replace(protocol_min=UPGRADED_PROTOCOL)
 """The versions of a master whose chain may have the latest revision of the rules."""
 
 TRUE_BLOCKS_MARKS: Final = frozenset(
-    b"%d" % each for each in range(TRUE_BLOCKS_FORMAT, DATA_FORMAT + 1)
+    b"%d" % data_format for data_format in range(TRUE_BLOCKS_FORMAT, DATA_FORMAT + 1)
 )
 """The marks of all formats that allow true blocks and shorter rows."""
 

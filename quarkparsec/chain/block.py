@@ -365,7 +365,7 @@ _encode_small: Final = lru_cache(maxsize=2 * SHARDS_MAX)(ShardSummary.encode)
 def encode_summaries(summaries: tuple[ShardSummary, ...]) -> bytes:
     """rlp([summary …]). Cached, because both a root block and its state root have it."""
     return rlp.encode_sequence(
-        [_encode_small(each) if each.is_small else each.encode() for each in summaries]
+        [_encode_small(summary) if summary.is_small else summary.encode() for summary in summaries]
     )
 
 
@@ -432,7 +432,7 @@ class RootBlock:
     def order(self) -> BlockOrder:
         """The order in which clients see the transactions of all shards."""
         summaries = [self.summaries[shard_id] for shard_id in self.participants]
-        return BlockOrder({each.shard_id: each.outline or _plain(each) for each in summaries})
+        return BlockOrder({summary.shard_id: summary.outline or _plain(summary) for summary in summaries})
 
     @property
     def hash(self) -> Hash32:
@@ -445,7 +445,7 @@ class RootBlock:
             return self.header.gas_used
         headers = [self.summaries[shard_id].shard_header() for shard_id in self.participants]
         limit = self.header.gas_limit
-        return Gas(max([each.gas_used * limit // each.gas_limit for each in headers], default=0))
+        return Gas(max([header.gas_used * limit // header.gas_limit for header in headers], default=0))
 
     @property
     def number(self) -> Epoch:
@@ -492,7 +492,7 @@ class RootBlock:
         block = cls(
             Header.from_item(header),
             tuple(map(ShardSummary.decode, summaries)),
-            tuple([ShardId(rlp.scalar(each, bits=32)) for each in _list(participants)]),
+            tuple([ShardId(rlp.scalar(item, bits=32)) for item in _list(participants)]),
             rlp.scalar(shard_count, bits=40),
             Wei(rlp.scalar(fees_pending)),
             Wei(rlp.scalar(supply)),

@@ -63,7 +63,7 @@ class BlockOrder:
         """A shard needs `only` its own runs, which is much quicker. Raises InvalidInput."""
         self.runs: Final[list[Run]] = []
         """The runs, in the order of the block."""
-        self._of_shard: Final[dict[ShardId, list[Run]]] = {each: [] for each in outlines}
+        self._of_shard: Final[dict[ShardId, list[Run]]] = {shard_id: [] for shard_id in outlines}
         own = dict.fromkeys(outlines, (0, 0, 0))
         count = logs = gas = 0
         for _, _, _, shard_id, more, more_logs, more_gas in sorted(_stretches(outlines)):
@@ -98,7 +98,7 @@ class BlockOrder:
 
     def merge(self, by_shard: Mapping[ShardId, Sequence[T]]) -> list[T]:
         """One list for the block, from lists that have an item for each transaction of a shard."""
-        return [by_shard[run.shard_id][each] for run in self.runs for each in run.positions]
+        return [by_shard[run.shard_id][position] for run in self.runs for position in run.positions]
 
     def _add(self, run: Run) -> None:
         own = self._of_shard[run.shard_id]

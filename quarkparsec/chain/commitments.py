@@ -132,7 +132,7 @@ def list_parts(
         indexes += range(positions.start + shift.transactions, positions.stop + shift.transactions)
         gas_shifts += [shift.gas] * len(positions)
     totals = [
-        each.cumulative_gas_used + more for each, more in zip(receipts, gas_shifts, strict=False)
+        receipt.cumulative_gas_used + more for receipt, more in zip(receipts, gas_shifts, strict=False)
     ]
     raws = dict(zip(indexes, BlockEntries.of(entries).raws, strict=False))
     encoded = dict(zip(indexes, BlockReceipts.of(receipts).encode(totals), strict=False))

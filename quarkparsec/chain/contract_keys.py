@@ -69,7 +69,7 @@ class ContractKeys(NamedTuple):
     @classmethod
     def of(cls, genesis: Genesis) -> ContractKeys:
         is_common, known = genesis.contract_key == "common", genesis.well_known
-        deployers = [each for each in genesis.everywhere if known[each].code == _DEPLOYER_CODE]
+        deployers = [contract for contract in genesis.everywhere if known[contract].code == _DEPLOYER_CODE]
         follows_mentions = genesis.contract_calls == "any_key" and not is_common
         return cls(is_common, follows_mentions, frozenset(deployers), frozenset(known))
 
@@ -138,4 +138,4 @@ def mentions(init_code: bytes) -> list[Recipient]:
 
 
 def _distinct(found: Iterable[bytes]) -> list[Recipient]:
-    return [Recipient(each) for each in dict.fromkeys(found) if each not in _NO_ADDRESSES]
+    return [Recipient(candidate) for candidate in dict.fromkeys(found) if candidate not in _NO_ADDRESSES]

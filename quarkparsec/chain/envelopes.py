@@ -27,7 +27,7 @@ def seal(
     fields = _items(chain_id, nonce) if kind == ACCESS_LIST else _items(chain_id, nonce, tip)
     fields += [*rest, [[recipient, list(slots)] for recipient, slots in access_list]]
     if kind == SET_CODE:
-        fields.append([_items(*each) for each in authorizations])
+        fields.append([_items(*authorization) for authorization in authorizations])
     signature = sign(keccak(bytes((kind,)) + rlp.encode(fields)))
     return bytes((kind,)) + rlp.encode([*fields, *_items(*signature)])
 
@@ -43,4 +43,4 @@ def without_signature(
 
 
 def _items(*values: int | bytes) -> list[rlp.Item]:
-    return [each if isinstance(each, bytes) else rlp.scalar_bytes(each) for each in values]
+    return [value if isinstance(value, bytes) else rlp.scalar_bytes(value) for value in values]

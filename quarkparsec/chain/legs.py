@@ -225,7 +225,7 @@ class Legs(NamedOnly, _LegFields):
             [
                 self._encoded_tickets,
                 rlp.encode_scalar(self.transfer_count),
-                rlp.encode_sequence([each.encode() for each in self.credits]),
+                rlp.encode_sequence([from_shard.encode() for from_shard in self.credits]),
                 rlp.encode_sequence([_encode_credit(credit) for credit in self.row_credits]),
                 rlp.encode_bytes(self.original) if self.original else b"",
                 self.spreading.encode() if self.spreading else b"",

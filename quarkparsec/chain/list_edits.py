@@ -40,9 +40,9 @@ def carried(
 
     `scheduled` has None for a change that leaves the list alone.
     """
-    lists = {at: it for at, it in sorted(scheduled.items()) if it is not None}
-    old = [present, *[it for at, it in lists.items() if at <= block]][-1]
-    later = {at: it for at, it in lists.items() if at > block}
+    lists = {at: accounts for at, accounts in sorted(scheduled.items()) if accounts is not None}
+    old = [present, *[accounts for at, accounts in lists.items() if at <= block]][-1]
+    later = {at: accounts for at, accounts in lists.items() if at > block}
     if name == _DENY_LIST:
         return _with_denials(old, new, later)
     # An empty list allows everybody, and revokes nobody.

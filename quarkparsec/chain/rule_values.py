@@ -68,7 +68,7 @@ def item_of(value: Value) -> rlp.Item:
     if isinstance(value, int):
         return rlp.scalar_bytes(int(value))
     if isinstance(value, tuple):
-        return [[each.address, each.label.encode(), *each.addresses[1:]] for each in value]
+        return [[member.address, member.label.encode(), *member.addresses[1:]] for member in value]
     return value if isinstance(value, bytes) else [*sorted(value)]
 
 
@@ -91,7 +91,7 @@ def encode_permissions(
 ) -> bytes:
     """Three fields. What is None becomes an empty string."""
     lists: Iterable[rlp.Item] = (
-        b"" if each is None else [*sorted(each)] for each in (senders, deployers)
+        b"" if accounts is None else [*sorted(accounts)] for accounts in (senders, deployers)
     )
     return rlp.encode_scalar(code_size_limit or 0) + b"".join(map(rlp.encode, lists))
 
@@ -131,7 +131,7 @@ def decode_accounts(item: rlp.Item) -> frozenset[Recipient] | None:
     """A list of accounts, or None for an empty string. Raises InvalidInput."""
     if item == b"":
         return None
-    accounts = [each for each in item if isinstance(each, bytes) and len(each) == RECIPIENT_BYTES]
+    accounts = [element for element in item if isinstance(element, bytes) and len(element) == RECIPIENT_BYTES]
     if sorted(set(accounts)) != item:
         raise InvalidInput("an allow-list has accounts of 20 bytes, in ascending order")
     return frozenset(map(Recipient, accounts))

@@ -447,7 +447,7 @@ _KINDS: Final = _DEFAULTS[ChainRules] | _CHANGE_KINDS
 """A value of the right kind for each field that is encoded with a name."""
 
 _FIELDS: Final = {
-    kind: [NamedField(it, tag, usual[it], _KINDS[it]) for it, tag in _NAMED.items() if it in usual]
+    kind: [NamedField(name, tag, usual[name], _KINDS[name]) for name, tag in _NAMED.items() if name in usual]
     for kind, usual in _DEFAULTS.items()
 }
 
@@ -498,13 +498,13 @@ def with_change(
     """
     gone = dict.fromkeys(withdrawn_by(wanted.values))
     by_block = {
-        it.block: it._replace(**gone) if it.block > wanted.block else it for it in upcoming
+        change.block: change._replace(**gone) if change.block > wanted.block else change for change in upcoming
     }
     for name in LISTS:
         if (new := getattr(wanted, name)) is not None:
             scheduled = {block: getattr(change, name) for block, change in by_block.items()}
             later = carried(name, getattr(rules, name), scheduled, wanted.block, new)
-            by_block |= {at: by_block[at]._replace(**{name: it}) for at, it in later.items()}
+            by_block |= {at: by_block[at]._replace(**{name: accounts}) for at, accounts in later.items()}
     by_block[wanted.block] = by_block.get(wanted.block, wanted)._replace(**wanted.values)
     kept = []
     for block in sorted(by_block):
@@ -595,4 +595,4 @@ def _encode_rules(rules: ChainRules) -> bytes:
 def _fields_of(revision: int) -> list[NamedField]:
     """The named fields of rules. From their revision on, direct mints are the default."""
     usual = {"direct_mints": revision >= DIRECT_MINTS}
-    return [it._replace(default=usual.get(it.name, it.default)) for it in _FIELDS[ChainRules]]
+    return [field._replace(default=usual.get(field.name, field.default)) for field in _FIELDS[ChainRules]]

@@ -144,7 +144,7 @@ def appointment_text(
     if appointment != 1:
         text += f", appointment {appointment}"
     if quorum is not None:
-        members = "; ".join(each.text for each in quorum.members)
+        members = "; ".join(member.text for member in quorum.members)
         text += f", and {quorum.threshold} of these members sign: {members}"
     return text
 

@@ -68,7 +68,7 @@ def encode_without_signature(transaction: Transaction) -> bytes:
     if transaction.type == SET_CODE:
         fields.append(
             [
-                [each if isinstance(each, bytes) else rlp.scalar_bytes(each) for each in signed]
+                [field if isinstance(field, bytes) else rlp.scalar_bytes(field) for field in signed]
                 for signed in transaction.authorizations
             ]
         )

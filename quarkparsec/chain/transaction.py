@@ -132,7 +132,7 @@ def decode_authorizations(item: rlp.Item) -> tuple[Authorization, ...]:
     """Read the authorization list of a transaction. Raises InvalidInput."""
     if not isinstance(item, list):
         raise InvalidInput("rlp: expected an authorization list")
-    return tuple([_decode_authorization(each) for each in item])
+    return tuple([_decode_authorization(element) for element in item])
 
 
 def _decode_authorization(item: rlp.Item) -> Authorization:

@@ -31,5 +31,5 @@ def parse_duration_ms(duration: object) -> float:
 
 def duration_text(time_ms: float) -> str:
     """Whole milliseconds as a duration, in the largest unit that needs no fraction."""
-    unit = next((each for each in "hms" if time_ms and not time_ms % _UNITS_MS[each]), "ms")
+    unit = next((unit for unit in "hms" if time_ms and not time_ms % _UNITS_MS[unit]), "ms")
     return f"{int(time_ms // _UNITS_MS[unit])}{unit}"

@@ -41,7 +41,7 @@ _from_bytes: Final = int.from_bytes
 def encode(item: Item) -> bytes:
     """The encoding of a byte string or a (nested) list."""
     if isinstance(item, list):
-        return wrap_list(b"".join([encode(each) for each in item]))
+        return wrap_list(b"".join([encode(element) for element in item]))
     return encode_bytes(item)
 
 

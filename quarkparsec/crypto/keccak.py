@@ -28,7 +28,7 @@ def keccak(data: bytes) -> Hash32:
 
 def keccak_each(items: Iterable[bytes]) -> list[Hash32]:
     """The hash of each item. A call of `keccak` for each would cost more."""
-    return [each.digest() for each in map(keccak_256, items)]
+    return [hasher.digest() for hasher in map(keccak_256, items)]
 
 
 EMPTY_HASH: Final = keccak(b"")

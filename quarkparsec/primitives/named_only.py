@@ -21,7 +21,7 @@ class NamedOnly:
         further = {name: by_name.pop(name) for name in cls.named_only if name in by_name}
         made = super().__new__(cls, *values, **by_name)
         vars(made).update(
-            {name: one for name, one in further.items() if one != getattr(cls, name)}
+            {name: value for name, value in further.items() if value != getattr(cls, name)}
         )
         return made
 
@@ -54,5 +54,5 @@ class NamedOnly:
         return super().__hash__()
 
     def __repr__(self) -> str:
-        values = ", ".join(f"{name}={one!r}" for name, one in self._asdict().items())
+        values = ", ".join(f"{name}={value!r}" for name, value in self._asdict().items())
         return f"{type(self).__name__}({values})"

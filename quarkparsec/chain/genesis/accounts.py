@@ -117,7 +117,7 @@ def sum_up(entries: Entries, track: Track = untracked) -> Alloc:
 def digest_of(entries: Entries, track: Track = untracked) -> Hash32:
     """A hash of accounts that doesn't depend on their order."""
     recipients = track_if_many(track, "hashing genesis accounts", sorted(entries))
-    return keccak(_joined(_encode(each, entries[each]) for each in recipients))
+    return keccak(_joined(_encode(recipient, entries[recipient]) for recipient in recipients))
 
 
 def _joined(pieces: Iterable[bytes]) -> bytes:
@@ -153,7 +153,7 @@ def _encode_storage(words: Mapping[Slot, int]) -> bytes:
 def read_alloc(alloc: Fields, track: Track) -> Entries:
     """Read the accounts of a file. Empty ones are left out: they don't exist (EIP-161). Raises InvalidInput."""
     names = track_if_many(track, READING, alloc.entries)
-    return read_named_accounts(((alloc, each) for each in names), track)
+    return read_named_accounts(((alloc, name) for name in names), track)
 
 
 def read_named_accounts(

@@ -175,7 +175,7 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
     def supply(self) -> Wei:
         """The sum of all balances."""
         return Wei(
-            self.alloc.summary.supply + sum(each.balance for each in self.well_known.values())
+            self.alloc.summary.supply + sum(entry.balance for entry in self.well_known.values())
         )
 
     @cached_property

@@ -127,12 +127,12 @@ def translate_genesis(file: Fields, draft: Translation) -> None:
     draft.take_accounts(entries)
     # Of GoQuorum's transitions, only the code size is used.
     unused = {
-        name: it
-        for name, it in written.entries.items()
+        name: value
+        for name, value in written.entries.items()
         if name.lower() not in used - {"transitions"}
     }
     warn_of_fields(
-        unused | {name: it for name, it in file.entries.items() if name.lower() not in _USED},
+        unused | {name: value for name, value in file.entries.items() if name.lower() not in _USED},
         draft,
     )
     warn_of_airdrop(top, draft)
@@ -254,7 +254,7 @@ def _take_quorum_code_size(config: Fields, draft: Translation) -> set[str]:
 def _steps(config: Fields, name: str) -> list[Fields]:
     """The objects of a list in which GoQuorum schedules changes."""
     listed: list[object] = config.get(name, read_list, [])
-    return [Fields(each) for each in listed]
+    return [Fields(step) for step in listed]
 
 
 def _subnet_gas_limit(config: Fields, draft: Translation) -> int:
@@ -350,11 +350,11 @@ def warn_of_ingress(alloc: Entries, draft: Translation) -> None:
 
 def _losses(value: object, path: str) -> Iterator[tuple[str, str]]:
     """The paths of the lost fields within a value, each with what holds instead."""
-    for each in value if isinstance(value, list) else ():
-        yield from _losses(each, path)
+    for element in value if isinstance(value, list) else ():
+        yield from _losses(element, path)
     for name, inner in value.items() if isinstance(value, dict) else ():
         short = named(name).lower()
-        instead = next((it for names, it in _INSTEAD.items() if re.fullmatch(names, short)), "")
+        instead = next((text for names, text in _INSTEAD.items() if re.fullmatch(names, short)), "")
         if instead and _is_set(short, inner):
             yield path + named(name), instead
         if not (instead and short.endswith("config")):  # a contract's warning covers its roles

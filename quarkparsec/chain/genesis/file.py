@@ -248,15 +248,15 @@ def _read_permissions(file: Fields) -> Permissions:
 
 
 def _read_members(value: object) -> Members:
-    listed = (Fields(each).only(("address", "label", "approver")) for each in read_list(value))
+    listed = (Fields(item).only(("address", "label", "approver")) for item in read_list(value))
     return tuple(
         sorted(
             ChainMember(
-                each.get("address", read_address),
-                each.get("label", read_text),
-                approver=each.get("approver", read_address, None),
+                member.get("address", read_address),
+                member.get("label", read_text),
+                approver=member.get("approver", read_address, None),
             )
-            for each in listed
+            for member in listed
         )
     )
 
@@ -341,7 +341,7 @@ def _check(genesis: Genesis) -> None:
         (
             genesis.permissions.role_admins
             or all(
-                genesis.key_of_contract(it) is not None for it in genesis.permissions.role_lists
+                genesis.key_of_contract(contract) is not None for contract in genesis.permissions.role_lists
             ),
             "sender_roles and deployer_roles need their contracts in alloc, or role_admins",
         ),

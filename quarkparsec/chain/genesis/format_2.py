@@ -75,7 +75,7 @@ def current_genesis(text: bytes) -> bytes:
         "transaction_gas_limit": gas_limit,  # a transaction could fill a block
         "history_ms": old.history * max(1, old.min_epoch_ms),
         "contract_calls": "any_key",
-        "well_known": {name: _well_known(each) for name, each in old.universal.items()},
+        "well_known": {name: _well_known(contract) for name, contract in old.universal.items()},
     }
     return msgspec.json.encode({**added, **fields, "gas_limit": gas_limit})
 

@@ -43,7 +43,7 @@ def translate_config(file: Fields, draft: Translation, read_file: ReadFile) -> N
     config = file.inner("QUARKCHAIN")
     section = "SHARD_LIST" if "SHARD_LIST" in config.entries else "CHAINS"
     listed = config.get(section, read_list)
-    chains = [Fields(each, f"QUARKCHAIN.{section}.{number}") for number, each in enumerate(listed)]
+    chains = [Fields(item, f"QUARKCHAIN.{section}.{number}") for number, item in enumerate(listed)]
     if not chains:
         raise config.error(section, "there is no chain")
     if "BASE_ETH_CHAIN_ID" in config.entries:

@@ -36,7 +36,7 @@ _MARKS: Final = frozenset(
         "feemanagerconfig",
         "rewardmanagerconfig",
         "allowfeerecipients",
-        *(each.name.lower() for each in CONTRACTS),
+        *(contract.name.lower() for contract in CONTRACTS),
     }
 )
 """Fields of `config` that only subnet-evm has."""
@@ -80,7 +80,7 @@ def take_subnet(config: Fields, draft: Translation, alloc: Entries | None = None
         draft.take_price("min_base_fee", _USUAL_MIN_BASE_FEE, "subnet-evm's usual lowest base fee")
     for contract in CONTRACTS:
         take_contract(contract, config, alloc or {}, draft)
-    return {"feeconfig", *(each.name.lower() for each in CONTRACTS)}
+    return {"feeconfig", *(contract.name.lower() for contract in CONTRACTS)}
 
 
 def _take_fees(fees: Fields, draft: Translation) -> None:

@@ -90,9 +90,9 @@ def take_contract(
     activations = _first_activation(contract, config, draft) + _pop_upgrades(
         contract, config, draft
     )
-    for each in activations:
-        for account, wei in each.minted.items():
-            if each.time > start or account not in alloc:
+    for activation in activations:
+        for account, wei in activation.minted.items():
+            if activation.time > start or account not in alloc:
                 draft.minted[account] = draft.minted.get(account, 0) + wei
             else:
                 draft.warn(
@@ -111,7 +111,7 @@ def take_contract(
                 f"alloc has roles at {data(contract.address)}, but without {contract.name}, {contract.without}"
             )
         return
-    is_wiped = any(each.roles is None and each.time > start for each in activations)
+    is_wiped = any(activation.roles is None and activation.time > start for activation in activations)
     theirs = f"the storage in alloc changes the roles of {contract.name}"
     if stored and not is_wiped and draft.may_correct(theirs, "here it doesn't"):
         roles = stored | roles if time > start else roles | stored
@@ -147,14 +147,14 @@ def _pop_upgrades(
         listed: list[object] = in_lower_case(config.inner("upgrades")).get(
             "precompileupgrades", read_list, []
         )
-        own = [each for each in map(Fields, listed) if contract.name in each.entries]
+        own = [upgrade for upgrade in map(Fields, listed) if contract.name in upgrade.entries]
         found = [
-            _read_activation(contract, in_lower_case(each.inner(contract.name))) for each in own
+            _read_activation(contract, in_lower_case(upgrade.inner(contract.name))) for upgrade in own
         ]
     except InvalidInput:  # releases have taken files with anything here
         return []
-    for each in own:
-        del each.entries[contract.name]
+    for upgrade in own:
+        del upgrade.entries[contract.name]
     theirs = f"an upgrade of {contract.name} changes who may {contract.verb}"
     return found if found and draft.may_correct(theirs, "here it doesn't") else []
 
@@ -197,7 +197,7 @@ def _read_activation(contract: SubnetContract, listed: Fields) -> _Activation:
     return _Activation(
         time,
         roles,
-        {gifts.key(it, read_address): gifts.get(it, read_number) for it in gifts.entries},
+        {gifts.key(account, read_address): gifts.get(account, read_number) for account in gifts.entries},
     )
 
 

@@ -186,7 +186,7 @@ class Translation:
         bits = next(
             bits
             for bits in range(255, 0, -1)
-            if sum(min(each, 1 << bits) for each in balances) <= _LOWERED_SUPPLY_MAX
+            if sum(min(balance, 1 << bits) for balance in balances) <= _LOWERED_SUPPLY_MAX
         )
         highest = [name for name, entry in entries.items() if entry.balance > 1 << bits]
         for name in highest:
@@ -199,15 +199,15 @@ class Translation:
 
     def _take_system_contracts(self, entries: dict[Recipient, GenesisEntry]) -> None:
         found = [
-            each
-            for each in SYSTEM_CONTRACTS
-            if each.address in entries and entries[each.address].code
+            contract
+            for contract in SYSTEM_CONTRACTS
+            if contract.address in entries and entries[contract.address].code
         ]
         if HISTORY in found:
             history = entries[HISTORY.address]
             entries[HISTORY.address] = history._replace(nonce=0, code=b"", storage={})
             self.leave_out(["the history contract of EIP-2935 (it is built in)"])
-        if idle := ", ".join(each.eip for each in found if each is not HISTORY):
+        if idle := ", ".join(contract.eip for contract in found if contract is not HISTORY):
             self.changed.append(
                 f"the system contracts of {idle} keep their code, but get no system calls"
             )
@@ -218,7 +218,7 @@ class Translation:
         `funded`: accounts that are added unless the object has them.
         """
         entries = self.read_alloc(alloc, read_address)
-        if added := {name: each for name, each in (funded or {}).items() if name not in entries}:
+        if added := {name: entry for name, entry in (funded or {}).items() if name not in entries}:
             self.chosen.append(f"ether for {len(added)} development accounts that the file lacks")
         self.take_accounts(entries | added)
 
@@ -240,7 +240,7 @@ class Translation:
             entry = entries[recipient] = read_account(account, ShardKey(0))
             if recipient in ROLE_CONTRACTS:
                 names = account.inner("storage").entries.keys() - {COMMENT}
-                empty = {Slot(read_word(each).to_bytes(SLOT_BYTES)): 0 for each in sorted(names)}
+                empty = {Slot(read_word(slot).to_bytes(SLOT_BYTES)): 0 for slot in sorted(names)}
                 entries[recipient] = entry._replace(storage={**empty, **entry.storage})
         known = ("balance", "nonce", "code", "storage", "comment")
         self.leave_out(f"{name} of accounts" for name in others if name not in known)

@@ -59,7 +59,7 @@ def load_in_parts(text: bytes | mmap) -> dict[str, Any]:
 
 
 def _joined(large: LargeObject) -> dict[str, Any]:
-    return _without_repetition([each for part in large.parts() for each in _parsed(part).items()])
+    return _without_repetition([field for part in large.parts() for field in _parsed(part).items()])
 
 
 def _parsed(part: Part) -> dict[str, Any]:
@@ -135,13 +135,13 @@ class Fields:
         value = self.entries.get(name)
         if not isinstance(value, LargeObject):
             whole = self.inner(name)
-            yield from ((whole, each) for each in track_if_many(track, stage, whole.entries))
+            yield from ((whole, key) for key in track_if_many(track, stage, whole.entries))
             return
         megabytes = iter(track(f"{stage}, in MB", range(value.size_bytes // PART_BYTES)))
         for part in value.parts():
             next(megabytes, None)
             some = Fields(_parsed(part), self._path_of(name))
-            yield from ((some, each) for each in some.entries)
+            yield from ((some, key) for key in some.entries)
         deque(megabytes, maxlen=0)  # the stage is over
 
     def only(self, names: Collection[str]) -> Fields:

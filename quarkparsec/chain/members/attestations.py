@@ -75,7 +75,7 @@ class Certificate(NamedTuple):
 
     @property
     def attestations(self) -> list[Attestation]:
-        return [Attestation(self.statement, each) for each in self.signatures]
+        return [Attestation(self.statement, signature) for signature in self.signatures]
 
     def check(self, genesis_hash: Hash32, quorum: Quorum) -> None:
         """Raise InvalidInput unless a threshold of these members has signed."""

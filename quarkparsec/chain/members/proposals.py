@@ -114,7 +114,7 @@ class Proposal(NamedTuple):
             raise InvalidInput("this is only a summary: name the file with the whole proposal")
         try:
             values = {
-                name: _value(name, it.strip()) for name, it in _RULE.findall(text, head.end())
+                name: _value(name, written.strip()) for name, written in _RULE.findall(text, head.end())
             }
             expires = parse_time(head[3]) if head[3] else None
             change = RuleChange(Epoch(int(head[4] or 0)), expires=expires, **values)
@@ -175,8 +175,8 @@ def approved_in(upcoming: tuple[RuleChange, ...]) -> RuleChange | None:
 def _lines(name: str, value: Any) -> Iterator[str]:
     if name in _EMPTY_LISTS and value:
         yield f"{name}:"
-        for each in sorted(value):
-            yield (f"- {each.text}" if name == "members" else f"- {data(each)}")
+        for item in sorted(value):
+            yield (f"- {item.text}" if name == "members" else f"- {data(item)}")
     elif name in _EMPTY_LISTS:
         yield f"{name}: {_EMPTY_LISTS[name]}"
     else:

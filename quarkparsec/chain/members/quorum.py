@@ -66,7 +66,7 @@ class Quorum(NamedTuple):
 
     def member(self, address: Recipient) -> ChainMember | None:
         """The member that attests with this address."""
-        return next((each for each in self.members if each.address == address), None)
+        return next((member for member in self.members if member.address == address), None)
 
     def fault(self, producer: Recipient | None = None) -> str:
         """Why no chain with this producer can have these members; "" if one can."""
@@ -81,7 +81,7 @@ class Quorum(NamedTuple):
                 )
         if fault := self._fault_of_keys(producer):
             return fault
-        if len({each.label.lower() for each in self.members}) < count:
+        if len({member.label.lower() for member in self.members}) < count:
             return "two members have the same label"
         if threshold > count:
             return f"a threshold of {threshold} can't be reached by {counted(count, 'member')}"
@@ -93,12 +93,12 @@ class Quorum(NamedTuple):
         return ""
 
     def _fault_of_keys(self, producer: Recipient | None) -> str:
-        addresses = [address for each in self.members for address in each.addresses]
+        addresses = [address for member in self.members for address in member.addresses]
         if producer in addresses:
             return "the producer's key must not be a member's, or one stolen key would count twice"
         if not all(map(any, addresses)):
             return "a member must not be the zero address, whose key nobody has"
-        if len({each.address for each in self.members}) < len(self.members):
+        if len({member.address for member in self.members}) < len(self.members):
             return "two members have the same address"
         if len(set(addresses)) < len(addresses):
             return (
@@ -120,7 +120,7 @@ class Quorum(NamedTuple):
     def _signing(
         self, text: str, signatures: Iterable[bytes], summary: str, *, is_approval: bool
     ) -> tuple[bytes, ...]:
-        holders = {address: each for each in self.members for address in each.addresses}
+        holders = {address: member for member in self.members for address in member.addresses}
         by_member: dict[ChainMember, bytes] = {}
         for position, signature in enumerate(signatures, 1):
             try:
@@ -144,16 +144,16 @@ class Quorum(NamedTuple):
                 raise Rejected(f"{member} has signed twice, which counts only once")
             by_member[member] = signature
         if len(by_member) < self.threshold:
-            lacking = ", ".join(each.label for each in self.members if each not in by_member)
+            lacking = ", ".join(member.label for member in self.members if member not in by_member)
             raise Rejected(
                 f"{counted(self.threshold, 'member')} must sign, but only {len(by_member)} did; not yet: {lacking}"
             )
-        return tuple([by_member[each] for each in sorted(by_member)])
+        return tuple([by_member[member] for member in sorted(by_member)])
 
 
 def has_approvers(members: Members | None) -> bool:
     """Whether any of these members has a separate address for approvals."""
-    return any(each.approver for each in members or ())
+    return any(member.approver for member in members or ())
 
 
 def usual_threshold(count: int) -> int:

@@ -22,7 +22,7 @@ def scheduled(rules: ChainRules, upcoming: Changes, wanted: RuleChange) -> Chang
         if wanted.producer and rules.revision >= APPROVED_SCHEDULES:
             # A key that was to take over later may have been stolen with the one that is replaced.
             upcoming = tuple(
-                [it._replace(producer=None) if it.block > wanted.block else it for it in upcoming]
+                [change._replace(producer=None) if change.block > wanted.block else change for change in upcoming]
             )
         return with_change(rules, upcoming, wanted)
     if wanted.expires is not None:
@@ -33,13 +33,13 @@ def scheduled(rules: ChainRules, upcoming: Changes, wanted: RuleChange) -> Chang
             f"the chain has members from block {upcoming[-1].block} on, who must approve a change for block "
             f"{wanted.block}. Propose it once they have come, or choose a block up to theirs"
         )
-    kept = [each for each in upcoming if each.block <= wanted.block or not wanted.members]
+    kept = [change for change in upcoming if change.block <= wanted.block or not wanted.members]
     return with_change(rules, kept, wanted)
 
 
 def until_members(rules: ChainRules, upcoming: Changes) -> Changes:
     """The upcoming changes of a block with these rules, without those after the coming of the first members."""
-    ends = (count for count, each in enumerate(upcoming, 1) if each.members)
+    ends = (count for count, change in enumerate(upcoming, 1) if change.members)
     return upcoming if rules.members else upcoming[: next(ends, None)]
 
 

@@ -71,7 +71,7 @@ class Permissions(NamedOnly, _PermissionsTuple):
             return True
         if not self.deployer_roles:
             return not allowed
-        return any(has_role(DEPLOYER_LIST, each) for each in dict.fromkeys((origin, creator)))
+        return any(has_role(DEPLOYER_LIST, account) for account in dict.fromkeys((origin, creator)))
 
 
 USUAL_PERMISSIONS: Final = Permissions()

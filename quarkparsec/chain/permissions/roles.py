@@ -89,7 +89,7 @@ def refills_fault(genesis_supply: int, refills: int | None, revision: int, block
 
 def first_entry(contract: Recipient, roles: Mapping[Recipient, ListRole]) -> GenesisEntry:
     """One of the three contracts in a genesis file."""
-    storage: dict[Slot, int] = {role_slot(each): int(role) for each, role in roles.items()}
+    storage: dict[Slot, int] = {role_slot(account): int(role) for account, role in roles.items()}
     if admins := sum(role is ListRole.ADMIN for role in roles.values()):
         storage[ADMIN_COUNT_SLOT] = admins
     balance, spread = (RESERVE, Spread.NOTHING) if contract == MINTER else (0, Spread.STORAGE)
