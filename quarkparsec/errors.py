@@ -8,12 +8,12 @@
     │   ├── NeedsMoreGas     a call runs out of gas with the highest limit that it may have
     │   ├── WouldFail        a development chain was told to take a transaction only if it succeeds
     │   └── TooManyResults   a search found more than one answer may hold
-    ├── Unavailable          not now: a shard is away, a queue is full, a deadline has passed; a retry may help
+    ├── Unavailable          not now: a shard is unreachable, a queue is full, a deadline has passed; a retry may help
     │   ├── PrunedHistory    a state so old is no longer kept, and won't come back
     │   ├── DiskFault        the disk takes no writes; work resumes when it does
-    │   │   └── DiskFull     the disk has no room
+    │   │   └── DiskFull     the disk has no free space
     │   ├── ExecutionFault   this node has failed to run a transaction; that says nothing about the transaction
-    │   └── Elsewhere        the shard has been split or moved: ask again where it is now
+    │   └── Elsewhere        the shard has been split or moved: retry at its new location
     └── Corrupt              the disk or a peer contradicts itself: the shard stops and serves nothing
         ├── InvalidBlock     a block doesn't follow from the state before it
         ├── Outdated         a replica is sound, but blocks alone can't bring it up to date
@@ -22,7 +22,7 @@
     InvariantBroken          a bug of ours; none of the errors above may hide it
 
 Code that parses bytes raises InvalidInput and nothing else, whatever the bytes. A shard that meets Corrupt or
-InvariantBroken stops, because it can't know what is true. If only its draft of a block is in doubt, it drops that.
+InvariantBroken stops, because it can't trust its state. If only its draft of a block is affected, it drops that.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ MALFORMED: Final = (MsgspecError, UnicodeDecodeError, RecursionError)
 """What msgspec raises for malformed bytes: also if a text isn't UTF-8, or values are nested too deeply."""
 
 ReportFinding = Callable[[str], None]
-"""Takes what a check has found wrong, in words."""
+"""A callback that receives the description of each problem that a check finds."""
 
 _Answer = TypeVar("_Answer")
 
@@ -78,7 +78,7 @@ class Unavailable(QuarkparsecError):
 
 
 class PrunedHistory(Unavailable):
-    """The state of such an old epoch is no longer kept."""
+    """The state of the requested epoch has been pruned."""
 
 
 class DiskFault(Unavailable):
@@ -86,7 +86,7 @@ class DiskFault(Unavailable):
 
 
 class DiskFull(DiskFault):
-    """A disk has no room left, or too little for new work."""
+    """A disk has no free space, or too little for new work."""
 
 
 class ExecutionFault(Unavailable):
@@ -106,7 +106,7 @@ class InvalidBlock(Corrupt):
 
 
 class Damaged(Corrupt):
-    """A disk has other bytes than were written to it."""
+    """The bytes read from a disk differ from those that were written."""
 
 
 class Outdated(Corrupt):
@@ -127,14 +127,14 @@ def invariant(condition: object, words: str, **values: object) -> None:
 def answer_of(
     source: str, answer: object, kind: type[_Answer], error: type[QuarkparsecError] = InvalidInput
 ) -> _Answer:
-    """Another process's answer, which must be of a kind. Raises `error` if it isn't."""
+    """Return `answer`, which the process `source` has sent. Raise `error` unless it is an instance of `kind`."""
     if not isinstance(answer, kind):
         raise error(f"{source} answered with {type(answer).__name__}")
     return answer
 
 
 class malformed_as:  # noqa: N801 - it is used like a function, as contextlib.suppress is
-    """A context that turns MALFORMED into one of our errors. The message begins with `what`."""
+    """A context manager that re-raises any MALFORMED exception as `error`, with `what` before its message."""
 
     __slots__ = ("_error", "_what")
 

@@ -19,21 +19,28 @@ from quarkparsec.errors import InvalidInput
 from quarkparsec.primitives.cache import CACHES_BYTES, SHARDS_AT_EASE
 
 Written = bool | int | float | str
-"""A value as a flag or cluster.json has it."""
+"""A value as it is written in a flag or in cluster.json."""
 
 GAS_UNLIMITED: Final = 10**12
-"""The gas of a call without a cap: many minutes of the fastest code, and less than a gigabyte of a frame's memory."""
+"""The gas of a call if there is no cap: many minutes of the fastest code, and less than a gigabyte of a frame's
+memory."""
 
 TIME_UNLIMITED_MS: Final = 24 * 3_600_000
-"""The time of a call or a trace without a timeout. The deadlines around it need a number."""
+"""The timeout that stands for "none" in a call or a trace, because the enclosing deadlines need a number."""
 
 RESULT_BYTES_MAX: Final = 30_000_000
-"""The logs or traces of one request. They fit in a frame between processes and, together with the answer that is made
-of them, in one client's half of a gateway's memory for large answers."""
+"""The size of the logs or traces of one request.
+
+They fit in a frame between processes and, together with the answer that is made of them, in one client's half of a
+gateway's memory for large answers.
+"""
 
 WAIT_MS_MIN: Final = 24_000
-"""How long a call or a trace may take in all, however little it may compute: the cores may be busy. It leaves time to
-answer within the 30 s that an HTTP request has, as in geth."""
+"""The shortest wall-clock deadline of a call or a trace, however small its CPU timeout is, because the cores may be
+busy.
+
+It leaves time to answer within the 30 s that an HTTP request has, as in geth.
+"""
 
 _COUNT_MAX: Final = 10**9
 _BYTES: Final = {
@@ -70,6 +77,7 @@ def _read_bytes(text: str) -> int:
 
 
 def _bytes_text(size_bytes: float) -> str:
+    """Format a size in the largest unit that divides it, such as "64MiB"."""
     unit = max((unit for unit in _BYTES if not size_bytes % _BYTES[unit]), key=_BYTES.__getitem__)
     return f"{int(size_bytes // _BYTES[unit])}{unit}"
 
@@ -87,11 +95,11 @@ def _read_switch(text: str) -> bool:
 
 
 class Unit(NamedTuple):
-    """How the values of a limit are written."""
+    """How the values of a limit are parsed and formatted."""
 
     name: str
     read: Callable[[str], float]
-    """Raises InvalidInput."""
+    """Parses a value. Raises InvalidInput."""
     write: Callable[[float], Written]
 
 
@@ -105,17 +113,21 @@ SWITCH: Final = Unit("[=false]", _read_switch, lambda is_on: "true" if is_on els
 
 
 class Limit(NamedTuple):
-    """What users see of a field of `Limits`."""
+    """The name, unit, help text and range of one field of `Limits`."""
 
     name: str
     """The flag without its dashes, and the member in cluster.json."""
     unit: Unit
     meaning: str
     most: float
-    """A higher value is refused, unless the limit `can_be_lifted`."""
+    """The maximum. A higher value is refused, unless the limit `can_be_lifted`."""
     can_be_lifted: bool = False
-    """Whether 0, and anything above `most`, stand for `most`. Otherwise 0 is the default, as in geth's pool."""
+    """Whether 0, and anything above `most`, stand for `most`.
+
+    Otherwise 0 selects the default, as in geth's txpool.
+    """
     least: int = 0
+    """The minimum of values other than 0."""
 
 
 class Limits(msgspec.Struct, frozen=True):
@@ -282,16 +294,19 @@ class Limits(msgspec.Struct, frozen=True):
     ] = CACHES_BYTES
 
     def cache_sharers(self, shard_count: int) -> int:
-        """Among how many shards the default caches would be divided, for each of a slave's to get its share."""
+        """Return the number of shards among which a slave with `shard_count` shards must divide the default caches.
+
+        The number is inflated so that all shares together fit in `cache_bytes`.
+        """
         return ceil(max(shard_count, SHARDS_AT_EASE) * CACHES_BYTES / self.cache_bytes)
 
     def proofs_ms(self, *, is_archive: bool) -> int:
-        """The window of proofs on a chain. An archive's covers a bridge that waits for an hour."""
+        """Return for how long a block stays provable. An archive's default covers a bridge that waits for an hour."""
         return self.proof_window_ms or (90 if is_archive else 5) * 60_000
 
     @property
     def call_wait_ms(self) -> int:
-        """How long a call may take in all, with waiting for a core and for the state of other shards.
+        """The wall-clock deadline of a call, which includes waiting for a core and for the state of other shards.
 
         A sandbox that shares a core with three or four busy processes gets about a twelfth of it.
         """
@@ -299,30 +314,33 @@ class Limits(msgspec.Struct, frozen=True):
 
     @property
     def trace_wait_ms(self) -> int:
-        """How long a trace may take in all."""
+        """The wall-clock deadline of a trace."""
         return max(WAIT_MS_MIN, self.trace_time_ms * 24 // 5)
 
     @property
     def extra_wait_ms(self) -> int:
-        """By how much the deadlines around calls and traces are longer than usual."""
+        """By how much the deadlines that enclose calls and traces exceed their defaults."""
         return max(self.call_wait_ms, self.trace_wait_ms) - WAIT_MS_MIN
 
     @property
     def all_traces_bytes(self) -> int:
-        """The traces that one request gets from all shards and blocks."""
+        """The total size of the traces that one request may get from all shards and blocks."""
         return min(self.trace_bytes * 5 // 4, RESULT_BYTES_MAX)
 
     def written(self, name: str) -> Written:
-        """The value of a limit, as its flag takes it."""
+        """Return the value of the limit `name`, formatted as its flag takes it."""
         field, limit = TABLE[name]
         return limit.unit.write(getattr(self, field))
 
     def cite(self, name: str) -> str:
-        """The end of a refusal, which tells the client what its node's operator can change."""
+        """Return the clause for an error message that names the flag of the limit `name`, and its value."""
         return f"the node's --{name} is {self.written(name)}"
 
     def cite_if_set(self, refusal: str, name: str) -> str:
-        """A refusal that some programs compare as a whole. It names its limit only if that isn't the default."""
+        """Return the message `refusal`, followed by `cite(name)` only if that limit differs from its default.
+
+        This is for messages that some programs compare as a whole.
+        """
         is_default = self.written(name) == DEFAULT_LIMITS.written(name)
         return refusal if is_default else f"{refusal}; {self.cite(name)}"
 
@@ -333,11 +351,11 @@ TABLE: Final[Mapping[str, tuple[str, Limit]]] = {
     hint.__metadata__[0].name: (field, hint.__metadata__[0])
     for field, hint in get_type_hints(Limits, include_extras=True).items()
 }
-"""Each limit by its name, with its field."""
+"""The name of each limit → its field in `Limits`, and its description."""
 
 
 def read_limit(name: str, written: Written) -> float:
-    """The value in force for what an operator has written. Raises InvalidInput."""
+    """Parse the operator's value of the limit `name`, and return the value in force. Raises InvalidInput."""
     field, limit = TABLE[name]
     value = limit.unit.read(str(written))
     if limit.can_be_lifted and not 0 < value <= limit.most:
@@ -353,7 +371,7 @@ def read_limit(name: str, written: Written) -> float:
 
 
 def read_limits(written: Mapping[str, Written]) -> Limits:
-    """The limits in force, from those that an operator has set. Raises InvalidInput."""
+    """Parse the limits that an operator has set, by name. The others get their defaults. Raises InvalidInput."""
     values: dict[str, Any] = {}
     for name, value in written.items():
         if name not in TABLE:

@@ -29,7 +29,7 @@ ShardId = NewType("ShardId", int)
 """0 ≤ shard id < shard count."""
 
 Epoch = NewType("Epoch", int)
-"""A round of the whole cluster, counted from 1. It is also the number of every block. 0 is genesis."""
+"""The number of an epoch, in which the whole cluster makes one block, and so also of that block. 0 is genesis."""
 
 Wei = NewType("Wei", int)
 Gas = NewType("Gas", int)
@@ -52,7 +52,7 @@ class Address(NamedTuple):
     shard_key: ShardKey
 
     def encode(self) -> bytes:
-        """The 24 bytes recipient ‖ shard key, big endian."""
+        """Return the 24 bytes recipient ‖ shard key, big-endian."""
         return self.recipient + self.shard_key.to_bytes(SHARD_KEY_BYTES, "big")
 
     @classmethod
@@ -68,7 +68,7 @@ class Lane(IntEnum):
     """A phase of an epoch. The next one begins when all shards have finished it."""
 
     SWEEP = 0
-    """Entries that a split has left behind are reduced or deleted."""
+    """Garbage collection: entries that a split has left behind are reduced or deleted."""
     IN_SHARD = 1
     """Transactions that need no other shard are executed."""
     TICKETS = 2
@@ -88,8 +88,7 @@ class Fingerprint(NamedTuple):
 
 
 class Stage(IntEnum):
-    """How far a transaction has come. Before COMMITTED, its epoch can still be aborted; then it waits in the pool
-    again."""
+    """A transaction's progress. Before COMMITTED, its epoch can still be aborted, which returns it to the txpool."""
 
     REFUSED = 0
     """The transaction left the pool without being executed, and must be submitted again."""
@@ -115,17 +114,17 @@ class LockType(IntEnum):
 
 
 def home_key(recipient: Recipient) -> ShardKey:
-    """An account's default shard key: the last four bytes of its recipient."""
+    """Return an account's default shard key: the last four bytes of `recipient`."""
     return ShardKey(int.from_bytes(recipient[-SHARD_KEY_BYTES:], "big"))
 
 
 def shard_of(key: ShardKey, shard_count: int) -> ShardId:
-    """The shard of a key. The number of shards is a power of two."""
+    """Return the shard that holds `key`. `shard_count` must be a power of two."""
     return ShardId(key & (shard_count - 1))
 
 
 def is_shard_count(count: int) -> bool:
-    """Whether this number of shards is possible: a power of two, up to the number of shard keys."""
+    """Return whether `count` is a possible number of shards: a power of two, up to the number of shard keys."""
     return 0 < count <= SHARD_KEY_MAX + 1 and count & (count - 1) == 0
 
 
@@ -133,8 +132,8 @@ class Demand(IntEnum):
     """Whether a block had time for all transactions that could be in it."""
 
     MET = 0
-    """All transactions had time."""
+    """No transaction was left out for lack of time."""
     PUT_OFF = 1
-    """Some heavy transactions wait for an epoch that takes them. The base fee doesn't fall meanwhile."""
+    """Some heavy transactions were deferred to a later epoch. The base fee doesn't fall meanwhile."""
     UNMET = 2
-    """The block's time was up, so it counts as full."""
+    """The block ran out of time, so it counts as full."""

@@ -1,11 +1,13 @@
 """The versions of this release, and which others it works with.
 
 Two processes work together if neither is too old for the other, and both write the same rows: replicas copy each
-other's rows as they are. Data format 6 is format 5 with true blocks (`chain.rules`), shorter rows and pruning.
-Formats 7 to 12 add revisions 1 to 6 of the rules. A database keeps its mark until it gets such a block,
-and a chain makes none while a process is too old for them. From then on, its master refuses such processes. Data of
-format 2 is migrated (`quarkparsec.maintenance.migration`). Any other format is refused and left alone. It isn't
-damaged.
+other's rows as they are. Data format 6 is format 5 with blocks in execution order (`chain.rules`), shorter rows and
+pruning. Formats 7 to 12 add revisions 1 to 6 of the rules.
+
+Every database stores its format number, the *mark*, and raises it only when it stores a block that needs a later
+format. A chain makes no such block while one of its processes is too old for it. From then on, its master refuses
+processes that are too old. Data of format 2 is migrated (`quarkparsec.maintenance.migration`). Any other format is
+refused and left unchanged.
 
 What a change means for these numbers:
 
@@ -39,37 +41,42 @@ DATA_FORMAT: Final = 12
 """The format of databases, root logs and backups with the latest revision of the rules."""
 
 TRUE_BLOCKS_FORMAT: Final = 6
-"""The format of databases, root logs and backups with true blocks of revision 0. Each revision adds one."""
+"""The format of databases, root logs and backups with blocks in execution order, under revision 0.
+
+Each revision adds one.
+"""
 
 FIRST_FORMAT: Final = 5
-"""The format of databases, root logs and backups without true blocks, and of the other files in a data directory."""
+"""The format of databases, root logs and backups that have no block in execution order yet, and of the other files in
+a data directory."""
 
 FORMAT_ROW: Final = b"m:schema"
-"""Where every database has its mark. No release may move it."""
+"""The key under which every database stores its format number. No release may move it."""
 FORMAT_MARK: Final = b"%d" % DATA_FORMAT
 TRUE_BLOCKS_MARK: Final = b"%d" % TRUE_BLOCKS_FORMAT
 FIRST_MARK: Final = b"%d" % FIRST_FORMAT
 """The mark of a new database. Root chains and root logs of release 0.1.0 have that format, but no mark."""
 MIGRATED_MARK: Final = b"2"
-"""The format of an earlier release, which is migrated."""
+"""The mark of the one earlier format that this release migrates."""
 
 
 class Versions(NamedTuple):
-    """What a process tells its peers about its release."""
+    """The versions that a process sends to its peers in the handshake."""
 
     release: str
     protocol: int
     protocol_min: int
     data_format: int
 
-    def conflict(self, peer: Versions) -> str:
-        """Why this process can't work with a peer, and what to do. Empty if it can."""
+    def conflict(self, peer: Versions) -> str | None:
+        """Return why this process can't work with `peer` and which of them to upgrade, or None if they are
+        compatible."""
         if peer.protocol < self.protocol_min or self.protocol < peer.protocol_min:
             kind, theirs, ours = "protocol version", peer.protocol, self.protocol
         elif peer.data_format != self.data_format:
             kind, theirs, ours = "data format", peer.data_format, self.data_format
         else:
-            return ""
+            return None
         return (
             f"the peer runs release {peer.release} with {kind} {theirs}, and this process "
             f"release {self.release} with {kind} {ours}. They can't work together: "
@@ -85,11 +92,11 @@ ONLY_UPGRADED: Final = OUR_VERSIONS._replace(protocol_min=UPGRADED_PROTOCOL)
 TRUE_BLOCKS_MARKS: Final = frozenset(
     b"%d" % data_format for data_format in range(TRUE_BLOCKS_FORMAT, DATA_FORMAT + 1)
 )
-"""The marks of all formats that allow true blocks and shorter rows."""
+"""The marks of all formats that allow blocks in execution order, and shorter rows."""
 
 
 def check_format(what: str, mark: bytes) -> None:
-    """Raise Incompatible unless this release reads data with this mark. `what` names the data."""
+    """Raise Incompatible unless this release reads the format `mark`. `what` names the data in the message."""
     if mark == FIRST_MARK or mark in TRUE_BLOCKS_MARKS:
         return
     if mark == MIGRATED_MARK:

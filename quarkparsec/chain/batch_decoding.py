@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from msgspec import msgpack
 
 from quarkparsec.chain.transaction import Transaction
-from quarkparsec.chain.usual_transactions import ROOM_FOR_TRANSACTION, UsualTransactions
+from quarkparsec.chain.usual_transactions import TRANSACTION_OVERHEAD_BYTES, UsualTransactions
 from quarkparsec.crypto.secp256k1 import recovery_functions
 from quarkparsec.kernels.running import borrowed, has_machine_code, unpacked
 
@@ -16,14 +16,17 @@ _number = int.from_bytes
 
 
 def decode_usual(raws: Sequence[bytes], chain_id: int) -> list[Transaction | None]:
-    """What `decode_transaction` gives for each on a cluster with this id; None for each that it has to look at."""
+    """Decode the transactions in `raws` that the kernel supports, for the cluster with `chain_id`.
+
+    Each result equals that of `decode_transaction`, or is None if the caller must fall back to that function.
+    """
     # As plain Python, the kernel would be much slower than `decode_transaction`.
     functions = recovery_functions() if has_machine_code(UsualTransactions) else None
     if functions is None or not 0 < chain_id < _CHAIN_ID_MAX:
         return [None] * len(raws)
     packed = msgpack.encode(raws)
     with borrowed(
-        UsualTransactions, len(packed) + ROOM_FOR_TRANSACTION * (1 + len(raws))
+        UsualTransactions, len(packed) + TRANSACTION_OVERHEAD_BYTES * (1 + len(raws))
     ) as kernel:
         kernel.context = functions.context
         kernel.parse.link(functions.parse)

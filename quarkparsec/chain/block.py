@@ -5,7 +5,7 @@ A *shard block* has a header and a body. The body has
 - the transactions in the order of their execution, each with its sender and the shard key of its target;
 - the legs, which connect it with other shards' blocks of the epoch;
 - the fees that were credited to the coinbase;
-- the progress of the sweep after a split;
+- the progress of the garbage collection after a split (`sweep`);
 - its rules.
 
 So any process can replay it without recovering signatures, and without asking other shards.
@@ -56,13 +56,13 @@ from quarkparsec.types import (
 )
 
 SWEPT: Final = b""
-"""There is nothing left to sweep."""
+"""The value of `sweep` when no garbage is left to collect."""
 
 SWEEP_BEGINS: Final[bytes] = FIRST
-"""The shard has just been split, and all entries may need sweeping."""
+"""The value of `sweep` just after a split, when any entry may be garbage."""
 
 _CACHED_SUMMARY_BYTES_MAX: Final = 1_024
-"""Enough for a summary with a few new contracts. It bounds the memory of their cache."""
+"""The largest summary that is cached, which bounds the caches' memory. It fits a few new contracts."""
 
 
 class BodyEntry(Struct, frozen=True, gc=False, array_like=True):
@@ -72,32 +72,32 @@ class BodyEntry(Struct, frozen=True, gc=False, array_like=True):
     """The signed transaction."""
     sender: Recipient
     frame_key: ShardKey
-    """The shard key under which all its frames ran."""
+    """The shard key under which all frames of the transaction ran."""
     abandoned_gas: Gas = Gas(0)
-    """The gas that its abandoned runs used (runners.trial)."""
+    """The gas that the transaction's abandoned runs used (`runners.trial`)."""
 
     def encode(self) -> bytes:
-        """rlp([raw, sender, to key, abandoned gas])."""
+        """Return rlp([raw, sender, frame key, abandoned gas])."""
         return BlockEntries((self,)).encoded[0]
 
     @classmethod
     def from_item(cls, item: rlp.Item) -> BodyEntry:
         """Read a decoded entry. Raises InvalidInput."""
-        raw, sender, frame_key, abandoned_gas = _list(item, 4)
+        raw, sender, frame_key, abandoned_gas = _as_list(item, 4)
         return cls(
-            _bytes(raw),
-            Recipient(_bytes(sender, RECIPIENT_BYTES)),
+            _as_bytes(raw),
+            Recipient(_as_bytes(sender, RECIPIENT_BYTES)),
             ShardKey(rlp.scalar(frame_key, bits=32)),
             Gas(rlp.scalar(abandoned_gas, bits=64)),
         )
 
 
 class BlockEntries(tuple[BodyEntry, ...]):
-    """Entries that are encoded together, and once: a header, a sealed record and the database need them."""
+    """The entries of a block, with cached encodings: the header, the sealed record and the database need them."""
 
     @classmethod
     def of(cls, entries: Sequence[BodyEntry]) -> BlockEntries:
-        """Entries as `BlockEntries`. If they are that already, they keep their encodings."""
+        """Return `entries` as `BlockEntries`. An instance is returned as it is, with its cached encodings."""
         return entries if isinstance(entries, cls) else cls(entries)
 
     @cached_property
@@ -107,7 +107,7 @@ class BlockEntries(tuple[BodyEntry, ...]):
 
     @classmethod
     def with_hashes(cls, entries: Sequence[BodyEntry], hashes: list[Hash32]) -> BlockEntries:
-        """Entries whose transactions are known to have these hashes."""
+        """Return `entries` as `BlockEntries`, with the known transaction `hashes` already cached."""
         hashed = cls(entries)
         vars(hashed)["hashes"] = hashes
         return hashed
@@ -134,19 +134,19 @@ class ShardBlock:
 
     header: Header
     entries: tuple[BodyEntry, ...]
-    """The transactions of lane 1, then of lane 2, then of lane 3. The legs have the number of each."""
+    """The transactions of lane 1, then of lane 2, then of lane 3. `legs` says where each lane begins."""
     legs: Legs
     fees: Wei
     """The fees that are credited to the coinbase in lane 4; always 0 outside its shard."""
     sweep: bytes = SWEPT
-    """The progress of lane 0: the first recipient that may still need sweeping, or SWEPT."""
+    """The cursor of lane 0's garbage collection: the first recipient that may still be garbage, or SWEPT."""
 
     rules: ChainRules | None = None
     """The rules that its root block names."""
 
     @property
     def is_true(self) -> bool:
-        """Whether it is a part of a true block (`rules`)."""
+        """Whether the block names its rules, and so belongs to a root block in execution order (`rules`)."""
         return self.rules is not None
 
     @property
@@ -159,7 +159,10 @@ class ShardBlock:
 
     @property
     def in_shard_count(self) -> int:
-        """The number of entries of lane 1, which come first. Negative if the legs have too many others."""
+        """The number of entries of lane 1, which come first.
+
+        It is negative in a malformed block, whose legs count more transactions than it has.
+        """
         return len(self.entries) - self.legs.call_count - self.legs.transfer_count
 
     @property
@@ -178,7 +181,7 @@ class ShardBlock:
         return self.entries[len(self.entries) - self.legs.transfer_count :]
 
     def encode(self) -> bytes:
-        """rlp([header, [entry …], legs, fees, sweep]), and the rules if it has any."""
+        """Return rlp([header, [entry …], legs, fees, sweep]), with the rules as a last field if there are any."""
         return rlp.wrap_list(self.header.encode() + self.body + encode_rules(self.rules))
 
     @property
@@ -191,22 +194,24 @@ class ShardBlock:
         """Read what `encode` wrote. Raises InvalidInput for anything else."""
         fields = rlp.decode_list(encoded)
         rules = ChainRules.from_item(fields.pop()) if len(fields) == 6 else None
-        header, entry_items, leg_items, fees, sweep = _list(fields, 5)
+        header, entry_items, leg_items, fees, sweep = _as_list(fields, 5)
         block = cls(
             Header.from_item(header),
-            tuple(map(BodyEntry.from_item, _list(entry_items))),
+            tuple(map(BodyEntry.from_item, _as_list(entry_items))),
             Legs.from_item(leg_items),
             Wei(rlp.scalar(fees)),
             decode_sweep(sweep),
             rules,
         )
         if block.in_shard_count < 0:
-            raise InvalidInput("a block has more calls and transfers than transactions")
+            raise InvalidInput(
+                "a block's legs count more calls and transfers than it has transactions"
+            )
         return block
 
 
 def encode_body(entries: Sequence[BodyEntry], legs: Legs, fees: Wei, sweep: bytes) -> bytes:
-    """The `body` of a shard block."""
+    """Return the `body` of a shard block with these fields: their RLP encodings, concatenated."""
     return (
         rlp.encode_sequence(BlockEntries.of(entries).encoded)
         + legs.encode()
@@ -218,26 +223,28 @@ def encode_body(entries: Sequence[BodyEntry], legs: Legs, fees: Wei, sweep: byte
 def extra_data_of(
     entries: Sequence[BodyEntry], legs: Legs, fees: Wei, sweep: bytes, rules: ChainRules | None
 ) -> bytes:
-    """The extra data in the header of a shard block with this body."""
+    """Return the commitment that the header of a shard block with this body has as its extra data."""
     if rules is None or rules.producer is None:
         return legs.commitment(sweep, rules)
     return hash_body(encode_body(entries, legs, fees, sweep), rules)
 
 
 def hash_body(body: bytes, rules: ChainRules) -> Hash32:
-    """The extra data of a shard block under a producer. It covers every byte of the body, so whoever passes a block
-    on can't make it invalid."""
+    """Return the extra data of a shard block on a chain with a producer: a hash of `body` and `rules`.
+
+    It covers every byte of the body, so a peer that relays the block can't make it invalid unnoticed.
+    """
     return keccak(body + rules.encode())
 
 
 @lru_cache(maxsize=64)
 def _decode_header(encoded: bytes) -> Header:
-    """Cached, because the latest headers are needed several times for each block."""
+    """Decode a header. Cached, because the latest headers are needed several times for each block."""
     return Header.decode(encoded)
 
 
 _hash_header: Final = lru_cache(maxsize=2 * SHARDS_MAX)(keccak)
-"""Cached, because every root block commits to the headers of the shards that are idle."""
+"""Hashes an encoded header. Cached, because every root block commits to the headers of idle shards again."""
 
 
 class _SummaryTuple(NamedTuple):
@@ -253,16 +260,16 @@ class _SummaryTuple(NamedTuple):
     created: tuple[Address, ...]
     """The contracts that were created in this epoch, in order."""
     sweep: bytes = SWEPT
-    """The first recipient that may still need sweeping after a split, or SWEPT."""
+    """The cursor of the garbage collection after a split: the first recipient that may still be garbage, or SWEPT."""
     minted: Wei = Wei(0)
-    """What a refill has added to the minter's reserve, or the user of a development chain to accounts."""
+    """New money: a refill of the minter's reserve, or what the user of a development chain added to accounts."""
 
     outline: bytes = b""
-    """Where its transactions belong in a true block (`block_order`)."""
+    """Order metadata: where the shard's transactions belong in the order of the root block (`block_order`)."""
 
 
 class ShardSummary(NamedOnly, _SummaryTuple):
-    """One shard in a root block."""
+    """What a root block records about one shard: its last header, and its totals for the epoch."""
 
     named_only = ("spreading",)
     spreading: Spreading | None = None
@@ -270,7 +277,7 @@ class ShardSummary(NamedOnly, _SummaryTuple):
 
     @property
     def is_small(self) -> bool:
-        """Whether caches may keep it. The summary of an idle shard is small."""
+        """Whether the summary is small enough to cache. That of an idle shard is."""
         return not (self.outline or self.created) and len(self.header) <= _CACHED_SUMMARY_BYTES_MAX
 
     @property
@@ -278,19 +285,21 @@ class ShardSummary(NamedOnly, _SummaryTuple):
         return _hash_header(self.header) if self.is_small else keccak(self.header)
 
     def shard_header(self) -> Header:
-        """The decoded header. Raises InvalidInput."""
+        """Decode and return the header of the shard's last block. Raises InvalidInput."""
         return _decode_header(self.header)
 
     def carried_over(self) -> ShardSummary:
-        """The summary for the next epoch if the shard doesn't take part in it."""
+        """Return the shard's summary for a next epoch in which it makes no block: the same header, with zero
+        totals."""
         carried = _carried_over(self.shard_id, self.header, self.sweep)
-        goes_on = self.spreading is not None and not self.spreading.has_ended
-        return carried._replace(spreading=self.spreading) if goes_on else carried
+        is_under_way = self.spreading is not None and not self.spreading.has_ended
+        return carried._replace(spreading=self.spreading) if is_under_way else carried
 
     def encode(self) -> bytes:
-        """rlp([shard id, header, transactions, logs, tips, burned, [created …], sweep, minted, outline, spreading]).
+        """Return the RLP of the summary.
 
-        The last three fields are left out as far as they are empty, from the end.
+        The fields are [shard id, header, transactions, logs, tips, burned, [created …], sweep, minted, outline,
+        spreading]. Of the last three, trailing empty ones are omitted.
         """
         spreading = self.spreading.encode() if self.spreading else b""
         outline = rlp.encode_bytes(self.outline) if self.outline or spreading else b""
@@ -318,28 +327,30 @@ class ShardSummary(NamedOnly, _SummaryTuple):
     @classmethod
     def from_item(cls, item: rlp.Item) -> ShardSummary:
         """Read a decoded summary. Raises InvalidInput."""
-        fields, minted, outline = _list(item).copy(), Wei(0), b""
+        fields, minted, outline = _as_list(item).copy(), Wei(0), b""
         spreading = Spreading.from_item(fields.pop()) if len(fields) == 11 else None
         if len(fields) == 10:
-            outline = _bytes(fields.pop())
+            outline = _as_bytes(fields.pop())
             check_outline(outline)
             if not (outline or spreading):
-                raise InvalidInput("a block has no outline, and says so")
+                raise InvalidInput("non-canonical shard summary: an empty outline must be omitted")
         if len(fields) == 9:
             minted = Wei(rlp.scalar(fields.pop()))
             if not (minted or outline or spreading):
-                raise InvalidInput("a block has minted nothing, and says so")
-        shard_id, header, transaction_count, log_count, tips, burned, created, sweep = _list(
+                raise InvalidInput(
+                    "non-canonical shard summary: a minted amount of 0 must be omitted"
+                )
+        shard_id, header, transaction_count, log_count, tips, burned, created, sweep = _as_list(
             fields, 8
         )
         return cls(
             ShardId(rlp.scalar(shard_id, bits=32)),
-            _bytes(header),
+            _as_bytes(header),
             rlp.scalar(transaction_count, bits=32),
             rlp.scalar(log_count, bits=32),
             Wei(rlp.scalar(tips)),
             Wei(rlp.scalar(burned)),
-            tuple([Address.decode(_bytes(address)) for address in _list(created)]),
+            tuple([Address.decode(_as_bytes(address)) for address in _as_list(created)]),
             decode_sweep(sweep),
             minted,
             outline,
@@ -349,7 +360,7 @@ class ShardSummary(NamedOnly, _SummaryTuple):
 
 @lru_cache(maxsize=2 * SHARDS_MAX)
 def _decode_summary(encoded: bytes) -> ShardSummary:
-    """Cached, because every root block repeats the summaries of the shards that are idle."""
+    """Decode a summary. Cached, because every root block repeats the summaries of idle shards."""
     return ShardSummary.from_item(rlp.decode_list(encoded))
 
 
@@ -363,7 +374,7 @@ _encode_small: Final = lru_cache(maxsize=2 * SHARDS_MAX)(ShardSummary.encode)
 
 @lru_cache(maxsize=2)
 def encode_summaries(summaries: tuple[ShardSummary, ...]) -> bytes:
-    """rlp([summary …]). Cached, because both a root block and its state root have it."""
+    """Return rlp([summary …]). Cached, because both a root block and its state root need it."""
     return rlp.encode_sequence(
         [_encode_small(summary) if summary.is_small else summary.encode() for summary in summaries]
     )
@@ -387,19 +398,19 @@ class RootBlock:
     """The highest demand of any shard. The base fee follows it (chain/fees.py)."""
 
     rules: ChainRules | None = None
-    """The rules under which the block was made; None in block 0, and before the first true block."""
+    """The rules under which the block was made; None in block 0, and in blocks of data format 5."""
 
     upcoming: tuple[RuleChange, ...] = ()
-    """The changes of rules in later blocks, in their order."""
+    """The changes of rules that are scheduled for later blocks, in block order."""
 
     @property
     def is_true(self) -> bool:
-        """Whether it names its rules, and lists its transactions in the order of their execution."""
+        """Whether the block names its rules, and so lists its transactions in execution order."""
         return self.rules is not None
 
     @property
     def begins_rules(self) -> bool:
-        """Whether it is the first block with the rules that it names."""
+        """Whether this is the first block under the rules that it names."""
         return self.rules is not None and self.rules.since == self.number
 
     @property
@@ -414,7 +425,10 @@ class RootBlock:
 
     @cached_property
     def next_rules(self) -> ChainRules | None:
-        """The rules of the next block. If there are none, that block may still be the first true one."""
+        """The rules of the next block, with any change that is scheduled for it.
+
+        None if this block names no rules; the next block may still be the first that does.
+        """
         is_due = self.upcoming and self.upcoming[0].block == self.number + 1
         return self.rules.changed(self.upcoming[0]) if self.rules and is_due else self.rules
 
@@ -425,14 +439,19 @@ class RootBlock:
 
     @property
     def spreading_under_way(self) -> Spreading | None:
-        """The progress from which the next block goes on."""
+        """The progress of the spreading that the next block continues; None if none is under way."""
         return None if self.spreading is None or self.spreading.has_ended else self.spreading
 
     @cached_property
     def order(self) -> BlockOrder:
         """The order in which clients see the transactions of all shards."""
         summaries = [self.summaries[shard_id] for shard_id in self.participants]
-        return BlockOrder({summary.shard_id: summary.outline or _plain(summary) for summary in summaries})
+        return BlockOrder(
+            {
+                summary.shard_id: summary.outline or _default_outline(summary)
+                for summary in summaries
+            }
+        )
 
     @property
     def hash(self) -> Hash32:
@@ -445,22 +464,24 @@ class RootBlock:
             return self.header.gas_used
         headers = [self.summaries[shard_id].shard_header() for shard_id in self.participants]
         limit = self.header.gas_limit
-        return Gas(max([header.gas_used * limit // header.gas_limit for header in headers], default=0))
+        return Gas(
+            max([header.gas_used * limit // header.gas_limit for header in headers], default=0)
+        )
 
     @property
     def number(self) -> Epoch:
         return self.header.number
 
     def encode(self) -> bytes:
-        """rlp([header, shard count, fees pending, supply, demand, [participant …], [summary …]]).
+        """Return rlp([header, shard count, fees pending, supply, demand, [participant …], [summary …]]).
 
-        A true block has two more fields: its rules, and [change …].
+        A block that names its rules has two more fields: the rules, and [change …].
         """
         return self._encoded
 
     @cached_property
     def _encoded(self) -> bytes:
-        """Kept, because a new block is stored and sent to the gateways."""
+        """The encoding. Cached, because a new block is both stored and sent to the gateways."""
         participants = [rlp.encode_scalar(shard_id) for shard_id in self.participants]
         return rlp.wrap_list(
             self.header.encode()
@@ -492,11 +513,11 @@ class RootBlock:
         block = cls(
             Header.from_item(header),
             tuple(map(ShardSummary.decode, summaries)),
-            tuple([ShardId(rlp.scalar(item, bits=32)) for item in _list(participants)]),
+            tuple([ShardId(rlp.scalar(item, bits=32)) for item in _as_list(participants)]),
             rlp.scalar(shard_count, bits=40),
             Wei(rlp.scalar(fees_pending)),
             Wei(rlp.scalar(supply)),
-            _demand(demand),
+            _decode_demand(demand),
             rules,
             upcoming,
         )
@@ -505,13 +526,14 @@ class RootBlock:
 
 
 def encode_schedule(rules: ChainRules | None, upcoming: tuple[RuleChange, ...]) -> bytes:
-    """The two last fields of a true root block; b"" for any other."""
+    """Encode the last two fields of a root block, `rules` and `upcoming`. Returns b"" if `rules` is None."""
     if rules is None:
         return b""
     return rules.encode() + rlp.encode_sequence([change.encode() for change in upcoming])
 
 
-def _plain(summary: ShardSummary) -> bytes:
+def _default_outline(summary: ShardSummary) -> bytes:
+    """Return the order metadata for a summary that has none: all transactions of the shard in one run."""
     gas_used = summary.shard_header().gas_used if summary.transaction_count else 0
     return plain_outline(Offsets(summary.transaction_count, summary.log_count, gas_used))
 
@@ -520,37 +542,39 @@ def _check_shards(block: RootBlock) -> None:
     """Raise InvalidInput unless the summaries and the participants fit the shard count, in order."""
     count = block.shard_count
     if not is_shard_count(count) or len(block.summaries) != count:
-        raise InvalidInput("a root block has one summary per shard")
+        raise InvalidInput("a root block must have one summary per shard")
     if any(summary.shard_id != index for index, summary in enumerate(block.summaries)):
-        raise InvalidInput("a root block's summaries are in shard order")
+        raise InvalidInput("a root block's summaries must be in shard order")
     participants = block.participants
     ascending = sorted(set(participants)) == list(participants)
     if not ascending or any(shard_id >= count for shard_id in participants):
-        raise InvalidInput("a root block's participants are shards in ascending order")
+        raise InvalidInput("a root block's participants must be its shards, in ascending order")
 
 
-def _demand(item: rlp.Item) -> Demand:
+def _decode_demand(item: rlp.Item) -> Demand:
     number = rlp.scalar(item, bits=8)
     if number > Demand.UNMET:
         raise InvalidInput("a root block has an unknown demand")
     return Demand(number)
 
 
-def _list(item: rlp.Item, size: int | None = None) -> list[rlp.Item]:
+def _as_list(item: rlp.Item, size: int | None = None) -> list[rlp.Item]:
+    """Return `item`. Raise InvalidInput unless it is a list, with `size` elements if that is given."""
     if not isinstance(item, list) or size not in (None, len(item)):
         raise InvalidInput("a list in a block is malformed")
     return item
 
 
 def decode_sweep(item: rlp.Item) -> bytes:
-    """Read the progress of a sweep. Raises InvalidInput."""
-    cursor = _bytes(item)
+    """Read the cursor of the garbage collection from a decoded item. Raises InvalidInput."""
+    cursor = _as_bytes(item)
     if len(cursor) not in (len(SWEPT), RECIPIENT_BYTES):
-        raise InvalidInput("the progress of a sweep is a recipient")
+        raise InvalidInput("a block's garbage collection cursor must be empty or have 20 bytes")
     return cursor
 
 
-def _bytes(item: rlp.Item, size: int | None = None) -> bytes:
+def _as_bytes(item: rlp.Item, size: int | None = None) -> bytes:
+    """Return `item`. Raise InvalidInput unless it is a byte string, of `size` bytes if that is given."""
     if not isinstance(item, bytes) or size not in (None, len(item)):
         raise InvalidInput("a field in a block is malformed")
     return item

@@ -8,10 +8,11 @@ In lanes 1 and 3, shards don't interact, so any order of the shards is a serial 
 the execution legs (`legs`), each with all its transactions. A shard's transactions keep the order that they have in
 its own block.
 
-Each shard describes its block by an *outline*: the size of its lanes 1 and 3, and the place and the size of each leg
-in lane 2. The outlines are in the root block. Whoever needs the order merges them, so the master doesn't have to.
+Each shard describes its block by order metadata, its *outline*: the size of its lanes 1 and 3, and the place and the
+size of each leg in lane 2. The outlines are in the root block. Whoever needs the order merges them, so the master
+doesn't have to.
 
-A block from before true blocks (`rules`) has no outlines. It lists all transactions of one shard after the other.
+A block of data format 5 (`rules`) has no outlines. It lists all transactions of one shard after the other.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ from quarkparsec.types import Lane, ShardId
 T = TypeVar("T")
 
 _STRETCH: Final = struct.Struct(">BIQIIQ")
-"""A part of an outline: lane, position, ticket, transactions, logs, gas."""
+"""One record of an outline, for a lane or a leg: lane, position, ticket, transactions, logs, gas."""
 
 POSITION_MAX: Final = 2**32 - 1
 """The last position of lane 2 that fits in an outline."""
@@ -45,22 +46,25 @@ class Offsets(NamedTuple):
 
 
 class Run(NamedTuple):
-    """Transactions of one shard that follow each other in the block of the cluster."""
+    """Transactions of one shard that are consecutive in the block of the cluster."""
 
     shard_id: ShardId
     positions: range
     """The positions of the run's transactions in the shard's block."""
 
     shift: Offsets
-    """What other shards have before them. It turns a count within the shard's block into one within the
-    cluster's."""
+    """The totals of other shards' transactions before this run.
+
+    Adding them turns an index, a log index or the cumulative gas within the shard's block into that within the
+    cluster's.
+    """
 
 
 class BlockOrder:
-    """The merged outlines of one block."""
+    """The order of all transactions in one root block, merged from the outlines of its shards."""
 
     def __init__(self, outlines: Mapping[ShardId, bytes], only: ShardId | None = None) -> None:
-        """A shard needs `only` its own runs, which is much quicker. Raises InvalidInput."""
+        """Merge `outlines`. With `only`, keep just that shard's runs, which is much quicker. Raises InvalidInput."""
         self.runs: Final[list[Run]] = []
         """The runs, in the order of the block."""
         self._of_shard: Final[dict[ShardId, list[Run]]] = {shard_id: [] for shard_id in outlines}
@@ -81,26 +85,29 @@ class BlockOrder:
         return [shard_id for shard_id, runs in self._of_shard.items() if runs]
 
     def runs_of(self, shard_id: ShardId) -> Sequence[Run]:
-        """The runs of one shard, in order."""
+        """Return the runs of the shard `shard_id`, in order."""
         return self._of_shard.get(shard_id, ())
 
     def shift(self, shard_id: ShardId, position: int) -> Offsets:
-        """What other shards have before the transaction at a position of a shard's block."""
+        """Return the totals of other shards' transactions before the one at `position` in this shard's block."""
         runs = self._of_shard[shard_id]
         return runs[bisect_right(runs, position, key=_first_position) - 1].shift
 
     def place(self, index: int) -> tuple[ShardId, int] | None:
-        """The shard of the transaction with an index, and its position there. None if the block has fewer."""
+        """Return the shard of the block's transaction `index` and its position there, or None if out of range."""
         if index >= self.total.transactions:
             return None
         run = self.runs[bisect_right(self.runs, index, key=_first_index) - 1]
         return run.shard_id, index - run.shift.transactions
 
     def merge(self, by_shard: Mapping[ShardId, Sequence[T]]) -> list[T]:
-        """One list for the block, from lists that have an item for each transaction of a shard."""
-        return [by_shard[run.shard_id][position] for run in self.runs for position in run.positions]
+        """Interleave the lists in `by_shard`, which have one item per transaction, into the order of the block."""
+        return [
+            by_shard[run.shard_id][position] for run in self.runs for position in run.positions
+        ]
 
     def _add(self, run: Run) -> None:
+        """Append `run`, or extend the shard's previous run if no other shard's transaction lies between them."""
         own = self._of_shard[run.shard_id]
         if own and own[-1].shift == run.shift:
             positions = range(own[-1].positions.start, run.positions.stop)
@@ -111,7 +118,7 @@ class BlockOrder:
 
 
 def outline_of(order: SerialOrder, receipts: Sequence[Receipt]) -> bytes:
-    """The outline of a shard's block."""
+    """Return the order metadata of a shard block that has this serial order and these receipts."""
     starts = order.starts
     legs = [
         _stretch(Lane.TICKETS, leg.position, leg.ticket, receipts[start : start + leg.size])
@@ -122,17 +129,18 @@ def outline_of(order: SerialOrder, receipts: Sequence[Receipt]) -> bytes:
 
 
 def plain_outline(size: Offsets) -> bytes:
-    """An outline that keeps all transactions of a shard together."""
+    """Return order metadata that keeps all transactions of a shard together. `size` has their totals."""
     return _STRETCH.pack(Lane.IN_SHARD, 0, 0, *size) if size.transactions else b""
 
 
 def check_outline(outline: bytes) -> None:
-    """Raise InvalidInput unless these bytes can be read as an outline."""
+    """Raise InvalidInput unless `outline` consists of whole records."""
     if len(outline) % _STRETCH.size:
         raise InvalidInput("the outline of a block is malformed")
 
 
 def _stretch(lane: Lane, position: int, ticket: int, receipts: Sequence[Receipt]) -> bytes:
+    """Encode the record of an outline for the transactions with `receipts`, or return b"" if there are none."""
     if not receipts:
         return b""
     logs = sum(map(len, map(attrgetter("logs"), receipts)))
@@ -143,7 +151,7 @@ def _stretch(lane: Lane, position: int, ticket: int, receipts: Sequence[Receipt]
 def _stretches(
     outlines: Mapping[ShardId, bytes],
 ) -> Iterator[tuple[int, int, int, ShardId, int, int, int]]:
-    """The parts of all outlines, each with its shard. They sort in the order of the block."""
+    """Yield the records of all outlines, each with its shard id, as tuples that sort in block order."""
     for shard_id, outline in outlines.items():
         check_outline(outline)
         for lane, position, ticket, count, logs, gas in _STRETCH.iter_unpack(outline):

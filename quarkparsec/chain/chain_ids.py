@@ -16,7 +16,7 @@ from quarkparsec.errors import InvalidInput
 from quarkparsec.types import SHARD_KEY_MAX, ShardKey
 
 CLUSTER_BITS: Final = 20
-"""The size of a chain id that leaves room for shard keys."""
+"""The most bits that a cluster's chain id may have if its shard keys are to have chain ids, too."""
 
 CHAIN_ID_MAX: Final = 2**52 - 20
 """The highest id that MetaMask accepts."""
@@ -25,27 +25,30 @@ _KEY_BITS: Final = 32
 
 
 def is_cluster_chain_id(chain_id: int) -> bool:
-    """Whether the shard keys of a cluster with this id have chain ids, too."""
+    """Return whether `chain_id` is small enough for each shard key of its cluster to have a chain id, too."""
     return 0 < chain_id < 1 << CLUSTER_BITS
 
 
 def key_chain_id(cluster: int, key: ShardKey) -> int:
-    """The chain id of a shard key in a cluster. Raises InvalidInput if either is out of range."""
+    """Return the chain id of the shard key `key` in the cluster whose chain id is `cluster`.
+
+    Raises InvalidInput if either is out of range.
+    """
     if not is_cluster_chain_id(cluster):
         raise InvalidInput(
             f"shard keys have networks of their own only if the chain id is between 1 and 2^{CLUSTER_BITS} - 1, "
             f"not {cluster}"
         )
     if not 0 <= key <= SHARD_KEY_MAX:
-        raise InvalidInput(f"a shard key has {_KEY_BITS} bits, not {key}")
+        raise InvalidInput(f"a shard key must fit in {_KEY_BITS} bits, but got {key}")
     return cluster << _KEY_BITS | key
 
 
 def split_chain_id(chain_id: int, own: int | None = None) -> tuple[int, ShardKey | None]:
-    """The cluster and the shard key that a chain id stands for.
+    """Split `chain_id` into the chain id of a cluster and a shard key: the inverse of `key_chain_id`.
 
-    The id of a cluster or of another chain stands for no shard key. It is returned unchanged, with None. `own` is
-    the id of the cluster that asks.
+    The id of a cluster or of another chain stands for no shard key, and is returned unchanged, with None. `own` is
+    the caller's chain id, which is never split.
     """
     cluster = chain_id >> _KEY_BITS
     if cluster and chain_id != own and is_cluster_chain_id(cluster):

@@ -1,4 +1,4 @@
-"""What a root header commits to.
+"""The Merkle roots in a root header: of the state, the transactions and the receipts.
 
 Its *state root* commits to every shard's block, to the cluster's money and to the rules. It is the root of a secure
 trie of
@@ -7,15 +7,15 @@ trie of
     b"fees"            →  rlp(fees pending)
     b"supply"          →  rlp(supply)
     b"summaries"       →  keccak256(rlp([summary, …]))
-    b"rules"           →  keccak256(rlp([rules, [change, …]])), in a true block
+    b"rules"           →  keccak256(rlp([rules, [change, …]])), if the block names its rules
 
 So one proof against a root block shows a shard's block, and another one against that block shows an account. And no
 field of a summary can be changed: the burned fees, the created contracts, the number of transactions. The
 participants are the shards whose block has the epoch's number.
 
-In a true block, the *roots of transactions and receipts* are Ethereum's, over the list of `block_order`. No process
-has that list. Each shard hashes its own parts of the two tries, and the master joins them (`trie.lists`). In earlier
-blocks, they are the roots of the lists of the participants' roots.
+In a block in execution order, the *roots of transactions and receipts* are Ethereum's, over the list of
+`block_order`. No process has that list. Each shard hashes its own parts of the two tries, and the master joins them
+(`trie.lists`). In earlier blocks, they are the roots of the lists of the participants' roots.
 """
 
 from __future__ import annotations
@@ -76,13 +76,13 @@ def root_state_root(
     rules: ChainRules | None = None,
     upcoming: tuple[RuleChange, ...] = (),
 ) -> Hash32:
-    """The state root of a root header."""
+    """Return the state root of a root block with these fields."""
     return _state_root(tuple(summaries), fees_pending, supply, rules, upcoming)
 
 
 @lru_cache(maxsize=2)
 def _state_root(summaries: tuple[ShardSummary, ...], *rest: Any) -> Hash32:
-    """Cached, because all empty blocks in a row have the same one."""
+    """Compute `root_state_root`. Cached, because consecutive empty blocks have the same root."""
     return memoized_root(_state_leaves(summaries, *rest).items())
 
 
@@ -93,7 +93,7 @@ def root_state_trie(
     rules: ChainRules | None,
     upcoming: tuple[RuleChange, ...],
 ) -> Trie:
-    """The trie under that root, in memory."""
+    """Build in memory the trie whose root is `root_state_root`, so that its entries can be proved."""
     leaves = _state_leaves(tuple(summaries), fees_pending, supply, rules, upcoming)
     cache = NodeCache(2 * len(leaves))
     root, nodes = Trie(_nothing_stored, EMPTY_TRIE_ROOT, cache).update(leaves)
@@ -112,6 +112,7 @@ def _state_leaves(
     rules: ChainRules | None,
     upcoming: tuple[RuleChange, ...],
 ) -> dict[bytes, bytes]:
+    """Return the leaves of a root block's state trie, by their hashed keys."""
     leaves: dict[bytes, bytes] = {
         _shard_path(summary.shard_id): summary.block_hash for summary in summaries
     }
@@ -126,13 +127,17 @@ def _state_leaves(
 def list_parts(
     order: BlockOrder, shard_id: ShardId, entries: Sequence[BodyEntry], receipts: Sequence[Receipt]
 ) -> bytes:
-    """One shard's parts of the two tries of a true block, encoded; b"" if it has no transactions."""
+    """Hash one shard's parts of the root block's transaction and receipt tries, and encode them for `list_roots`.
+
+    Returns b"" if the shard has no transactions.
+    """
     indexes, gas_shifts = list[int](), list[int]()
     for _, positions, shift in order.runs_of(shard_id):
         indexes += range(positions.start + shift.transactions, positions.stop + shift.transactions)
         gas_shifts += [shift.gas] * len(positions)
     totals = [
-        receipt.cumulative_gas_used + more for receipt, more in zip(receipts, gas_shifts, strict=False)
+        receipt.cumulative_gas_used + gas_shift
+        for receipt, gas_shift in zip(receipts, gas_shifts, strict=False)
     ]
     raws = dict(zip(indexes, BlockEntries.of(entries).raws, strict=False))
     encoded = dict(zip(indexes, BlockReceipts.of(receipts).encode(totals), strict=False))
@@ -142,7 +147,7 @@ def list_parts(
 
 
 def whole_lists(block: ShardBlock) -> bytes:
-    """Like `list_parts`, for the only shard with transactions. Its own header has the roots already."""
+    """Return `list_parts` for the only shard block with transactions, whose header already has both roots."""
     roots = block.header.transactions_root, block.header.receipts_root
     return msgspec.msgpack.encode(
         [[(0, len(block.entries), hash_reference(root))] for root in roots]
@@ -150,7 +155,7 @@ def whole_lists(block: ShardBlock) -> bytes:
 
 
 def list_roots(count: int, parts_of_shards: Iterable[bytes]) -> ListRoots:
-    """Join the parts of all shards, which have `count` transactions. Raises InvalidInput."""
+    """Join all shards' `list_parts` into the roots of a block with `count` transactions. Raises InvalidInput."""
     with malformed_as(InvalidInput, "the parts of a block's roots are malformed"):
         pairs = list(map(_PARTS.decode, filter(None, parts_of_shards)))
     return ListRoots(

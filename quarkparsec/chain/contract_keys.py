@@ -1,11 +1,11 @@
-"""The shard key of a creation that names none, and of a call of a contract that runs in every shard.
+"""Chooses the shard key of a creation that names none, and of a call of a contract that runs in every shard.
 
-It is that of the first contract in the access list, or else the one that the genesis file says. Under `any_key` with
-`contract_key: home`, the sender counts as a contract in that list, with its home key. If the list decides nothing
-there, a creation has the key of the first *anchor* that its init code mentions (`mentions`): a contract that only
-runs where it lives, and isn't well-known.
+The key is that of the first contract in the access list, or else the one that the genesis file says. Under `any_key`
+with `contract_key: home`, the sender counts as a contract in that list, with its home key. If the list decides
+nothing there, a creation has the key of the first *anchor* that its init code mentions (`mentions`): a contract that
+only runs where it lives, and isn't a predeploy.
 
-A gateway asks this with what the directory knows. The executing shard and its followers ask it with the state.
+A gateway looks the contracts up in the directory. The executing shard and its followers look them up in the state.
 
 Under the rule `children_at_home`, the contracts that any other call creates are *children*: each gets the home key of
 its own address, as a user does. That needs no state, and holds wherever the call runs.
@@ -39,10 +39,13 @@ _CREATE_X: Final = Recipient(bytes.fromhex("ba5ed099633d3b313e4d5f7bdc1305d3c28b
 _WORD_BYTES: Final = 32
 _PADDING: Final = bytes(_WORD_BYTES - RECIPIENT_BYTES)
 _NO_ADDRESSES: Final = frozenset((b"", bytes(RECIPIENT_BYTES), b"\xff" * RECIPIENT_BYTES))
-"""Compilers fill their code with zeros and masks."""
+"""Candidates that are never addresses: compilers fill their code with zeros and masks."""
 
-_SMALL: Final = bytes(6)
-"""The start of a word below 2^112. Hardly any address is that small, and hardly any amount larger."""
+_AMOUNT_PREFIX: Final = bytes(6)
+"""How the last 20 bytes of a word below 2^112 begin.
+
+Hardly any address is that small, and hardly any amount larger.
+"""
 
 _PUSH0: Final = 0x5F
 _OTHER_PUSHES: Final = b"|".join(
@@ -51,37 +54,46 @@ _OTHER_PUSHES: Final = b"|".join(
 _PUSHED: Final = re.compile(
     rb"(?:[^\x60-\x7f]+|%b)*(?:(?:\x73|\x7f\0{12})(.{20})|.{0,33})" % _OTHER_PUSHES, re.DOTALL
 )
-"""The instructions up to the next PUSH20 or PUSH32, and its operand if that could be an address.
+"""Matches the instructions up to the next PUSH20 or PUSH32, and captures its operand if that could be an address.
 
-The last choice always matches, so no byte is read twice.
+The last alternative always matches, so the expression never backtracks.
 """
 
 
 class ContractKeys(NamedTuple):
-    """What a genesis file says about the keys of new contracts."""
+    """The settings of a genesis file that decide the shard keys of new contracts."""
 
     is_common: bool = False
+    """Whether the default is COMMON_KEY, and not the sender's home key."""
     follows_mentions: bool = True
+    """Whether a new contract takes the key of a contract that its init code mentions."""
     deployers: frozenset[Recipient] = frozenset()
     """The contracts that run in every shard, and are called with a salt and init code."""
     well_known: frozenset[Recipient] = frozenset()
+    """The addresses of the predeploys."""
 
     @classmethod
     def of(cls, genesis: Genesis) -> ContractKeys:
         is_common, known = genesis.contract_key == "common", genesis.well_known
-        deployers = [contract for contract in genesis.everywhere if known[contract].code == _DEPLOYER_CODE]
+        deployers = [
+            contract for contract in genesis.everywhere if known[contract].code == _DEPLOYER_CODE
+        ]
         follows_mentions = genesis.contract_calls == "any_key" and not is_common
         return cls(is_common, follows_mentions, frozenset(deployers), frozenset(known))
 
     def mentioned(self, to: Recipient | None, data: bytes) -> Sequence[Recipient]:
-        """The recipients that a creation follows if they are anchors, best first. Other transactions have none."""
+        """Return the candidate anchors in the init code of a transaction to `to` with `data`, best first.
+
+        Only a creation, or a call of one of the `deployers`, has any.
+        """
         if not self.follows_mentions or not (to is None or to in self.deployers):
             return ()
         found = mentions(data if to is None else data[_SALT_BYTES:])
         return [recipient for recipient in found if recipient not in self.well_known]
 
     def creates_children(self, transaction: Transaction) -> bool:
-        """Whether a transaction's new contracts would be children: it is no deployment, and chooses no key."""
+        """Return whether the contracts that `transaction` creates are children: it is no deployment, and names no
+        key."""
         to = transaction.to
         if to is None or transaction.from_key is not None:
             return False
@@ -96,7 +108,11 @@ class ContractKeys(NamedTuple):
         anchors: Iterable[Recipient],
         key_of_contract: Callable[[Recipient], ShardKey | None],
     ) -> ShardKey:
-        """The key of the first contract in the access list or among the anchors, or else the genesis file's."""
+        """Return the key of the first contract in `access_list` or `anchors`, or else the chain's default for
+        `sender`.
+
+        `key_of_contract` looks up the shard key of a recipient, and returns None if that is no contract.
+        """
         for recipient in chain(listed(access_list), anchors):
             if recipient == sender and self.follows_mentions:
                 break
@@ -106,22 +122,19 @@ class ContractKeys(NamedTuple):
 
 
 def listed(access_list: AccessList) -> list[Recipient]:
-    """The entries of an access list that may be contracts on which the transaction depends."""
+    """Return the recipients in `access_list` that may be contracts on which the transaction depends."""
     named = (recipient for recipient, _ in access_list[:DEPENDENCIES_MAX])
     return [recipient for recipient in named if recipient not in (PLACEMENT, SPREAD_ADDRESS)]
 
 
-# Finds the addresses that init code mentions, without running it.
-#
-# Nothing marks where the code ends and the constructor's arguments begin, or which words are addresses. So these are
-# only candidates: some of them may be contracts.
-
-
 def mentions(init_code: bytes) -> list[Recipient]:
-    """Zero-padded words that are aligned with the end, as arguments are; then the addresses that the code pushes.
+    """Return the addresses that `init_code` seems to mention, without running it.
 
-    Both are in the order of the data. Of too many, the last words count, and the first pushes. But words that are
-    more likely amounts never displace others.
+    Nothing marks where the code ends and the constructor's arguments begin, or which words are addresses, so these
+    are only candidates. First come the zero-padded words that are aligned with the end, as arguments are, and then
+    the addresses that the code pushes, both in the order of the data.
+
+    Beyond MENTIONS_MAX, the last words and the first pushes are kept. Words that look like amounts are dropped first.
     """
     if len(init_code) > TRANSACTION_BYTES_MAX:
         return []
@@ -131,11 +144,18 @@ def mentions(init_code: bytes) -> list[Recipient]:
         for start in starts
         if init_code.startswith(_PADDING, start)
     )
-    small = [word for word in words if word.startswith(_SMALL)]
-    counted = {*[*small, *[word for word in words if not word.startswith(_SMALL)]][-MENTIONS_MAX:]}
+    small = [word for word in words if word.startswith(_AMOUNT_PREFIX)]
+    counted = {
+        *[*small, *[word for word in words if not word.startswith(_AMOUNT_PREFIX)]][-MENTIONS_MAX:]
+    }
     pushed = _distinct(_PUSHED.findall(init_code))
     return _distinct([*[word for word in words if word in counted], *pushed[:MENTIONS_MAX]])
 
 
 def _distinct(found: Iterable[bytes]) -> list[Recipient]:
-    return [Recipient(candidate) for candidate in dict.fromkeys(found) if candidate not in _NO_ADDRESSES]
+    """Return `found` in order, without duplicates and without values that are never addresses."""
+    return [
+        Recipient(candidate)
+        for candidate in dict.fromkeys(found)
+        if candidate not in _NO_ADDRESSES
+    ]

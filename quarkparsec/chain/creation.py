@@ -29,13 +29,13 @@ PLACEMENT: Final = Recipient((0x5150).to_bytes(RECIPIENT_BYTES, "big"))
 
 
 def create_address(creator: Recipient, nonce: int) -> Recipient:
-    """The recipient of a contract made by CREATE or by a creation transaction (Yellow Paper, section 7)."""
+    """Return the address of a contract made by CREATE or by a creation transaction (Yellow Paper, section 7)."""
     encoded = rlp.wrap_list(rlp.encode_bytes(creator) + rlp.encode_scalar(nonce))
     return Recipient(keccak(encoded)[12:])
 
 
 def create2_address(creator: Recipient, salt: int, initcode: bytes) -> Recipient:
-    """The recipient of a contract made by CREATE2 (EIP-1014)."""
+    """Return the address of a contract made by CREATE2 (EIP-1014)."""
     return Recipient(keccak(b"\xff" + creator + salt.to_bytes(32, "big") + keccak(initcode))[12:])
 
 
@@ -45,11 +45,12 @@ KEY_CHOICES: Final[tuple[KeyChoice, ...]] = ("random", "recipient", "network")
 
 
 def requested_key(transaction: Transaction) -> ShardKey | None:
-    """The key that a transaction's access list asks for its new contracts; None if it doesn't name PLACEMENT.
+    """Return the shard key that `transaction` requests for its new contracts, or None if it requests none.
 
-    That is the end of the entry's storage key, so an address there stands for its home key. Of several, the lowest
-    counts, because tools sort and merge such lists. Without any, it is the end of the transaction's hash, which
-    divides contracts evenly among the shards.
+    A transaction requests one by naming PLACEMENT in its access list. The key is the last four bytes of that entry's
+    slot, so an address there stands for its home key. Of several slots the lowest counts, because tools sort and
+    merge access lists. Without a slot, the key is the end of the transaction's hash, which divides contracts evenly
+    among the shards.
     """
     entries = [slots for recipient, slots in transaction.access_list if recipient == PLACEMENT]
     word = min([slot for slots in entries for slot in slots], default=transaction.hash)
@@ -57,12 +58,12 @@ def requested_key(transaction: Transaction) -> ShardKey | None:
 
 
 def random_key(entropy: bytes) -> ShardKey:
-    """Any key. `entropy` must have at least four bytes."""
+    """Return a shard key made of the first four bytes of `entropy`, which must have at least that many."""
     return ShardKey(int.from_bytes(entropy[:SHARD_KEY_BYTES], "big"))
 
 
 def network_key(address: str) -> ShardKey:
-    """The key for an IP address. Raises InvalidInput."""
+    """Return the shard key for a wallet at the IP address `address`. Raises InvalidInput."""
     try:
         parsed = ip_address(address)
     except ValueError:

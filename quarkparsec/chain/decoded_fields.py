@@ -1,7 +1,7 @@
-"""A decoded transaction on its way between the processes of a cluster, so that only the gateway decodes it.
+"""The wire form of a decoded transaction, so that only the gateway has to decode it.
 
-A message has the transaction's bytes and its sender anyway. `DecodedFields` adds the rest. The processes trust each
-other, so nothing is checked again.
+A message has the transaction's bytes and its sender anyway. `DecodedFields` adds the other fields. The processes of a
+cluster trust each other, so nothing is checked again.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ _number: Final = int.from_bytes
 
 
 def fields_of(transaction: Transaction) -> DecodedFields:
-    """What travels beside a transaction's bytes and its sender."""
+    """Return the fields of `transaction` that a message carries beside its bytes and its sender."""
     data_start = transaction.raw.find(transaction.data)
     authorizations = []
     for chain_id, recipient, nonce, parity, r, s in transaction.authorizations:
@@ -48,7 +48,10 @@ def fields_of(transaction: Transaction) -> DecodedFields:
 def transaction_of(
     raw: bytes, sender: Recipient, fields: DecodedFields | None, cluster: int
 ) -> Transaction:
-    """The inverse of `fields_of`. Without fields, `raw` is decoded for the chain with the id `cluster`."""
+    """Rebuild a transaction from the result of `fields_of`.
+
+    If `fields` is None, decode `raw` for the chain id `cluster`.
+    """
     if fields is None:
         return decode_transaction(raw, sender, cluster=cluster)
     authorizations = []

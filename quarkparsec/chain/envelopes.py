@@ -1,4 +1,4 @@
-"""Encodes a transaction of any of Ethereum's types (EIP-2718), with a signature or what stands in for one."""
+"""Encodes a transaction of any of Ethereum's types (EIP-2718), with a signature or a placeholder for one."""
 
 from __future__ import annotations
 
@@ -17,7 +17,10 @@ Sign = Callable[[Hash32], tuple[int, int, int]]
 def seal(
     kind: int, unsigned: Unsigned, authorizations: Sequence[Authorization], sign: Sign
 ) -> bytes:
-    """The raw transaction. Types 0 and 1 have the fee cap as their gas price."""
+    """Sign `unsigned` with `sign`, and encode it as a transaction of type `kind`.
+
+    Types 0 and 1 have the fee cap as their gas price.
+    """
     chain_id, nonce, tip, fee_cap, gas_limit, to, value, data, access_list = unsigned
     rest = _items(fee_cap, gas_limit, to or b"", value, data)
     if kind == LEGACY:
@@ -35,7 +38,8 @@ def seal(
 def without_signature(
     kind: int, unsigned: Unsigned, authorizations: Sequence[Authorization]
 ) -> bytes:
-    """The raw transaction with zeros in place of its signature, as geth encodes one that is still to be signed."""
+    """Encode `unsigned` with zeros in place of its signature, as geth encodes a transaction that is yet to be
+    signed."""
     if kind != LEGACY:
         return seal(kind, unsigned, authorizations, lambda _: (0, 0, 0))
     _, nonce, _, fee_cap, gas_limit, to, value, data, _ = unsigned

@@ -33,16 +33,16 @@ AUTHORIZATION_GAS: Final = 25_000
 FLOOR_TOKEN_GAS: Final = 10
 
 BASE_FEE_MIN: Final = Wei(1_000_000)
-"""The usual lowest base fee: 0.001 gwei. Ten doublings take it to a gwei. From 7 wei, that takes 27."""
+"""The default lowest base fee: 0.001 gwei. Ten doublings take it to a gwei. From 7 wei, that takes 27."""
 
 _NONZERO_BYTE_TOKENS: Final = NONZERO_BYTE_GAS // ZERO_BYTE_GAS
-"""A zero byte is one token."""
+"""The tokens of EIP-7623 for a nonzero byte of data. A zero byte is one token."""
 _ELASTICITY: Final = 2
 _BASE_FEE_CHANGE_DENOMINATOR: Final = 8
 
 
 class Priced(Protocol):
-    """What decides the gas and the price of a transaction, or of an unsigned call."""
+    """The fields that decide the gas and the price of a transaction, or of an unsigned call."""
 
     @property
     def to(self) -> Recipient | None: ...
@@ -59,7 +59,7 @@ class Priced(Protocol):
 
 
 def intrinsic_and_floor_gas(transaction: Priced, fork: Fork) -> tuple[Gas, Gas]:
-    """`intrinsic_gas` and `floor_gas`, with one pass over the data."""
+    """Return `intrinsic_gas` and `floor_gas`, computed with one pass over the data."""
     size, zeros = len(transaction.data), transaction.data.count(0)
     tokens = zeros + _NONZERO_BYTE_TOKENS * (size - zeros)
     gas = TRANSACTION_GAS + ZERO_BYTE_GAS * tokens
@@ -76,27 +76,27 @@ def intrinsic_and_floor_gas(transaction: Priced, fork: Fork) -> tuple[Gas, Gas]:
 
 
 def intrinsic_gas(transaction: Transaction, fork: Fork) -> Gas:
-    """The gas that is used before the first instruction."""
+    """Return the gas that `transaction` uses before its first instruction."""
     return intrinsic_and_floor_gas(transaction, fork)[0]
 
 
 def floor_gas(transaction: Transaction, fork: Fork) -> Gas:
-    """The minimum gas that the transaction is charged for (EIP-7623); 0 before Prague."""
+    """Return the minimum gas that `transaction` is charged for (EIP-7623), or 0 before Prague."""
     return intrinsic_and_floor_gas(transaction, fork)[1]
 
 
 def gas_after_refund(spent: int, refund: int, floor: int) -> Gas:
-    """The gas that is paid for: at most a fifth is refunded (EIP-3529), and never below the floor (EIP-7623)."""
+    """Return the gas to charge: `spent` less a refund of at most a fifth (EIP-3529), but at least `floor`."""
     return Gas(max(spent - min(refund, spent // 5), floor))
 
 
 def effective_gas_price(transaction: Priced, base_fee: Wei) -> Wei:
-    """The price per gas that the sender pays (EIP-1559). The fee cap must cover the base fee."""
+    """Return the price per gas that the sender pays (EIP-1559). The fee cap must cover `base_fee`."""
     return Wei(min(transaction.max_fee_per_gas, base_fee + transaction.max_priority_fee_per_gas))
 
 
 def next_base_fee(parent_base_fee: Wei, gas_used: Gas, gas_limit: Gas) -> Wei:
-    """The base fee after an epoch that used `gas_used` of `gas_limit` (EIP-1559)."""
+    """Return the base fee after an epoch that used `gas_used` of `gas_limit` (EIP-1559)."""
     target = gas_limit // _ELASTICITY
     if gas_used == target:
         return parent_base_fee
@@ -107,9 +107,10 @@ def next_base_fee(parent_base_fee: Wei, gas_used: Gas, gas_limit: Gas) -> Wei:
 
 
 def base_fee_after(block: RootBlock | Header, rules: ChainRules | None = None) -> Wei:
-    """The base fee of the epoch that follows `block`. A header alone knows no shards, so Ethereum's rule holds.
+    """Return the base fee of the epoch that follows `block`.
 
-    `rules` are those of that epoch. Only after a block that names none, such as block 0, must they be given.
+    `rules` are those of that epoch. They are needed only after a block that names none, such as block 0. If `block`
+    is just a header, which says nothing about shards, plain EIP-1559 applies.
     """
     if isinstance(block, Header):
         return next_base_fee(block.base_fee, block.gas_used, block.gas_limit)
@@ -126,34 +127,42 @@ def base_fee_after(block: RootBlock | Header, rules: ChainRules | None = None) -
 
 
 def base_fee_after_time(base_fee: Wei, record: LoadRecord, rules: ChainRules) -> Wei:
-    """The base fee of the epoch that follows a root block with this record, under rules with a doubling time."""
+    """Return the base fee after a root block with `base_fee` and the load `record`, if `rules` have a doubling
+    time."""
     return _bounded(record.move(base_fee, rules.base_fee_doubling_s), base_fee, rules)
 
 
 def base_fee_after_empty(base_fee: Wei, gas_limit: Gas, rules: ChainRules | None = None) -> Wei:
-    """The base fee of the epoch that follows a root block without shards, under rules without a doubling time."""
+    """Return the base fee after a root block in which no shard took part, if `rules` have no doubling time."""
     return _bounded(next_base_fee(base_fee, Gas(0), gas_limit), base_fee, rules)
 
 
 def within_rules(base_fee: Wei, rules: ChainRules | None) -> Wei:
-    """The nearest base fee that a fixed or a lowest one allows."""
+    """Return the fixed base fee of `rules` if they have one, or else `base_fee`, raised to their minimum."""
     if rules is None:
         return base_fee
     return Wei(rules.fixed_base_fee or max(base_fee, rules.min_base_fee))
 
 
 def is_outdated(base_fee: Wei, rules: ChainRules | None) -> bool:
-    """Whether the next block's rules no longer allow the latest block's base fee, from which wallets take their
-    price."""
+    """Return whether `rules`, those of the next block, no longer allow the latest block's `base_fee`.
+
+    That matters because wallets take their price from the latest block.
+    """
     return bool(base_fee) and within_rules(base_fee, rules) != base_fee
 
 
 def lowest_base_fee(base_fee: Wei, rules: ChainRules | None) -> Wei:
-    """How far the base fee can fall from this one under some rules, however long the chain is idle."""
+    """Return the lowest value to which `base_fee` can fall under `rules`, however long the chain is idle."""
     return _bounded(Wei(0), base_fee, rules)
 
 
 def _bounded(moved: Wei, before: Wei, rules: ChainRules | None) -> Wei:
+    """Return the new base fee `moved` within the bounds of `rules`. `before` is the previous base fee.
+
+    Free gas stays free. Without a bound in the rules, the fee falls no lower than BASE_FEE_MIN, or than `before` if
+    that is lower already.
+    """
     if not before:
         return Wei(0)
     if rules and rules.least_base_fee:

@@ -18,7 +18,7 @@ Fork = Literal["cancun", "prague", "osaka"]
 
 
 class BlobSchedule(NamedTuple):
-    """Ethereum's numbers for blobs (EIP-7840). This node has no blobs, but tools and other nodes ask for these."""
+    """Ethereum's blob parameters (EIP-7840). This node has no blobs, but tools and other nodes request them."""
 
     target: int
     most: int

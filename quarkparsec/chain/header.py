@@ -32,6 +32,7 @@ _HASH_PREFIX: Final = b"\xa0"
 _RECIPIENT_PREFIX: Final = b"\x94"
 
 _FIXED: Final = itemgetter(0, 1, 2, 3, 4, 5, 6, 13, 14, 16, 19, 20)
+"""Selects the fields that have a fixed size."""
 _FIXED_BYTES: Final = (
     32,
     32,
@@ -46,7 +47,7 @@ _FIXED_BYTES: Final = (
     32,
     32,
 )
-"""The fields that have a fixed size, and those sizes."""
+"""The sizes of the fields that `_FIXED` selects."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -83,12 +84,12 @@ class Header:
         return keccak(self._encoded)
 
     def encode(self) -> bytes:
-        """The RLP of the 21 fields in Ethereum's order."""
+        """Return the RLP of the 21 fields, in Ethereum's order."""
         return self._encoded
 
     @cached_property
     def _encoded(self) -> bytes:
-        """Kept, because a header goes into its hash, its summary, a sealed record and a row."""
+        """The encoding. Cached, because the hash, the summary, the sealed record and the database all need it."""
         encoded = (
             _HASH_PREFIX + self.parent_hash,
             _HASH_PREFIX + self.ommers_hash,
@@ -149,7 +150,7 @@ class Header:
 
 
 def differences(found: Header, wanted: Header) -> Iterator[str]:
-    """A description of each field in which a header differs from the one that its epoch gives."""
+    """Yield a description of each field in which the header `found` differs from the expected header `wanted`."""
     for field in fields(Header) if found != wanted else ():
         have, want = getattr(found, field.name), getattr(wanted, field.name)
         if have != want:
@@ -161,11 +162,11 @@ def _show(value: object) -> object:
 
 
 def _checked_fields(item: rlp.Item) -> list[Any]:
-    """The 21 byte strings of a decoded header. Raises InvalidInput unless those of a fixed size have it."""
+    """Return the 21 byte strings of a decoded header. Raises InvalidInput for a wrong count, type or size."""
     if not isinstance(item, list) or len(item) != _FIELDS:
-        raise InvalidInput("a header has 21 fields")
+        raise InvalidInput("a header must have 21 fields")
     if set(map(type, item)) != {bytes}:
-        raise InvalidInput("a header's fields are byte strings")
+        raise InvalidInput("a header's fields must be byte strings")
     for found, size in zip(map(len, _FIXED(item)), _FIXED_BYTES, strict=True):
         if found != size:
             raise InvalidInput(f"a header field has {found} bytes instead of {size}")

@@ -12,8 +12,9 @@ Lane 3: transfers are entries of the body like any other. *Row credits* are sent
 and 2 have added to rows of other shards. Lane 4: *credits*, money or row credits, by the shard that sent them,
 ascending.
 
-A header commits in its extra data to the legs, to how far lane 0 has swept, and to the block's rules. A block with
-none of them leaves that empty. Under a producer, it commits to the whole body (`block`).
+A header commits in its extra data to the legs, to the cursor of lane 0's garbage collection, and to the block's
+rules. A block with none of them has empty extra data. Under a producer, the header commits to the whole body
+(`block`).
 """
 
 from __future__ import annotations
@@ -43,13 +44,13 @@ from quarkparsec.wire.borrowing import EntryCopy, RowCredit
 from quarkparsec.wire.lanes import SentCredit
 
 _COPY_HEAD: Final = re.compile(rb"\x94(.{20})\xb8([\x38-\xff])", re.DOTALL)
-"""The recipient of a copy, and the length of its account."""
+"""Matches the start of an encoded `EntryCopy`, and captures its recipient and the length of its account."""
 
 _PAIR_STARTS: Final = {
     prefix: rlp.list_prefix(SLOT_BYTES + 2 + max(0, prefix - 0x80)) + rlp.string_prefix(SLOT_BYTES)
     for prefix in range(0x81 + SLOT_BYTES)
 }
-"""What comes before the slot in a pair, by the first byte of the word's encoding."""
+"""The first byte of a word's encoding → the RLP prefixes that precede the slot in the pair [slot, word]."""
 
 
 class _Kind(IntEnum):
@@ -59,15 +60,15 @@ class _Kind(IntEnum):
 
 
 class ExecutionLeg(NamedTuple):
-    """The next ticketed entries were executed here."""
+    """Consecutive transactions of lane 2 that this shard executed under one ticket."""
 
     position: int
-    """The position of the leg's first transaction. The others have the next ones."""
+    """The position of the leg's first transaction in lane 2. Its other transactions have the following positions."""
     ticket: int
     borrowed: tuple[EntryCopy, ...]
-    """What the leg has borrowed, as it was before the first transaction."""
+    """The accounts that the leg borrowed from other shards, as they were before its first transaction."""
     size: int = 1
-    """How many transactions it has."""
+    """The number of transactions in the leg."""
 
     def encode(self) -> bytes:
         size = b"" if self.size == 1 else rlp.encode_scalar(self.size)
@@ -75,7 +76,7 @@ class ExecutionLeg(NamedTuple):
 
 
 class WriteSet(NamedTuple):
-    """What an execution leg in another shard changed here."""
+    """The changes that an execution leg in another shard made to the accounts that this shard lent it."""
 
     position: int
     ticket: int
@@ -86,7 +87,7 @@ class WriteSet(NamedTuple):
 
 
 class Intervention(NamedTuple):
-    """What the user of a development chain changed here. Nobody else needs the accounts, so there is no ticket."""
+    """The changes that the user of a development chain made to this shard's accounts. They need no ticket."""
 
     position: int
     ticket: int
@@ -98,7 +99,10 @@ class Intervention(NamedTuple):
 
 
 Call = ExecutionLeg
-"""The name that earlier releases have promised. `Legs.calls` and the kind "call" in JSON-RPC keep it, too."""
+"""An alias of `ExecutionLeg` from earlier releases.
+
+`Legs.calls` and the kind "call" in JSON-RPC use that word, too.
+"""
 
 TicketLeg = ExecutionLeg | WriteSet | Intervention
 
@@ -106,13 +110,13 @@ TicketLeg = ExecutionLeg | WriteSet | Intervention
 def _encode_leg(
     kind: int, position: int, ticket: int, copies: tuple[EntryCopy, ...], size: bytes = b""
 ) -> bytes:
-    """rlp([kind, position, ticket, [copy …]]), and the size of an execution leg with several transactions."""
+    """Return rlp([kind, position, ticket, [copy …]]), with the encoded `size` as a last field if it is given."""
     scalars = b"".join(map(rlp.encode_scalar, (kind, position, ticket)))
     return rlp.wrap_list(scalars + rlp.encode_sequence(map(_encode_copy, copies)) + size)
 
 
 def _encode_copy(copy: EntryCopy) -> bytes:
-    """rlp([recipient, account, is reference, [[slot, word] …], code])."""
+    """Return rlp([recipient, account, is forwarding pointer, [[slot, word] …], code])."""
     slots = [rlp.wrap_list(b"\xa0" + slot + rlp.encode_bytes(word)) for slot, word in copy.slots]
     return rlp.wrap_list(
         b"\x94"
@@ -143,7 +147,7 @@ class Credit(NamedTuple):
     @classmethod
     def from_item(cls, item: rlp.Item) -> Credit:
         """Read a decoded credit. Raises InvalidInput."""
-        recipient, shard_key, amount = _fields(item, 3)
+        recipient, shard_key, amount = _as_list(item, 3)
         return cls(
             _recipient(recipient),
             ShardKey(rlp.scalar(shard_key, bits=32)),
@@ -152,12 +156,12 @@ class Credit(NamedTuple):
 
     @classmethod
     def from_wire(cls, sent: SentCredit) -> Credit:
-        """Read what the source of the money sent."""
+        """Convert a credit from the form in which the paying shard sent it."""
         return cls(sent.recipient, sent.shard_key, from_amount(sent.amount))
 
 
 class CreditsFrom(NamedTuple):
-    """What one shard sent, in its order: first money, then row credits."""
+    """The credits that one shard sent to this one, in its order: first money, then row credits."""
 
     source: ShardId
     credits: tuple[Credit | RowCredit, ...]
@@ -169,8 +173,10 @@ class CreditsFrom(NamedTuple):
     @classmethod
     def from_item(cls, item: rlp.Item) -> CreditsFrom:
         """Read what `encode` wrote. Raises InvalidInput."""
-        source, credits_ = _fields(item, 2)
-        return cls(ShardId(rlp.scalar(source, bits=32)), tuple(map(_credit, _fields(credits_))))
+        source, credits_ = _as_list(item, 2)
+        return cls(
+            ShardId(rlp.scalar(source, bits=32)), tuple(map(_decode_credit, _as_list(credits_)))
+        )
 
 
 class _LegFields(NamedTuple):
@@ -179,14 +185,15 @@ class _LegFields(NamedTuple):
     transfer_count: int = 0
     """How many of the body's entries, the last ones, are transfers of lane 3."""
     credits: tuple[CreditsFrom, ...] = ()
+    """The credits of lane 4, grouped by the shard that sent them."""
     row_credits: tuple[RowCredit, ...] = ()
     """What this block's transactions add to rows of other shards, one for each row, in order."""
     original: bytes = b""
-    """In a block from before a migration: what its header commits to, in the encoding of that time."""
+    """Only in a block from before a migration: the bytes that its header commits to, in the old encoding."""
 
 
 class Legs(NamedOnly, _LegFields):
-    """Lanes 2 to 4 of one block, the transactions themselves aside."""
+    """What a shard block did in lanes 2 to 4, apart from the transactions themselves."""
 
     named_only = ("spreading",)
     spreading: Spreading | None = None
@@ -194,7 +201,7 @@ class Legs(NamedOnly, _LegFields):
 
     @cached_property
     def calls(self) -> tuple[ExecutionLeg, ...]:
-        """What was executed here; their entries come before the transfers in the body."""
+        """The execution legs. In the body, their entries come just before the transfers."""
         return tuple([leg for leg in self.tickets if isinstance(leg, ExecutionLeg)])
 
     @property
@@ -203,7 +210,10 @@ class Legs(NamedOnly, _LegFields):
         return sum([leg.size for leg in self.calls])
 
     def commitment(self, sweep: bytes, rules: ChainRules | None = None) -> bytes:
-        """What a header's extra data says: keccak256(rlp([legs, sweep, rules])), without rules if it has none."""
+        """Return the header's extra data on a chain without a producer: keccak256(rlp([legs, sweep, rules])).
+
+        If `rules` is None they are omitted, and a block without legs and without a `sweep` cursor gets b"".
+        """
         if rules is not None:
             return keccak(rlp.wrap_list(self.encode() + rlp.encode_bytes(sweep) + rules.encode()))
         if self == NO_LEGS and not sweep:
@@ -211,7 +221,10 @@ class Legs(NamedOnly, _LegFields):
         return keccak(self.original or rlp.wrap_list(self.encode() + rlp.encode_bytes(sweep)))
 
     def encode(self) -> bytes:
-        """rlp([[leg …], transfers, [[source, [credit …]] …], [row credit …]]), and any original or step."""
+        """Return rlp([[leg …], transfers, [[source, [credit …]] …], [row credit …]]).
+
+        `original` or `spreading` is a fifth field if it is set.
+        """
         return self._encoded
 
     @cached_property
@@ -220,7 +233,7 @@ class Legs(NamedOnly, _LegFields):
 
     @cached_property
     def _encoded(self) -> bytes:
-        """A header, a sealed block and a database all need it."""
+        """The encoding. Cached, because the header, the sealed block and the database all need it."""
         return rlp.encode_sequence(
             [
                 self._encoded_tickets,
@@ -234,9 +247,9 @@ class Legs(NamedOnly, _LegFields):
 
     @classmethod
     def decode(cls, encoded: bytes) -> Legs:
-        """The inverse of `encode`. Raises InvalidInput."""
+        """Read what `encode` wrote. Raises InvalidInput for anything else."""
         fields = rlp.split_list(encoded)
-        tickets = _usual_tickets(fields[0]) if fields else None
+        tickets = _decode_tickets_fast(fields[0]) if fields else None
         if tickets is None:
             return cls.from_item(rlp.decode(encoded))
         legs = cls.from_item([[], *map(rlp.decode, fields[1:])])._replace(tickets=tickets)
@@ -246,18 +259,18 @@ class Legs(NamedOnly, _LegFields):
     @classmethod
     def from_item(cls, item: rlp.Item) -> Legs:
         """Read what `encode` wrote. Raises InvalidInput for anything else."""
-        fields = _fields(item)
+        fields = _as_list(item)
         if len(fields) == 5 and isinstance(fields[4], list):
             return cls.from_item(fields[:4])._replace(spreading=Spreading.from_item(fields[4]))
-        original = _bytes(fields[4]) if len(fields) == 5 else b""
-        tickets, transfer_count, credits_, row_credits = _fields(
+        original = _as_bytes(fields[4]) if len(fields) == 5 else b""
+        tickets, transfer_count, credits_, row_credits = _as_list(
             fields[:4] if original else item, 4
         )
         return cls(
-            tuple(map(_ticket_leg, _fields(tickets))),
+            tuple(map(_decode_ticket_leg, _as_list(tickets))),
             rlp.scalar(transfer_count, bits=32),
-            tuple(map(CreditsFrom.from_item, _fields(credits_))),
-            tuple(map(_row_credit, _fields(row_credits))),
+            tuple(map(CreditsFrom.from_item, _as_list(credits_))),
+            tuple(map(_decode_row_credit, _as_list(row_credits))),
             original,
         )
 
@@ -269,10 +282,10 @@ _SKIMMED_TICKETS_MAX: Final = 64
 
 
 class Crossings(NamedTuple):
-    """What connects a block with other shards, without the accounts and amounts."""
+    """A digest of a shard block's cross-shard activity, without the accounts and amounts."""
 
     credited: list[tuple[ShardId, int]]
-    """How many credits each shard has sent."""
+    """Each shard that has sent credits, and how many."""
     executed: list[int]
     """The tickets of the first execution legs."""
     written: list[int]
@@ -280,13 +293,13 @@ class Crossings(NamedTuple):
 
     @classmethod
     def skim(cls, encoded_legs: bytes) -> Crossings:
-        """Read only this much of encoded legs. Raises InvalidInput, ValueError."""
+        """Extract the crossings from `encoded_legs` without decoding the rest. Raises InvalidInput, ValueError."""
         tickets, _, credits_, *_ = rlp.split_list(encoded_legs)
         legs = map(rlp.split_list, rlp.split_list(tickets)[:_SKIMMED_TICKETS_MAX])
         kinds = [(_number(kind), _number(ticket)) for kind, _, ticket, *_ in legs]
         sent = map(rlp.split_list, rlp.split_list(credits_))
         return cls(
-            [(ShardId(_number(source)), len(rlp.split_list(some))) for source, some in sent],
+            [(ShardId(_number(source)), len(rlp.split_list(listed))) for source, listed in sent],
             [ticket for kind, ticket in kinds if kind == _Kind.EXECUTION],
             [ticket for kind, ticket in kinds if kind == _Kind.WRITE_SET],
         )
@@ -297,34 +310,35 @@ def _number(encoded: bytes) -> int:
 
 
 def _encode_credit(credit: Credit | RowCredit) -> bytes:
-    """A row credit is rlp([recipient, slot, amount]). Its slot tells it from money: shard keys are shorter."""
+    """Encode either kind of credit. A row credit is rlp([recipient, slot, amount])."""
     if isinstance(credit, Credit):
         return credit.encode()
     fields = credit.recipient, credit.slot, credit.word
     return rlp.encode_sequence([rlp.encode_bytes(field) for field in fields])
 
 
-def _credit(item: rlp.Item) -> Credit | RowCredit:
-    _, place, _ = _fields(item, 3)
-    return _row_credit(item) if len(place) == SLOT_BYTES else Credit.from_item(item)
+def _decode_credit(item: rlp.Item) -> Credit | RowCredit:
+    """Read either kind of credit. The second field tells them apart: a slot is longer than a shard key."""
+    _, place, _ = _as_list(item, 3)
+    return _decode_row_credit(item) if len(place) == SLOT_BYTES else Credit.from_item(item)
 
 
-def _row_credit(item: rlp.Item) -> RowCredit:
-    recipient, slot, amount = _fields(item, 3)
-    if len(_bytes(slot)) != SLOT_BYTES:
-        raise InvalidInput("a slot has 32 bytes")
+def _decode_row_credit(item: rlp.Item) -> RowCredit:
+    recipient, slot, amount = _as_list(item, 3)
+    if len(_as_bytes(slot)) != SLOT_BYTES:
+        raise InvalidInput("a row credit's slot must have 32 bytes")
     return RowCredit(
-        _recipient(recipient), Slot(_bytes(slot)), rlp.scalar_bytes(rlp.scalar(amount))
+        _recipient(recipient), Slot(_as_bytes(slot)), rlp.scalar_bytes(rlp.scalar(amount))
     )
 
 
-def _usual_tickets(encoded: bytes) -> tuple[TicketLeg, ...] | None:
-    """Read the legs of lane 2 without decoding each slot as a list. None if they are malformed."""
+def _decode_tickets_fast(encoded: bytes) -> tuple[TicketLeg, ...] | None:
+    """Decode the legs of lane 2 without building a list for each slot. Returns None if they are malformed."""
     legs: list[TicketLeg] = []
     try:
         for kind, position, ticket, copies, *size in map(rlp.split_list, rlp.split_list(encoded)):
-            leg = _ticket_leg([*map(rlp.decode, (kind, position, ticket, b"\xc0", *size))])
-            read = tuple(map(_read_copy, rlp.split_list(copies)))
+            leg = _decode_ticket_leg([*map(rlp.decode, (kind, position, ticket, b"\xc0", *size))])
+            read = tuple(map(_decode_copy_fast, rlp.split_list(copies)))
             legs.append(
                 leg._replace(borrowed=read)
                 if isinstance(leg, ExecutionLeg)
@@ -335,8 +349,11 @@ def _usual_tickets(encoded: bytes) -> tuple[TicketLeg, ...] | None:
     return tuple(legs)
 
 
-def _read_copy(encoded: bytes) -> EntryCopy:
-    """Read a copy whose own length has been checked. Most have an account, whole words and no code."""
+def _decode_copy_fast(encoded: bytes) -> EntryCopy:
+    """Decode an `EntryCopy` whose outer length has been checked.
+
+    Most copies have an account, well-formed slots and no code, and take a fast path. Others go to `_decode_copy`.
+    """
     start = rlp.list_payload_offset(encoded)
     if encoded[0] > 0xF7 and (head := _COPY_HEAD.match(encoded, start)):
         stop = head.end() + head[2][0]
@@ -344,13 +361,17 @@ def _read_copy(encoded: bytes) -> EntryCopy:
             first = rlp.list_payload_offset(encoded, stop + 1)
             pairs = encoded[first:-1]
             is_list = encoded[stop + 1 : first] == rlp.list_prefix(len(pairs))
-            if is_list and first < len(encoded) and (slots := _usual_slots(pairs)) is not None:
+            if (
+                is_list
+                and first < len(encoded)
+                and (slots := _decode_slots_fast(pairs)) is not None
+            ):
                 return EntryCopy(Recipient(head[1]), encoded[head.end() : stop], False, slots)
-    return _copy(rlp.decode(encoded))
+    return _decode_copy(rlp.decode(encoded))
 
 
-def _usual_slots(pairs: bytes) -> tuple[tuple[Slot, bytes], ...] | None:
-    """Read pairs of a slot and a word. None unless each is in its only encoding, and has the right sizes."""
+def _decode_slots_fast(pairs: bytes) -> tuple[tuple[Slot, bytes], ...] | None:
+    """Decode concatenated pairs [slot, word]. Returns None unless all are canonical, and have the right sizes."""
     slots, offset, end = [], 0, len(pairs)
     while offset < end:
         start = offset + (3 if pairs[offset] == 0xF8 else 2)
@@ -365,16 +386,16 @@ def _usual_slots(pairs: bytes) -> tuple[tuple[Slot, bytes], ...] | None:
     return tuple(slots) if offset == end else None
 
 
-def _ticket_leg(item: rlp.Item) -> TicketLeg:
-    fields = _fields(item)
+def _decode_ticket_leg(item: rlp.Item) -> TicketLeg:
+    fields = _as_list(item)
     if len(fields) == 5:
-        leg, size = _ticket_leg(fields[:4]), rlp.scalar(fields[4], bits=32)
+        leg, size = _decode_ticket_leg(fields[:4]), rlp.scalar(fields[4], bits=32)
         if not isinstance(leg, ExecutionLeg) or size < 2:
-            raise InvalidInput("only an execution leg with several transactions has a size")
+            raise InvalidInput("only an execution leg with several transactions may have a size")
         return leg._replace(size=size)
-    kind, position, ticket, copies = _fields(item, 4)
+    kind, position, ticket, copies = _as_list(item, 4)
     place = rlp.scalar(position, bits=64), rlp.scalar(ticket, bits=64)
-    entries = tuple(map(_copy, _fields(copies)))
+    entries = tuple(map(_decode_copy, _as_list(copies)))
     match rlp.scalar(kind, bits=8):
         case _Kind.EXECUTION:
             return ExecutionLeg(*place, entries)
@@ -382,37 +403,42 @@ def _ticket_leg(item: rlp.Item) -> TicketLeg:
             return WriteSet(*place, entries)
         case _Kind.INTERVENTION:
             return Intervention(*place, entries)
-    raise InvalidInput("a leg of an unknown kind")
+    raise InvalidInput("a leg has an unknown kind")
 
 
-def _copy(item: rlp.Item) -> EntryCopy:
-    recipient, account, is_reference, slots, code = _fields(item, 5)
+def _decode_copy(item: rlp.Item) -> EntryCopy:
+    recipient, account, is_reference, slots, code = _as_list(item, 5)
     return EntryCopy(
         _recipient(recipient),
-        _bytes(account),
+        _as_bytes(account),
         rlp.flag(is_reference),
-        tuple([(Slot(_bytes(slot)), _bytes(word)) for slot, word in map(_pair, _fields(slots))]),
-        _bytes(code),
+        tuple(
+            [
+                (Slot(_as_bytes(slot)), _as_bytes(word))
+                for slot, word in map(_pair, _as_list(slots))
+            ]
+        ),
+        _as_bytes(code),
     )
 
 
 def _pair(item: rlp.Item) -> list[rlp.Item]:
-    return _fields(item, 2)
+    return _as_list(item, 2)
 
 
-def _bytes(item: rlp.Item) -> bytes:
+def _as_bytes(item: rlp.Item) -> bytes:
     if not isinstance(item, bytes):
-        raise InvalidInput("a leg's field is a list")
+        raise InvalidInput("malformed leg: expected a byte string, found a list")
     return item
 
 
-def _fields(item: rlp.Item, size: int | None = None) -> list[rlp.Item]:
+def _as_list(item: rlp.Item, size: int | None = None) -> list[rlp.Item]:
     if not isinstance(item, list) or size not in (None, len(item)):
-        raise InvalidInput("a leg's list has a wrong shape")
+        raise InvalidInput("malformed leg: a list is missing, or has the wrong length")
     return item
 
 
 def _recipient(item: rlp.Item) -> Recipient:
     if not isinstance(item, bytes) or len(item) != RECIPIENT_BYTES:
-        raise InvalidInput("a recipient has 20 bytes")
+        raise InvalidInput("a recipient in a leg must have 20 bytes")
     return Recipient(item)

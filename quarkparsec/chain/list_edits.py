@@ -1,8 +1,8 @@
 """Carries an edit of an allow-list or the deny-list into the changes that are scheduled for later blocks.
 
 A change records a whole list, which was made from the one before it. Left alone, it would undo every edit that is
-recorded afterwards for an earlier block. So an account that loses its permission loses it in all later lists. One
-that gets it keeps it until a scheduled change takes it away from that very account.
+recorded afterwards for an earlier block. So an account that loses its permission loses it in all later lists. An
+account that gains the permission keeps it until a scheduled change revokes it from that very account.
 
 The members and the admins of roles aren't merged like that, because nobody would have approved the result. A change
 of those withdraws the later ones.
@@ -18,31 +18,34 @@ from quarkparsec.types import Epoch, Recipient
 
 _DENY_LIST: Final = "denied_senders"
 LISTS: Final = ("senders", "deployers", _DENY_LIST)
-"""The rules that list accounts."""
+"""The names of the rules whose edits are carried into later lists."""
 
 _Accounts = frozenset[Recipient]
 
 
 def withdrawn_by(changed: Collection[str]) -> list[str]:
-    """The rules whose later changes are withdrawn if these rules change."""
+    """Return the names of the rules whose later scheduled changes are withdrawn if the rules in `changed` change."""
     groups = ("members", "threshold"), ("role_admins",)
     return [name for group in groups if set(group) & set(changed) for name in group]
 
 
-def carried(
+def rebase_later_lists(
     name: str,
     present: _Accounts,
     scheduled: Mapping[Epoch, _Accounts | None],
     block: Epoch,
     new: _Accounts,
 ) -> dict[Epoch, _Accounts]:
-    """The scheduled lists after `block`, if the rule `name` gets the list `new` there. Raises Rejected.
+    """Return the lists scheduled after `block`, with the edit applied that sets the rule `name` to `new` there.
 
-    `scheduled` has None for a change that leaves the list alone.
+    `present` is the list in force. `scheduled` has the list of each upcoming change by its block, or None if the
+    change leaves the list alone. Raises Rejected if a later list would allow a revoked account again.
     """
-    lists = {at: accounts for at, accounts in sorted(scheduled.items()) if accounts is not None}
-    old = [present, *[accounts for at, accounts in lists.items() if at <= block]][-1]
-    later = {at: accounts for at, accounts in lists.items() if at > block}
+    lists = {
+        start: accounts for start, accounts in sorted(scheduled.items()) if accounts is not None
+    }
+    old = [present, *[accounts for start, accounts in lists.items() if start <= block]][-1]
+    later = {start: accounts for start, accounts in lists.items() if start > block}
     if name == _DENY_LIST:
         return _with_denials(old, new, later)
     # An empty list allows everybody, and revokes nobody.
@@ -52,6 +55,7 @@ def carried(
 def _with_denials(
     old: _Accounts, new: _Accounts, later: Mapping[Epoch, _Accounts]
 ) -> dict[Epoch, _Accounts]:
+    """Return the deny-lists in `later`, with the edit from `old` to `new` applied to each."""
     denied, lifted, edited = new - old, old - new, {}
     for block, listed in later.items():
         lifted &= listed  # whoever is on a still later list has been denied anew
@@ -62,13 +66,17 @@ def _with_denials(
 def _with_allowances(
     name: str, old: _Accounts, new: _Accounts, later: Mapping[Epoch, _Accounts]
 ) -> dict[Epoch, _Accounts]:
+    """Return the allow-lists in `later`, with the edit from `old` to `new` applied to each.
+
+    Raises Rejected if an account is revoked and a later list is or becomes empty, which would allow everybody.
+    """
     allowed, revoked, edited = new - old, old - new, {}
     for block, listed in later.items():
         allowed -= old - listed if listed else frozenset()
         edited[block], old = (listed | allowed) - revoked if listed else listed, listed
         if revoked and not edited[block]:
             raise Rejected(
-                f"0x{min(revoked).hex()} would come back: the {name} that are scheduled for block {block} "
+                f"0x{min(revoked).hex()} would be allowed again: the {name} that are scheduled for block {block} "
                 f"would be everybody. Change that block's list first"
             )
     return edited

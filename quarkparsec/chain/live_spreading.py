@@ -1,10 +1,10 @@
-"""How far the spreading of an existing contract has got. A chain spreads one contract at a time.
+"""The stages of an online migration that spreads an existing contract. A chain spreads one contract at a time.
 
     COPYING <──> COPIED ──> CLEARING ──> DONE
        └──> REFUSED
 
-The contract stays plain while its slots are copied into its parts, and becomes spread at the end of a single block.
-So no reader ever meets a contract that is half spread (docs/specification/spreading.md).
+The contract stays plain while its slots are copied into its storage partitions, and becomes spread at the end of a
+single block. So no reader ever meets a contract that is half spread (docs/specification/spreading.md).
 
 The record has two uses. In a shard block, it is the *step*: the progress before the block, and the block's quota. In
 the summary of the contract's shard, it is the progress after the block. No shard's database keeps it otherwise, so
@@ -31,16 +31,16 @@ QUOTA_MAX: Final = 8_192
 LAST_SLOT: Final = b"\xff" * SLOT_BYTES
 
 STAGE_NAMES: Final = "copying", "clearing"
-"""What operators are told before the switch, and after it."""
+"""The stages as operators see them: before the contract becomes spread, and after."""
 
 
 class Stage(IntEnum):
     """What the next step does."""
 
     COPYING = 0
-    """The contract is plain. Its parts get the next slots, and all changes of the earlier ones."""
+    """The contract is plain. Its partitions get the next slots, and all changes of the slots copied so far."""
     COPIED = 1
-    """The parts have every word, so the next step with a quota makes the contract spread."""
+    """The partitions have every word, so the next step with a quota makes the contract spread."""
     CLEARING = 2
     """The contract is spread. Its own storage, which nobody reads any more, is being deleted."""
     DONE = 3
@@ -49,7 +49,7 @@ class Stage(IntEnum):
 
 
 class Spreading(NamedTuple):
-    """The progress of one contract."""
+    """The progress of spreading one contract."""
 
     contract: Recipient
     shard_key: ShardKey
@@ -67,7 +67,7 @@ class Spreading(NamedTuple):
 
     @property
     def is_plain(self) -> bool:
-        """Whether the contract's own storage still counts, so that its parts are only a copy."""
+        """Whether the contract's own storage is still authoritative, and its partitions are only a copy."""
         return self.stage <= Stage.COPIED
 
     @property
@@ -77,17 +77,17 @@ class Spreading(NamedTuple):
 
     @property
     def stage_name(self) -> str:
-        """The stage of a spreading that is under way, as operators are told it."""
+        """The stage of a spreading that is under way, as operators see it."""
         return STAGE_NAMES[not self.is_plain]
 
     @property
     def percent(self) -> int:
-        """The progress of the stage. Most slots are hashes, and so are evenly distributed."""
+        """The progress of the stage, estimated from the cursor: most slots are hashes, and so evenly distributed."""
         return (int.from_bytes(self.cursor) + 1) * 100 >> 8 * SLOT_BYTES
 
     @property
     def text(self) -> str:
-        """The progress in words, which follow the contract's address."""
+        """The progress as the rest of a sentence that begins with the contract's address."""
         slots = counted(self.copied, "slot")
         if self.is_plain:
             return f"is being copied to all shards: {self.percent} % done, {slots} so far"
@@ -96,11 +96,11 @@ class Spreading(NamedTuple):
         return f"is spread: {slots} moved" if self.stage is Stage.DONE else "can't be spread"
 
     def shard(self, shard_count: int) -> ShardId:
-        """The shard in which the contract lives."""
+        """Return the shard in which the contract lives."""
         return shard_of(self.shard_key, shard_count)
 
     def encode(self) -> bytes:
-        """rlp([contract, shard key, stage, cursor, copied, quota])."""
+        """Return rlp([contract, shard key, stage, cursor, copied, quota])."""
         return rlp.encode_sequence(
             rlp.encode_bytes(field) if isinstance(field, bytes) else rlp.encode_scalar(field)
             for field in self
@@ -128,14 +128,20 @@ class Spreading(NamedTuple):
 
 
 def step_for(step: Spreading | None, shard_id: ShardId, shard_count: int) -> Spreading | None:
-    """Return an epoch's step if the block of this shard must record it."""
+    """Return the epoch's `step` if the block of the shard `shard_id` must record it, or else None.
+
+    The contract's own shard records every step. All shards record the step that makes the contract spread.
+    """
     return step if step and (step.switches or step.shard(shard_count) == shard_id) else None
 
 
 def why_unspreadable(
     contract: Recipient, spread: Spread, code: bytes, everywhere: Container[Recipient]
 ) -> str | None:
-    """Return why an account with this code can't be spread, or None if it can."""
+    """Return why `contract` can't be spread, as the rest of a sentence about it, or None if it can.
+
+    `everywhere` has the predeploys that run in every shard.
+    """
     if contract in ROLE_CONTRACTS or contract == HISTORY_ADDRESS or contract in everywhere:
         return "is one of the chain's own contracts"
     if not code:

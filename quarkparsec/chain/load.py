@@ -1,7 +1,7 @@
-"""The load of the whole cluster, and how it moves a base fee that follows time.
+"""A time-based base fee: it rises or falls exponentially with the load of the whole cluster.
 
 A block's *load* is the share of the cluster's gas limit that it has used. A shard that ran out of time counts as
-full, however little gas it used, and one that had to put heavy transactions off as at least half full. So one busy
+full, however little gas it used, and one that had to defer heavy transactions as at least half full. So one busy
 shard among four is a load of a quarter. Blocks come as fast as the hosts allow, and only fill up when those fall
 behind, so no rule has to guess how much gas a second the hosts can do.
 
@@ -37,7 +37,7 @@ _RECORD: Final = struct.Struct(">BIIII")
 
 _ONE: Final = 10**18
 _LN_2: Final = 693_147_180_559_945_309
-"""Powers are computed in integers, so that all hosts get the same digits."""
+"""ln 2, in units of _ONE. Powers are computed in fixed-point integers, so that all hosts get the same digits."""
 
 
 class LoadRecord(NamedTuple):
@@ -55,18 +55,18 @@ class LoadRecord(NamedTuple):
     """The time since the parent."""
 
     def encode(self) -> bytes:
-        """A byte, and four numbers of four bytes."""
+        """Return the 17 bytes of extra data: the demand in one byte, and the other fields in four each."""
         return _RECORD.pack(*self)
 
     def followed_by(self, seconds: int, load: int, demand: Demand) -> LoadRecord:
-        """The record of the next block, which comes so much later."""
+        """Return the record of the next block, which comes `seconds` later, and has `load` and `demand`."""
         if seconds <= 0:
             return LoadRecord(demand, load, max(load, self.peak))
         past = self.peak if seconds <= RISE_S_MAX else min(load, self.peak)
         return LoadRecord(demand, load, load, past, min(seconds, _SECONDS_MAX))
 
     def move(self, base_fee: Wei, doubling_s: int) -> Wei:
-        """The base fee after the time that this record covers."""
+        """Return `base_fee`, adjusted for the load `past` over the `seconds` that this record covers."""
         excess = 2 * min(self.past, FULL) - FULL
         seconds = min(self.seconds, RISE_S_MAX) if excess > 0 else self.seconds
         doublings, rest = divmod(abs(excess) * seconds, FULL * doubling_s)
@@ -77,14 +77,14 @@ class LoadRecord(NamedTuple):
 
 
 def record_of(header: Header) -> LoadRecord | None:
-    """What a root header records; None if its base fee doesn't follow time."""
+    """Return the load record in a root header, or None if its base fee isn't time-based."""
     if not header.number or len(header.extra_data) != _RECORD.size:
         return None
     return LoadRecord._make(_RECORD.unpack(header.extra_data))
 
 
 def record_after(parent: Header, timestamp: int, load: int, demand: Demand) -> LoadRecord:
-    """The record of the block after `parent`. The first one covers no time."""
+    """Return the load record of the block after `parent`. A chain's first record covers no time."""
     before = record_of(parent)
     if before is None:
         return LoadRecord().followed_by(0, load, demand)
@@ -94,7 +94,10 @@ def record_after(parent: Header, timestamp: int, load: int, demand: Demand) -> L
 def load_of(
     headers: Mapping[ShardId, Header], demands: Mapping[ShardId, Demand], gas_limit: int
 ) -> int:
-    """The load of a block with these participants. `gas_limit` is the cluster's."""
+    """Return the load of a root block, up to FULL, from the headers and demands of its participants.
+
+    `gas_limit` is the cluster's.
+    """
     gas = 0
     for shard_id, header in headers.items():
         halves = _HALVES[demands.get(shard_id, Demand.MET)]
@@ -103,11 +106,11 @@ def load_of(
 
 
 _HALVES: Final = {Demand.MET: 0, Demand.PUT_OFF: 1, Demand.UNMET: 2}
-"""How full a shard counts at least."""
+"""The least load that a shard with each demand counts as, in halves of its gas limit."""
 
 
 def _exponential(power: int) -> int:
-    """e to a power below 1, by its Taylor series. Both are in units of _ONE."""
+    """Return e^`power` by its Taylor series, for a power below 1. Argument and result are in units of _ONE."""
     total, term, index = 0, _ONE, 0
     while term:
         total, index = total + term, index + 1

@@ -46,21 +46,21 @@ class Log(NamedTuple):
     data: bytes
 
     def encode(self) -> bytes:
-        """rlp([recipient, [topic …], data]), as in a receipt."""
+        """Return rlp([recipient, [topic …], data]), as in a receipt."""
         return encode_logs((self,))[0]
 
     @classmethod
     def from_item(cls, item: rlp.Item) -> Log:
         """Read a decoded log. Raises InvalidInput."""
         if not isinstance(item, list) or len(item) != 3:
-            raise InvalidInput("a log has three fields")
+            raise InvalidInput("a log must have three fields")
         recipient, topics, data = item
         if not isinstance(recipient, bytes) or len(recipient) != RECIPIENT_BYTES:
-            raise InvalidInput("a log's recipient has 20 bytes")
+            raise InvalidInput("a log's recipient must have 20 bytes")
         if not isinstance(topics, list) or len(topics) > TOPICS_MAX:
-            raise InvalidInput("a log has at most four topics")
+            raise InvalidInput("a log must have a list of at most four topics")
         if not isinstance(data, bytes):
-            raise InvalidInput("a log's data is a byte string")
+            raise InvalidInput("a log's data must be a byte string")
         return cls(Recipient(recipient), tuple(map(_topic, topics)), data)
 
 
@@ -71,7 +71,7 @@ class LogFilter(NamedTuple):
     topics: tuple[TopicAlternatives, ...]
 
     def matches(self, log: Log) -> bool:
-        """Whether a log matches."""
+        """Return whether `log` matches both the recipients and the topics."""
         if self.recipients and log.recipient not in self.recipients:
             return False
         if len(self.topics) > len(log.topics):
@@ -82,23 +82,23 @@ class LogFilter(NamedTuple):
         )
 
     def may_match(self, bloom: bytes) -> bool:
-        """False if no log in `bloom` can match."""
+        """Return False if the bloom filter `bloom` rules out every matching log, and True otherwise."""
         if self.recipients and not _any_in(bloom, self.recipients):
             return False
         return all(wanted is None or _any_in(bloom, wanted) for wanted in self.topics)
 
 
 def encode_logs(logs: Sequence[Log]) -> list[bytes]:
-    """The encoding of each log."""
+    """Return the RLP of each log in `logs`."""
     if not logs:
         return []
     recipients, topics, data = zip(*logs, strict=True)
-    lists = columns.lists([b"\xa0".join((b"", *some)) for some in topics])
+    lists = columns.lists([b"\xa0".join((b"", *of_log)) for of_log in topics])
     return columns.lists(columns.strings(recipients), lists, columns.strings(data))
 
 
 def bloom(logs: Iterable[Log]) -> bytes:
-    """The 256-byte filter of every recipient and topic in `logs`."""
+    """Return the 256-byte bloom filter of every recipient and topic in `logs`."""
     bits = 0
     for recipient, topics, _ in logs:
         bits = reduce(or_, map(_bits, topics), bits | _bits(recipient))
@@ -106,25 +106,26 @@ def bloom(logs: Iterable[Log]) -> bytes:
 
 
 def union(blooms: Iterable[bytes]) -> bytes:
-    """The filter that contains all of `blooms`."""
+    """Return the bloom filter that contains all of `blooms`: their bitwise OR."""
     bits: int = reduce(or_, map(int.from_bytes, blooms), 0)
     return bits.to_bytes(BLOOM_BYTES, "big")
 
 
 def may_contain(bloom: bytes, item: bytes) -> bool:
-    """False if `bloom` has no log with this recipient or topic."""
+    """Return False if `bloom` rules out `item`, a recipient or a topic. True may be a false positive."""
     bits = _bits(item)
     return int.from_bytes(bloom, "big") & bits == bits
 
 
 def _topic(item: rlp.Item) -> Hash32:
     if not isinstance(item, bytes) or len(item) != 32:
-        raise InvalidInput("a topic has 32 bytes")
+        raise InvalidInput("a topic must have 32 bytes")
     return Hash32(item)
 
 
 @lru_cache(BLOOM_ITEMS_MAX)
 def _bits(item: bytes) -> int:
+    """Return the three bits that `item` sets in a bloom filter, as a mask."""
     digest = keccak(item)
     return (
         1 << (int.from_bytes(digest[0:2], "big") & _BIT_MASK)

@@ -7,18 +7,18 @@ from typing import Final
 from quarkparsec.kernels.buffers import RLP_LIST, Buffer, Unpacker
 from quarkparsec.kernels.subset import Bytes, Record, entry, hash_into, rest, sized
 
-ROOM_FOR_RECEIPT: Final = 300
-"""The most by which a receipt's results exceed twice the size of its packed logs."""
+RECEIPT_OVERHEAD_BYTES: Final = 300
+"""The most bytes by which the results for one receipt exceed twice the size of its packed logs."""
 
 _BLOOM_BYTES: Final = 256
 _NO_BITS: Final = bytes(_BLOOM_BYTES)
 
 
 class LogEncoder(Record):
-    """The logs of some receipts."""
+    """The kernel that encodes the logs of many receipts, and computes their bloom filters."""
 
     union: memoryview = sized(_BLOOM_BYTES)
-    """The filter of all of them."""
+    """The bloom filter of all logs."""
     _bloom: memoryview = sized(_BLOOM_BYTES)
     _digest: memoryview = sized(32)
     _input: Unpacker
@@ -27,7 +27,7 @@ class LogEncoder(Record):
 
     @entry
     def encode(self, receipts: Bytes) -> None:
-        """Take a list that has the logs of each receipt."""
+        """Fill `results` and `union` from `receipts`, a MessagePack list that has the logs of each receipt."""
         results = self.results
         results.begin_list()
         self._input.position, self.union[:] = 0, _NO_BITS
@@ -43,6 +43,7 @@ class LogEncoder(Record):
             results.append(self._bloom)
 
     def _add_log(self, receipts: Bytes) -> None:
+        """Read the next log from `receipts`, append its RLP to `results`, and add it to the bloom filters."""
         results, start = self.results, self.results.size
         self._input.count(receipts)
         self._add_term(self._input.item(receipts))
@@ -54,7 +55,7 @@ class LogEncoder(Record):
         results.wrap(RLP_LIST, start)
 
     def _add_term(self, term: Bytes) -> None:
-        """Encode a recipient or a topic, and set its three bits."""
+        """Encode `term`, a recipient or a topic, and set its three bits in both bloom filters."""
         self.results.add_string(term)
         hash_into(self._digest, term)
         for pair in range(3):

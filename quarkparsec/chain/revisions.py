@@ -1,7 +1,7 @@
-"""The revisions of the rules.
+"""The revisions of the rules, which are like hard forks.
 
-A *revision* is a change of rules that a release brings. No block records it beforehand: a block just names a higher
-one than its parent. Only on a chain with members, it is a change like any other, which needs their approval.
+A *revision* is a change of rules that comes with a release. It isn't scheduled: a block just names a higher revision
+than its parent. On a chain with members, however, it is a change like any other, and needs their approval.
 """
 
 from __future__ import annotations
@@ -9,13 +9,15 @@ from __future__ import annotations
 from typing import Final
 
 ONLY_GAS_DECIDES: Final = 1
-"""The revision from which no transaction is given up (`runners.trial`), and Lua's prices bound its time."""
+"""The revision from which no run of a transaction is abandoned (`runners.trial`), and Lua's gas prices bound its
+time."""
 
 SHARED_CALLS: Final = 1
-"""The revision from which a call of lane 2 may have several transactions (`legs`)."""
+"""The revision from which an execution leg may have several transactions (`legs`)."""
 
 RUNS_ANYWHERE: Final = 2
-"""The revision from which a call may run in any shard, and a shard keeps references to the code that it borrows."""
+"""The revision from which a call may run in any shard, and a shard keeps forwarding pointers to the code that it
+borrows."""
 
 FEE_RULES: Final = 3
 """The revision from which a chain can have rules for its base fee, and a deny-list."""
@@ -27,10 +29,13 @@ MEMBERS_AND_ROLES: Final = 4
 """The revision from which a chain can have members, and roles for its senders and deployers."""
 
 CERTIFIED_LANDMARKS: Final = 5
-"""The revision from which all members sign landmarks, so that snap sync never takes the producer's word for them."""
+"""The revision from which all members sign landmarks, so that snap sync never has to trust the producer for them."""
 
 DIRECT_MINTS: Final = 5
-"""The revision from which a chain can have a minter that runs no code of its recipients. A new chain has."""
+"""The revision from which a chain can have a minter that runs no code of its recipients.
+
+That is the default of new chains.
+"""
 
 RESERVE_REFILLS: Final = 5
 """The revision from which the rules can let the minter's reserve be refilled."""
@@ -48,8 +53,8 @@ EXPIRIES: Final = 5
 """The revision from which a proposal can expire."""
 
 APPROVED_SCHEDULES: Final = 5
-"""The revision from which no scheduled change outlasts the coming of members, nor a scheduled producer the approval
-of an earlier one (`members.scheduling`)."""
+"""The revision from which a chain's first members inherit no scheduled change, and approving a producer withdraws
+those that are scheduled for later blocks (`members.scheduling`)."""
 
 CHILDREN_AT_HOME: Final = 5
 """The revision from which the rules can give a factory's children their home keys (`contract_keys`)."""
@@ -66,16 +71,19 @@ SAVED_DELTAS: Final = 6
 states from those, and until then they may still open the database."""
 
 LATEST_REVISION: Final = GROWING_LIMITS
-"""The revision to which this release takes a chain."""
+"""The revision to which this release upgrades a chain."""
 
 
 def allows_sums(revision: int, *, any_key: bool) -> bool:
-    """Whether a chain's followers accept a call in any shard, as sums need (`shard.lanes.sums`)."""
+    """Return whether followers accept a call in any shard, as sums require (`shard.lanes.sums`).
+
+    `any_key` is whether the chain's `contract_calls` has that value.
+    """
     return any_key and revision >= CHECKED_PLACES
 
 
 def upgrade_advice(revision: int, known: int) -> str:
-    """What a node is told, or says, when the chain has a revision that it doesn't know."""
+    """Return the message for a node that supports only the revision `known`, on a chain that is at `revision`."""
     return (
         f"the chain goes on with revision {revision} of the rules, and this node knows only revision {known}. "
         "Nothing is wrong with the chain: this node must be upgraded, with all its processes"

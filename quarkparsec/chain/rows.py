@@ -36,14 +36,14 @@ class RowPlace(NamedTuple):
 def row_of(
     contract: Recipient, owner: Recipient, slot: bytes, hash_of: Callable[[bytes], bytes] = keccak
 ) -> RowPlace:
-    """The place of a row whose holder is `owner`.
+    """Return the account and the slot that store the row `slot` of `contract` for the holder `owner`.
 
-    A transaction has a `hash_of` of its own, which remembers what it has hashed.
+    A transaction passes a memoizing keccak as `hash_of`.
     """
     seed = hash_of(contract.rjust(32, b"\0") + owner.rjust(32, b"\0"))
     return RowPlace(row_account(seed, owner), Slot(hash_of(seed + slot)))
 
 
 def row_account(seed: bytes, owner: bytes) -> Recipient:
-    """The account of the rows whose holder is `owner`."""
+    """Return the row account of the holder `owner`. `seed` is the hash of the contract and the holder."""
     return Recipient(seed[:_SEED_BYTES] + owner[-SHARD_KEY_BYTES:])

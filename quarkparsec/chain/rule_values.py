@@ -1,4 +1,4 @@
-"""The RLP of the values that rules have. A rule's default says which kind of value it has."""
+"""The RLP encoding of the values of rules. The type of a rule's default decides how its value is encoded."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from quarkparsec.errors import InvalidInput
 from quarkparsec.types import RECIPIENT_BYTES, Epoch, Gas, Recipient
 
 TRANSACTION_GAS_MIN: Final = 21_000
-"""The lowest limit that still lets a payment through."""
+"""The lowest gas limit that a chain may set for a transaction: that of a plain payment."""
 
 CODE_SIZE_LIMIT_MAX: Final = 122_880
 """The highest limit for a contract's code. With a constructor, so much still fits into a transaction."""
@@ -38,11 +38,12 @@ class NamedField(NamedTuple):
     tag: bytes
     default: Value | None
     kind: Value
-    """Any value of the field's kind."""
+    """Any value of the field's type, which tells the decoder what to expect."""
 
 
 def encode_named(values: object, fields: Sequence[NamedField]) -> bytes:
-    """The named fields of rules, or of a change."""
+    """Encode [tag, value] for each of `fields` whose value in `values`, a `ChainRules` or `RuleChange`, isn't its
+    default."""
     return b"".join(
         rlp.encode([tag, item_of(getattr(values, name))])
         for name, tag, default, _ in fields
@@ -51,20 +52,28 @@ def encode_named(values: object, fields: Sequence[NamedField]) -> bytes:
 
 
 def split_named(item: rlp.Item, fields: Sequence[NamedField]) -> tuple[rlp.Item, dict[str, Any]]:
-    """A list without the named fields at its end, and their values. Raises InvalidInput."""
+    """Split the trailing [tag, value] pairs of `fields` off the list `item`.
+
+    Returns the rest of the list, and the values by name. Raises InvalidInput.
+    """
     values: dict[str, Any] = {}
     for name, tag, default, kind in reversed(fields):
         match item:
             case [*earlier, [found, given]] if found == tag:
                 value = value_of(given, kind, REFILL_BITS if name == "reserve_refills" else 64)
                 if value in (None, default):
-                    raise InvalidInput(f"the rules can't name {name} {value}")
+                    raise InvalidInput(
+                        f"the encoded rules have an invalid or redundant value for {name}: {value}"
+                    )
                 item, values[name] = earlier, value
     return item, values
 
 
 def item_of(value: Value) -> rlp.Item:
-    """A number or flag, bytes, [account …] or [[address, label] …], where an approver may follow a label."""
+    """Return the RLP item for a rule's value.
+
+    That is a number or flag, bytes, [account …], or [[address, label] …], where an approver may follow a label.
+    """
     if isinstance(value, int):
         return rlp.scalar_bytes(int(value))
     if isinstance(value, tuple):
@@ -73,7 +82,7 @@ def item_of(value: Value) -> rlp.Item:
 
 
 def value_of(item: rlp.Item, usual: Value, bits: int = 64) -> Any:
-    """The value of the same kind as `usual` in an item; None if there is none. Raises InvalidInput."""
+    """Read a value of the same type as `usual` from `item`. Returns None or raises InvalidInput if it has none."""
     if isinstance(usual, frozenset):
         return decode_accounts(item)
     if isinstance(usual, tuple):
@@ -89,7 +98,7 @@ def value_of(item: rlp.Item, usual: Value, bits: int = 64) -> Any:
 def encode_permissions(
     code_size_limit: int | None, senders: AllowList | None, deployers: AllowList | None
 ) -> bytes:
-    """Three fields. What is None becomes an empty string."""
+    """Encode the three permissions as consecutive RLP fields. None becomes an empty string."""
     lists: Iterable[rlp.Item] = (
         b"" if accounts is None else [*sorted(accounts)] for accounts in (senders, deployers)
     )
@@ -97,7 +106,7 @@ def encode_permissions(
 
 
 def encode_keys(producer: Recipient | None, owner: Recipient | None) -> bytes:
-    """Two fields, or none if there is neither key."""
+    """Encode `producer` and `owner` as consecutive RLP fields, or return b"" if both are None."""
     if not (producer or owner):
         return b""
     return rlp.encode_bytes(producer or b"") + rlp.encode_bytes(owner or b"")
@@ -110,7 +119,7 @@ def encode_first_fields(
     transaction_gas_limit: Gas | None,
     coinbase: Recipient | None,
 ) -> bytes:
-    """The five fields with which rules and changes begin."""
+    """Encode the five RLP fields with which both rules and changes begin. None becomes an empty string."""
     return (
         rlp.encode_scalar(block)
         + rlp.encode_bytes((fork or "").encode())
@@ -121,19 +130,23 @@ def encode_first_fields(
 
 
 def decode_account(item: rlp.Item, name: str) -> Recipient | None:
-    """An account, or None for an empty string. Raises InvalidInput."""
+    """Read an address, or None for an empty string. Raises InvalidInput, which calls the field `name`."""
     if not isinstance(item, bytes) or len(item) not in (0, RECIPIENT_BYTES):
-        raise InvalidInput(f"{name} has 20 bytes")
+        raise InvalidInput(f"{name} must have 20 bytes")
     return Recipient(item) or None
 
 
 def decode_accounts(item: rlp.Item) -> frozenset[Recipient] | None:
-    """A list of accounts, or None for an empty string. Raises InvalidInput."""
+    """Read a sorted list of addresses, or None for an empty string. Raises InvalidInput."""
     if item == b"":
         return None
-    accounts = [element for element in item if isinstance(element, bytes) and len(element) == RECIPIENT_BYTES]
+    accounts = [
+        element
+        for element in item
+        if isinstance(element, bytes) and len(element) == RECIPIENT_BYTES
+    ]
     if sorted(set(accounts)) != item:
-        raise InvalidInput("an allow-list has accounts of 20 bytes, in ascending order")
+        raise InvalidInput("an allow-list must have accounts of 20 bytes, in ascending order")
     return frozenset(map(Recipient, accounts))
 
 
@@ -150,5 +163,5 @@ def _decode_members(items: list[rlp.Item]) -> Members:
                 approver = decode_account(rest[0], "an approver") if rest else None
                 members.append(ChainMember(Recipient(address), label.decode(), approver=approver))
     if len(members) < len(items) or members != sorted(members):
-        raise InvalidInput("members have an address and a label, and are in ascending order")
+        raise InvalidInput("members must have an address and a label, and be in ascending order")
     return tuple(members)

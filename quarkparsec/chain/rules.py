@@ -4,9 +4,9 @@ The genesis file gives the first rules. A root block *records* a change, togethe
 holds. Every root block lists the changes that are still to come, so the rules of a block follow from its parent
 alone. Root blocks and shard blocks also name their own rules, so that each can be executed without any other.
 
-A block that names its rules is a *true block*: its transactions are listed in the order of their execution, and its
-roots are Ethereum's over that list (`serial_order`). Block 0 and the blocks of data format 5 name none. They have the
-rules of the genesis file, and list their transactions by shard.
+A block that names its rules is *in execution order* (`is_true`): its transactions are listed in the order of their
+execution, and its roots are Ethereum's over that list (`serial_order`). Block 0 and the blocks of data format 5 name
+none. They have the rules of the genesis file, and list their transactions by shard.
 
 To add a rule, list it in `_LATER_RULES`, and give `ChainRules` and `RuleChange` an attribute with its default. It has
 no position in their tuples, and is encoded by its name. docs/contributing.md has all steps.
@@ -19,7 +19,7 @@ from functools import lru_cache
 from typing import Any, Final, NamedTuple
 
 from quarkparsec.chain.fork import FEATURES, FORKS, Fork
-from quarkparsec.chain.list_edits import LISTS, carried, withdrawn_by
+from quarkparsec.chain.list_edits import LISTS, rebase_later_lists, withdrawn_by
 from quarkparsec.chain.members.quorum import Members, Quorum, has_approvers
 from quarkparsec.chain.permissions import NOBODY
 from quarkparsec.chain.permissions import USUAL_PERMISSIONS as USUAL_PERMISSIONS
@@ -58,7 +58,7 @@ from quarkparsec.types import Epoch, Gas, Recipient
 from quarkparsec.versions import FIRST_FORMAT, FORMAT_ROW, TRUE_BLOCKS_FORMAT
 
 UPCOMING_CHANGES_MAX: Final = 16
-"""Changes that wait for their blocks. Every root block lists them."""
+"""The most changes that can be scheduled at a time. Every root block lists them."""
 
 USUAL_DOUBLING_S: Final = 72
 """The doubling time of a new chain's base fee. Ethereum's, an eighth more in every 12 s, is 70.6 s."""
@@ -78,7 +78,7 @@ _LATER_RULES: Final = {
     "children_at_home": CHILDREN_AT_HOME,
     "live_spreading": LIVE_SPREADING,
 }
-"""The fields without a position, in the order of their encoding, and the revision that has brought each."""
+"""The rules without a position in the tuple, in the order of their encoding → the revision that introduced each."""
 
 
 class _RulesTuple(NamedTuple):
@@ -98,13 +98,13 @@ class _RulesTuple(NamedTuple):
     senders: AllowList = frozenset()
     deployers: AllowList = frozenset()
     producer: Recipient | None = None
-    """The address whose key signs the blocks (`signed`); None if nobody's does."""
+    """The address whose key signs the blocks (`signed`); None if they are unsigned."""
 
     owner: Recipient | None = None
     """The address whose key can appoint another producer."""
 
     appointment: bytes = b""
-    """The owner's signature, if these rules began with an appointment."""
+    """The signatures of the owner or the members, if these rules began with an appointment (`signed.numbered`)."""
 
     shares_gas: bool = False
     """Whether `gas_limit` is also that of all shards together. Only the user of a development chain chooses that."""
@@ -113,11 +113,11 @@ class _RulesTuple(NamedTuple):
     """Whether transactions can create spread contracts. Those that exist stay spread without it."""
 
     revision: int = 0
-    """Counts the changes of rules that releases have brought. A chain raises it by itself, and never lowers it."""
+    """The version of the rules (`revisions`). It never falls. A chain without members raises it by itself."""
 
 
 class ChainRules(NamedOnly, _RulesTuple):
-    """The rules of some consecutive blocks."""
+    """The rules that are in force from the block `since` until the next change."""
 
     named_only = (*_LATER_RULES, "members_since", "proposals")
 
@@ -164,7 +164,10 @@ class ChainRules(NamedOnly, _RulesTuple):
     """The first block with these members and this threshold."""
 
     proposals: int = 0
-    """How many changes the members have approved so far. So no approval can be used twice."""
+    """How many changes the members have approved so far.
+
+    Each proposal names the next number, which prevents replays.
+    """
 
     @property
     def quorum(self) -> Quorum:
@@ -173,7 +176,7 @@ class ChainRules(NamedOnly, _RulesTuple):
 
     @property
     def has_lists(self) -> bool:
-        """Whether they list accounts, and so can be long."""
+        """Whether the rules list any accounts, and so can have a long encoding."""
         return any(
             (self.senders, self.deployers, self.denied_senders, self.role_admins, self.members)
         )
@@ -185,20 +188,20 @@ class ChainRules(NamedOnly, _RulesTuple):
 
     @property
     def least_base_fee(self) -> int:
-        """The base fee below which the operator lets no block go; 0 if there is no such rule."""
+        """The fixed base fee, or else the minimum that the operator has set; 0 if there is neither."""
         return self.fixed_base_fee or self.min_base_fee
 
     def block_gas_limit(self, shard_count: int) -> Gas:
-        """The gas limit of the cluster's block."""
+        """Return the gas limit of a root block with `shard_count` shards."""
         return Gas(self.gas_limit * (1 if self.shares_gas else shard_count))
 
     @property
     def permissions(self) -> Permissions:
-        """What transactions are checked against."""
+        """The rules that say who may send and deploy, and how much code."""
         return _permissions_of(self)
 
     def changed(self, change: RuleChange) -> ChainRules:
-        """The rules from the block of a change on."""
+        """Return the rules that are in force from `change.block` on, with `change` applied."""
         values = {_RULE_NAMES.get(name, name): value for name, value in change.values.items()}
         rules = self._replace(since=change.block, appointment=b"", **values)
         if change.approval:
@@ -210,11 +213,11 @@ class ChainRules(NamedOnly, _RulesTuple):
         return rules._replace(history_since=change.block)
 
     def made_true(self, block: Epoch) -> ChainRules:
-        """The rules of the first true block of a chain that has had these so far."""
+        """Return these rules as `block` names them if it is the chain's first block in execution order."""
         return self.changed(RuleChange(block))
 
     def revised(self, block: Epoch, revision: int = LATEST_REVISION) -> ChainRules:
-        """The rules of a block that would have these, if it raises their revision."""
+        """Return these rules, raised to `revision` from `block` on. They stay unchanged if they have reached it."""
         if revision <= self.revision:
             return self
         rules = self if self.since == block else self.changed(RuleChange(block))
@@ -226,23 +229,26 @@ class ChainRules(NamedOnly, _RulesTuple):
     def appointed(
         self, block: Epoch, producer: Recipient, signature: bytes, quorum: Quorum | None = None
     ) -> ChainRules:
-        """The rules from the block on for which the owner or the members have appointed a producer, and perhaps
-        other members."""
+        """Return the rules from `block` on, after the owner or the members have appointed `producer`.
+
+        `signature` becomes their `appointment`. `quorum` has the new members, if the appointment changes them.
+        """
         members, threshold, _ = quorum or self.quorum
         change = RuleChange(block, producer=producer, members=members, threshold=threshold)
         return self.changed(change)._replace(appointment=signature)
 
     def fault(self) -> str:
-        """Why no chain can have these rules; "" if one can."""
+        """Return why these rules are invalid, or "" if they are valid."""
         return (
             self.fault_of_gas_limits()
-            or self._fault_of_permissions()
-            or self._fault_of_fee_rules()
-            or self._fault_of_members()
+            or self._find_permissions_error()
+            or self._find_fee_rules_error()
+            or self._find_members_error()
+            or ""
         )
 
     def fault_of_gas_limits(self) -> str:
-        """The part of `fault` that concerns the two gas limits."""
+        """Return why the two gas limits are invalid, or "" if they are valid."""
         features = FEATURES[self.fork]
         if not TRANSACTION_GAS_MIN <= self.transaction_gas_limit <= self.gas_limit:
             return f"transaction_gas_limit must be between {TRANSACTION_GAS_MIN} and gas_limit"
@@ -253,7 +259,7 @@ class ChainRules(NamedOnly, _RulesTuple):
             return f"transaction_gas_limit must be at most {most} under {self.fork} (EIP-7825)"
         return ""
 
-    def _fault_of_permissions(self) -> str:
+    def _find_permissions_error(self) -> str | None:
         if not CODE_BYTES_MAX <= self.code_size_limit <= CODE_SIZE_LIMIT_MAX:
             return f"code_size_limit must be between {CODE_BYTES_MAX} and {CODE_SIZE_LIMIT_MAX}"
         if max(len(self.senders), len(self.deployers)) > ALLOWED_MAX:
@@ -262,18 +268,19 @@ class ChainRules(NamedOnly, _RulesTuple):
             return "a chain without a producer can't have an owner"
         if NOBODY in (self.producer, self.owner):
             return "producer and owner must not be the zero address, whose key nobody has"
-        return ""
+        return None
 
-    def _fault_of_members(self) -> str:
+    def _find_members_error(self) -> str | None:
         if self.members and not self.producer:
             return "a chain without a producer can't have members"
         if self.members and self.owner:
             return "a chain with members can't have an owner: they appoint its producer together"
         if 0 < self.revision < APPROVERS and has_approvers(self.members):  # a genesis file has 0
             return f"approvers need revision {APPROVERS} of the rules; switch to that first"
-        return self.quorum.fault(self.producer)
+        return self.quorum.find_error(self.producer)
 
-    def _fault_of_fee_rules(self) -> str:
+    def _find_fee_rules_error(self) -> str | None:
+        """Return why the base fee bounds, the deny-list or `role_admins` are invalid, or None if they are valid."""
         for name in ("denied_senders", "role_admins"):
             if len(getattr(self, name)) > ALLOWED_MAX:
                 return f"{name} may list at most {ALLOWED_MAX} accounts"
@@ -286,21 +293,24 @@ class ChainRules(NamedOnly, _RulesTuple):
                 f"fixed_base_fee must not be below min_base_fee: {self.fixed_base_fee} is less than "
                 f"the lowest base fee, {self.min_base_fee}"
             )
-        return ""
+        return None
 
     def encode(self) -> bytes:
-        """rlp([since, fork, gas limit, transaction gas limit, coinbase, history since]).
+        """Return rlp([since, fork, gas limit, transaction gas limit, coinbase, history since]), and optional fields.
 
-        Unless they are Ethereum's, the code size limit, [sender …] and [deployer …] follow. With a producer they
-        always do, and so do the producer, the owner and the appointment. If shards share their gas, a 1 follows.
-        Each later field that hasn't its default follows as [name, number], such as ["spread", 1] or ["revision", 1],
-        or with another kind of value (`rule_values`).
+        The code size limit, [sender …] and [deployer …] follow unless all three are Ethereum's. With a producer they
+        always follow, and so do the producer, the owner and the appointment. If shards share their gas, a 1 follows.
+        Each later field that differs from its default follows as [name, value], such as ["spread", 1] or ["revision",
+        1] (`rule_values`).
         """
         return _encode_rules(self)
 
     @classmethod
     def from_item(cls, item: rlp.Item) -> ChainRules:
-        """Read decoded rules. Raises InvalidInput, and UnknownRules whatever comes before a later revision."""
+        """Read decoded rules. Raises InvalidInput.
+
+        If their revision is later than this release knows, raises UnknownRules, whatever the other fields are.
+        """
         match item:
             case [*_, [b"revision", number]] if rlp.scalar(number, bits=64) > LATEST_REVISION:
                 raise UnknownRules(upgrade_advice(rlp.scalar(number), LATEST_REVISION))
@@ -311,10 +321,14 @@ class ChainRules(NamedOnly, _RulesTuple):
 
     @classmethod
     def _from_positions(cls, item: rlp.Item) -> ChainRules:
+        """Read the positional fields of decoded rules, whose named fields have been split off.
+
+        Raises InvalidInput.
+        """
         if isinstance(item, list) and len(item) in (7, 10) and item[-1] == b"\1":
             return cls._from_positions(item[:-1])._replace(shares_gas=True)
         if not isinstance(item, list) or len(item) not in (6, 9, 12):
-            raise InvalidInput("the rules of a block have six, nine or twelve fields")
+            raise InvalidInput("the rules of a block must have six, nine or twelve fields")
         change = RuleChange.from_item(item[:5] + item[6:11])
         appointment = item[11] if len(item) == 12 else b""
         if None in change[: min(len(item), 10) - 1] or not isinstance(appointment, bytes):
@@ -324,7 +338,9 @@ class ChainRules(NamedOnly, _RulesTuple):
             change.block, history_since=history_since, appointment=appointment, **change.values
         )
         if len(item) == 9 and rules.permissions == USUAL_PERMISSIONS:
-            raise InvalidInput("the rules of a block are Ethereum's, and say so")
+            raise InvalidInput(
+                "non-canonical rules: permissions that are Ethereum's must be omitted"
+            )
         return rules
 
 
@@ -345,7 +361,7 @@ class _ChangeTuple(NamedTuple):
 
 
 class RuleChange(NamedOnly, _ChangeTuple):
-    """New values for some rules. The others are None, and stay as they are by then."""
+    """New values for some rules, from a given block on. A field that is None leaves its rule unchanged."""
 
     named_only = (*_LATER_RULES, "next_revision", "expires", "signatures", "approval")
     base_fee_doubling_s: int | None = None
@@ -369,14 +385,14 @@ class RuleChange(NamedOnly, _ChangeTuple):
     """The time from which no block can record this change as a proposal, in seconds since 1970."""
 
     signatures: bytes | None = None
-    """The members' signatures of this change as a proposal, in a row (`members.proposals`)."""
+    """The members' signatures of this change as a proposal, concatenated (`members.proposals`)."""
 
     approval: bytes | None = None
-    """The encoded change, with its signatures, that the block before has recorded."""
+    """The encoded proposal, with its signatures, that the block before `block` has recorded."""
 
     @property
     def revision(self) -> int:
-        """The oldest revision whose blocks can record it."""
+        """The oldest revision whose blocks can record this change."""
         return max((_LATER_RULES.get(name, 0) for name in self.values), default=0)
 
     @property
@@ -384,14 +400,17 @@ class RuleChange(NamedOnly, _ChangeTuple):
         """The new values, by the names of their rules."""
         named = self._asdict().items()
         return {
-            name: value for name, value in named if value is not None and name not in _NO_RULES
+            name: value
+            for name, value in named
+            if value is not None and name not in _METADATA_FIELDS
         }
 
     def encode(self) -> bytes:
-        """rlp([block, fork, gas limit, transaction gas limit, coinbase]). What stays is an empty string.
+        """Return rlp([block, fork, gas limit, transaction gas limit, coinbase]), and optional fields.
 
-        If one of them changes, the code size limit, [sender …] and [deployer …] follow. If the producer or
-        the owner changes, all five do. Each later field that changes follows as [name, number].
+        An unchanged rule is an empty string. The code size limit, [sender …] and [deployer …] follow if one of them
+        changes. If the producer or the owner changes, those three follow, and then these two. Each later field that
+        changes follows as [name, value].
         """
         keys = encode_keys(self.producer, self.owner)
         rest = encode_permissions(*self[5:8]) if keys or self[5:8] != (None, None, None) else b""
@@ -403,9 +422,11 @@ class RuleChange(NamedOnly, _ChangeTuple):
         """Read a decoded change. Raises InvalidInput."""
         item, named = split_named(item, _FIELDS[cls])
         if not isinstance(item, list) or len(item) not in (5, 8, 10):
-            raise InvalidInput("a change of rules has five, eight or ten fields")
+            raise InvalidInput("a change of rules must have five, eight or ten fields")
         if item[5:] == [b""] * 3 or item[8:] == [b""] * 2:
-            raise InvalidInput("a change of rules ends with fields that say nothing")
+            raise InvalidInput(
+                "non-canonical change of rules: trailing empty fields must be omitted"
+            )
         block, name, gas_limit, transaction_gas_limit, coinbase = item[:5]
         code_size_limit, senders, deployers = item[5:8] or [b""] * 3
         producer, owner = item[8:] or [b""] * 2
@@ -427,15 +448,18 @@ class RuleChange(NamedOnly, _ChangeTuple):
         )
 
 
-_NAMED: Final = {
+_TAGS: Final = {
     "spread_contracts": b"spread",
     **{
         name: name.encode()
         for name in (*ChainRules.named_only, *RuleChange.named_only, "revision")
     },
 }
-"""The fields that are encoded with a name, in their order. No name may have 20 bytes, as an allowed account has.
-The revision is last, where every release looks for it."""
+"""The fields that are encoded as [tag, value], in their order → their tags.
+
+No tag may have 20 bytes, or the pair could be mistaken for a list of accounts. The revision is last, where every
+release looks for it.
+"""
 
 _DEFAULTS: Final[dict[type, dict[str, Any]]] = {
     kind: kind._field_defaults | {name: getattr(kind, name) for name in kind.named_only}
@@ -447,38 +471,44 @@ _KINDS: Final = _DEFAULTS[ChainRules] | _CHANGE_KINDS
 """A value of the right kind for each field that is encoded with a name."""
 
 _FIELDS: Final = {
-    kind: [NamedField(name, tag, usual[name], _KINDS[name]) for name, tag in _NAMED.items() if name in usual]
+    kind: [
+        NamedField(name, tag, usual[name], _KINDS[name])
+        for name, tag in _TAGS.items()
+        if name in usual
+    ]
     for kind, usual in _DEFAULTS.items()
 }
 
-_NO_RULES: Final = ("block", "expires", "signatures", "approval")
+_METADATA_FIELDS: Final = ("block", "expires", "signatures", "approval")
+"""The fields of a change that aren't values of rules."""
 
 _RULE_NAMES: Final = {"next_revision": "revision"}
 """The fields of a change that have another name than their rule."""
 
 
 def rules_in_force(named: ChainRules | None, first: ChainRules) -> ChainRules:
-    """The rules of any block: those that it names, or else the first ones, which the genesis file gives."""
+    """Return the rules of a block: `named`, those that it names, or else `first`, those of the genesis file."""
     return first if named is None else named
 
 
 def revision_of(rules: ChainRules | None) -> int:
-    """The revision of a block that names these rules."""
+    """Return the revision of a block that names `rules`, or 0 if it names none."""
     return 0 if rules is None else rules.revision
 
 
 def data_format_of(rules: ChainRules | None) -> int:
-    """The oldest data format that can hold a block with these rules."""
+    """Return the oldest data format that can hold a block with `rules`."""
     return FIRST_FORMAT if rules is None else TRUE_BLOCKS_FORMAT + rules.revision
 
 
 def mark_for(rules: ChainRules | None) -> dict[bytes, bytes | None]:
-    """The row that makes all releases refuse a database that would misread these rules in it."""
+    """Return the write that marks a database with the data format that `rules` need, so that older releases refuse
+    it."""
     return {} if rules is None else {FORMAT_ROW: b"%d" % data_format_of(rules)}
 
 
 def encode_rules(rules: ChainRules | None) -> bytes:
-    """The rules that a block names, for a message or a row; b"" if it names none."""
+    """Encode the rules that a block names, for a message or a row. Returns b"" if `rules` is None."""
     return b"" if rules is None else rules.encode()
 
 
@@ -491,31 +521,36 @@ def decode_rules(encoded: bytes) -> ChainRules | None:
 def with_change(
     rules: ChainRules, upcoming: Iterable[RuleChange], wanted: RuleChange
 ) -> tuple[RuleChange, ...]:
-    """The changes that follow `rules`, with one more. Raises Rejected if the rules of any block would be invalid.
+    """Return the schedule `upcoming` with the change `wanted` merged in. `rules` are those in force before it.
 
-    Changes for one block are joined, and values that change nothing are left out. So a change can be withdrawn by
-    asking for the old values at its block. What it edits in a list is carried into the later ones (`list_edits`).
+    Changes for one block are merged, and values that change nothing are dropped. So a change can be withdrawn by
+    requesting the old values at its block. An edit of a list is carried into the later lists (`list_edits`). Raises
+    Rejected if the rules of any block would be invalid.
     """
-    gone = dict.fromkeys(withdrawn_by(wanted.values))
+    cleared = dict.fromkeys(withdrawn_by(wanted.values))
     by_block = {
-        change.block: change._replace(**gone) if change.block > wanted.block else change for change in upcoming
+        change.block: change._replace(**cleared) if change.block > wanted.block else change
+        for change in upcoming
     }
     for name in LISTS:
         if (new := getattr(wanted, name)) is not None:
             scheduled = {block: getattr(change, name) for block, change in by_block.items()}
-            later = carried(name, getattr(rules, name), scheduled, wanted.block, new)
-            by_block |= {at: by_block[at]._replace(**{name: accounts}) for at, accounts in later.items()}
+            later = rebase_later_lists(name, getattr(rules, name), scheduled, wanted.block, new)
+            by_block |= {
+                block: by_block[block]._replace(**{name: accounts})
+                for block, accounts in later.items()
+            }
     by_block[wanted.block] = by_block.get(wanted.block, wanted)._replace(**wanted.values)
     kept = []
     for block in sorted(by_block):
         values = by_block[block].values.items()
-        news = {
+        differing = {
             name: value
             for name, value in values
             if value != getattr(rules, _RULE_NAMES.get(name, name))
         }
-        if news:
-            kept.append(RuleChange(block, **news))
+        if differing:
+            kept.append(RuleChange(block, **differing))
             check_change(rules, kept[-1])
             rules = rules.changed(kept[-1])
     if len(kept) > UPCOMING_CHANGES_MAX:
@@ -524,7 +559,7 @@ def with_change(
 
 
 def check_change(rules: ChainRules, change: RuleChange) -> None:
-    """Raise Rejected unless a chain with these rules can make the change."""
+    """Raise Rejected unless a chain with `rules` can make `change`."""
     after = rules.changed(change)
     if change.revision > rules.revision:
         later = (name for name in change.values if _LATER_RULES.get(name, 0) > rules.revision)
@@ -542,18 +577,19 @@ def check_change(rules: ChainRules, change: RuleChange) -> None:
             f"block {change.block} can't go back from {rules.fork} to {after.fork}: "
             "accounts and contracts may rely on the later fork by then"
         )
-    if fault := _fault_of_governance(rules, change):
-        raise Rejected(fault)
-    if fault := after.fault_of_gas_limits():
+    if reason := _find_governance_error(rules, change):
+        raise Rejected(reason)
+    if reason := after.fault_of_gas_limits():
         raise Rejected(
-            f"{fault}, but block {change.block} would have gas_limit {after.gas_limit} "
+            f"{reason}, but block {change.block} would have gas_limit {after.gas_limit} "
             f"and transaction_gas_limit {after.transaction_gas_limit}"
         )
-    if fault := after.fault():
-        raise Rejected(fault)
+    if reason := after.fault():
+        raise Rejected(reason)
 
 
-def _fault_of_governance(rules: ChainRules, change: RuleChange) -> str:
+def _find_governance_error(rules: ChainRules, change: RuleChange) -> str | None:
+    """Return why `change` can't alter the members, the owner, the revision or the roles, or None if it can."""
     if rules.members and change.members == ():
         return "a chain that has members can't lose them all"
     if change.owner and (change.members or rules.members):
@@ -564,12 +600,12 @@ def _fault_of_governance(rules: ChainRules, change: RuleChange) -> str:
         return f"the revision can't fall from {rules.revision} to {change.next_revision}"
     if (change.sender_roles or change.deployer_roles) and not rules.changed(change).role_admins:
         return "nobody could give a role, because role_admins names no account"
-    return ""
+    return None
 
 
 @lru_cache(maxsize=UPCOMING_CHANGES_MAX)
 def _permissions_of(rules: ChainRules) -> Permissions:
-    """Cached, because every call needs them."""
+    """Build the `Permissions` of `rules`. Cached, because every call needs them."""
     further = {name: getattr(rules, name) for name in Permissions.named_only}
     adds_admins = rules.senders and rules.revision >= ADMINS_SEND
     senders = rules.senders | rules.role_admins if adds_admins else rules.senders
@@ -578,7 +614,7 @@ def _permissions_of(rules: ChainRules) -> Permissions:
 
 @lru_cache(maxsize=UPCOMING_CHANGES_MAX)
 def _encode_rules(rules: ChainRules) -> bytes:
-    """Cached, because allow-lists can be long."""
+    """Implement `ChainRules.encode`. Cached, because allow-lists can be long."""
     keys = encode_keys(rules.producer, rules.owner)
     listed = rules.code_size_limit, rules.senders, rules.deployers
     rest = encode_permissions(*listed) if keys or listed != USUAL_PERMISSIONS[:] else b""
@@ -593,6 +629,9 @@ def _encode_rules(rules: ChainRules) -> bytes:
 
 
 def _fields_of(revision: int) -> list[NamedField]:
-    """The named fields of rules. From their revision on, direct mints are the default."""
+    """Return the tagged fields of rules with `revision`. From DIRECT_MINTS on, `direct_mints` defaults to true."""
     usual = {"direct_mints": revision >= DIRECT_MINTS}
-    return [field._replace(default=usual.get(field.name, field.default)) for field in _FIELDS[ChainRules]]
+    return [
+        field._replace(default=usual.get(field.name, field.default))
+        for field in _FIELDS[ChainRules]
+    ]

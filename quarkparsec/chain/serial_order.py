@@ -34,7 +34,7 @@ class SerialPosition(NamedTuple):
 
 
 Turn = SerialPosition
-"""The name that earlier releases have promised. It has nothing to do with a turn of lane 2."""
+"""An alias of `SerialPosition` from earlier releases. It has nothing to do with lock escalation."""
 
 
 class _OrderFields(NamedTuple):
@@ -50,14 +50,14 @@ class SerialOrder(_OrderFields):
 
     @cached_property
     def starts(self) -> list[int]:
-        """The index in the body of each leg's first transaction, and last that of the first transfer."""
+        """The index in the body of each execution leg's first transaction, followed by that of the first transfer."""
         sizes = [leg.size for leg in self.calls]
         return [
             *accumulate(sizes, initial=self.transaction_count - self.transfer_count - sum(sizes))
         ]
 
     def position(self, index: int) -> SerialPosition:
-        """The place in the serial order of the transaction at `index` in the body."""
+        """Return the place in the serial order of the transaction at `index` in the body."""
         starts = self.starts
         if index < starts[0]:
             return SerialPosition(Fingerprint(self.epoch, Lane.IN_SHARD, index), None)
@@ -70,10 +70,10 @@ class SerialOrder(_OrderFields):
         return SerialPosition(Fingerprint(self.epoch, Lane.TRANSFERS, index - starts[-1]), None)
 
     turn = position
-    """The name that earlier releases have promised."""
+    """An alias of `position` from earlier releases."""
 
     def place(self, fingerprint: Fingerprint) -> int | None:
-        """The index in the body of the transaction with `fingerprint`, or None."""
+        """Return the index in the body of the transaction with `fingerprint`, or None if the block has none."""
         epoch, lane, n = fingerprint
         index = n
         if lane == Lane.TICKETS and (number := bisect_right(self.calls, n, key=_position)):
@@ -85,7 +85,7 @@ class SerialOrder(_OrderFields):
 
 
 def serial_order(epoch: Epoch, transaction_count: int, legs: Legs) -> SerialOrder:
-    """The serial order of a block's transactions."""
+    """Return the serial order of a shard block with `transaction_count` transactions and these `legs`."""
     return SerialOrder(epoch, transaction_count, legs.calls, legs.transfer_count)
 
 

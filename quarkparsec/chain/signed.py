@@ -1,7 +1,7 @@
 """Signed blocks: what a producer and an owner sign, and whose signature a block needs.
 
-Signatures are outside the headers. A block's hash covers all earlier blocks, so one signature vouches for them, too.
-Both kinds are messages of EIP-191, which every wallet can sign and check:
+Signatures are outside the headers. A block's hash covers all earlier blocks, so one signature authenticates them,
+too. Both kinds are messages of EIP-191, which every wallet can sign and check:
 
     QuarkParsec chain 0x…: block 7 is 0x…, demand 0          by the producer
     QuarkParsec chain 0x…: after block 7, 0x…, 0x… produces   by the owner, to appoint another producer
@@ -37,16 +37,20 @@ from quarkparsec.errors import InvalidInput, Rejected
 from quarkparsec.types import Epoch, Hash32, Recipient
 
 Key = bytes | Callable[[str], bytes]
-"""A private key, or a function that signs a text with a key that is elsewhere. That raises Unavailable."""
+"""A private key, or a function that signs a text with a remote key and may raise Unavailable."""
 
 _ENCODED: Final = struct.Struct(">Q32sB65s")
+"""The layout of a `BlockSignature`."""
 
 APPOINTMENTS_PER_BLOCK: Final = 1_024
-"""The numbers of appointments that every block adds. Several appointed producers may fail at the same block."""
+"""By how much the highest allowed appointment number grows with every block.
+
+Several appointed producers may fail at the same block.
+"""
 
 
 class BlockSignature(NamedTuple):
-    """A producer's word that a root block is committed."""
+    """A producer's signed statement that a root block is committed."""
 
     number: Epoch
     block_hash: Hash32
@@ -60,32 +64,32 @@ class BlockSignature(NamedTuple):
         return unsigned._replace(signature=sign_with(private_key, unsigned.text(genesis)))
 
     def text(self, genesis: Genesis) -> str:
-        """The message that is signed."""
+        """Return the message that the producer signs."""
         block = f"block {self.number} is {data(self.block_hash)}"
         return f"QuarkParsec chain {data(genesis.hash)}: {block}, demand {self.demand}"
 
     def signer(self, genesis: Genesis) -> Recipient:
-        """Whose signature it is. Raises InvalidInput."""
+        """Recover the address that made the signature. Raises InvalidInput."""
         return signer_of_text(self.text(genesis), self.signature)
 
     def is_of(self, block: RootBlock) -> bool:
-        """Whether it is about this block."""
+        """Return whether the signed number, hash and demand are those of `block`. The signer isn't checked."""
         return self[:3] == (block.number, block.hash, block.demand)
 
     def encode(self) -> bytes:
-        """number (8 bytes) ‖ hash ‖ demand (1 byte) ‖ signature."""
+        """Return number (8 bytes) ‖ hash ‖ demand (1 byte) ‖ signature."""
         return _ENCODED.pack(*self)
 
     @classmethod
     def decode(cls, encoded: bytes) -> BlockSignature:
         """Read what `encode` wrote. Raises InvalidInput."""
         if len(encoded) != _ENCODED.size:
-            raise InvalidInput(f"a block's signature has {_ENCODED.size} bytes")
+            raise InvalidInput(f"a block's signature must have {_ENCODED.size} bytes")
         return cls(*_ENCODED.unpack(encoded))
 
 
 class SignedBlock(NamedTuple):
-    """A root block that a signature vouches for, with the blocks of its shards. None of it has been executed."""
+    """A root block that a signature authenticates, with the bodies of its shard blocks. It hasn't been executed."""
 
     root: RootBlock
     bodies: tuple[bytes, ...]
@@ -96,23 +100,25 @@ class SignedBlock(NamedTuple):
 
 
 def sign_with(key: Key, text: str) -> bytes:
-    """The signature of a message. Raises Unavailable."""
+    """Sign `text` (EIP-191) with a local or a remote `key`. Raises Unavailable."""
     return sign_text(text, key) if isinstance(key, bytes) else key(text)
 
 
 def rules_after(genesis: Genesis, parent: RootBlock) -> ChainRules:
-    """The rules of the block after `parent`, unless the owner appoints another producer."""
+    """Return the rules of the block after `parent`, assuming that no other producer is appointed for it."""
     return rules_in_force(parent.next_rules, genesis.rules)
 
 
 def is_appointed(block: RootBlock) -> bool:
-    """Whether a block claims to be the first of a producer that the owner has appointed."""
+    """Return whether `block` claims to be the first of an appointed producer. The appointment isn't verified."""
     return block.begins_rules and bool(block.rules and block.rules.appointment)
 
 
 def is_succession(block: RootBlock) -> bool:
-    """Whether a block changes the producer, the owner or the members. Whoever trusts only the genesis file needs all
-    of these."""
+    """Return whether `block` is a signer change: it changes the producer, the owner or the members.
+
+    A client that trusts only the genesis file needs all such blocks.
+    """
     rules, after = block.rules, block.next_rules
     if rules is None or after is None:
         return False
@@ -125,7 +131,7 @@ def is_succession(block: RootBlock) -> bool:
 
 
 def is_bound(block: RootBlock) -> bool:
-    """Whether the hash of a block covers every byte of its shards' bodies (`block.hash_body`)."""
+    """Return whether the hash of `block` covers every byte of its shards' bodies (`block.hash_body`)."""
     return block.producer is not None
 
 
@@ -137,8 +143,10 @@ def appointment_text(
     appointment: int = 1,
     quorum: Quorum | None = None,
 ) -> str:
-    """What is signed to let `producer` go on from the block with this number and the hash `last`. `quorum`: the
-    members from then on, if they are others."""
+    """Return the message that appoints `producer` to continue after the block with `number` and the hash `last`.
+
+    `appointment` is the appointment's number. `quorum` has the new members, if they change, too.
+    """
     after = f"after block {number}, {data(last)}"
     text = f"QuarkParsec chain {data(genesis.hash)}: {after}, {data(producer)} produces"
     if appointment != 1:
@@ -150,7 +158,10 @@ def appointment_text(
 
 
 def appointment_summary(text: str, revision: int) -> str:
-    """What a member may sign in place of a long appointment, on a chain with this revision; "" if nothing."""
+    """Return the short message that a member may sign in place of the long appointment `text`.
+
+    Returns "" if `text` is short enough, or if `revision` allows no summaries.
+    """
     if revision < SUMMARIES or len(text) <= SIGNABLE_BYTES:
         return ""
     head, _, members = text.partition(" of these members sign: ")
@@ -161,12 +172,12 @@ def appointment_summary(text: str, revision: int) -> str:
 
 
 def numbered(signature: bytes, appointment: int) -> bytes:
-    """An appointment as the rules have it: its signatures in a row, and its number unless that is 1."""
+    """Return the value of `ChainRules.appointment`: the concatenated signatures, then the number unless it is 1."""
     return signature if appointment == 1 else signature + rlp.scalar_bytes(appointment)
 
 
 def appointment_number(rules: ChainRules) -> int:
-    """The number of the appointment with which these rules begin."""
+    """Return the number of the appointment with which `rules` begin."""
     return int.from_bytes(rules.appointment[len(_signatures(rules)) :], "big") or 1
 
 
@@ -178,7 +189,7 @@ def appointment_number_max(revision: int, block: int) -> int:
 
 
 def appointer(genesis: Genesis, rules: ChainRules, parent_hash: Hash32) -> Recipient | None:
-    """Who alone has signed the appointment with which these rules begin; None if it is no signature."""
+    """Recover the single signer of the appointment with which `rules` begin, or return None if it is malformed."""
     try:
         return signer_of_text(_text_of(genesis, rules, parent_hash, None), _signatures(rules))
     except InvalidInput:
@@ -194,9 +205,11 @@ def appointment_fault(
     *,
     after_boundary: bool = False,
 ) -> str:
-    """Why rules don't begin with an appointment of this owner, or of these members; "" if they do.
+    """Return why `rules` don't begin with a valid appointment, or "" if they do.
 
-    `after_boundary`: the members have changed meanwhile, so the text names them only if it brings these back.
+    A threshold of `quorum` must have signed it, or `owner` if there are no members. The signed text usually names
+    members only if they differ from `quorum`. With `after_boundary`, the members have changed meanwhile, so the text
+    names them only if it restores `quorum`.
     """
     if not quorum.members:
         is_signed = owner is not None and appointer(genesis, rules, parent_hash) == owner
@@ -212,13 +225,14 @@ def appointment_fault(
 
 
 def _signatures(rules: ChainRules) -> bytes:
+    """Return the concatenated signatures in `rules.appointment`, without the appointment's number."""
     return rules.appointment[: len(rules.appointment) // SIGNATURE_BYTES * SIGNATURE_BYTES]
 
 
 def _text_of(
     genesis: Genesis, rules: ChainRules, parent_hash: Hash32, quorum: Quorum | None
 ) -> str:
-    """Raises InvalidInput."""
+    """Rebuild the message that was signed for the appointment with which `rules` begin. Raises InvalidInput."""
     number = appointment_number(rules)
     if rules.producer is None or numbered(_signatures(rules), number) != rules.appointment:
         raise InvalidInput("the appointment is malformed")

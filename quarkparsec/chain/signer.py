@@ -1,8 +1,8 @@
 """Makes signed transactions for tools. The node itself signs nothing.
 
 There are two kinds, both with EIP-1559 fees. A native transaction names the shard keys of sender and target. An
-ordinary one (type 2) leaves them to the cluster, or has a chain id that stands for one. `transaction` describes the
-formats and the rules.
+ordinary transaction (type 2) leaves them to the cluster, or has a chain id that stands for one. `transaction`
+describes the formats and the rules.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ def sign_dynamic_fee(unsigned: Unsigned, private_key: bytes) -> bytes:
 
 
 def wrap_dynamic_fee(unsigned: Unsigned, signature: tuple[int, int, int]) -> bytes:
-    """A type-2 transaction with this signature: parity, r and s."""
+    """Encode `unsigned` as a type-2 transaction with `signature`, which is (parity, r, s)."""
     numbers, rest = _encode_fields(unsigned)
     return _wrap(DYNAMIC_FEE, numbers + rest, signature)
 
@@ -53,7 +53,7 @@ def sign_native(
 
 
 def encode_without_signature(transaction: Transaction) -> bytes:
-    """A type-2 or type-4 transaction with zeros in place of its signature."""
+    """Encode a type-2 or type-4 transaction with zeros in place of its signature."""
     fields: list[rlp.Item] = [
         rlp.scalar_bytes(transaction.chain_id),
         rlp.scalar_bytes(transaction.nonce),
@@ -68,7 +68,10 @@ def encode_without_signature(transaction: Transaction) -> bytes:
     if transaction.type == SET_CODE:
         fields.append(
             [
-                [field if isinstance(field, bytes) else rlp.scalar_bytes(field) for field in signed]
+                [
+                    field if isinstance(field, bytes) else rlp.scalar_bytes(field)
+                    for field in signed
+                ]
                 for signed in transaction.authorizations
             ]
         )
@@ -76,7 +79,7 @@ def encode_without_signature(transaction: Transaction) -> bytes:
 
 
 def _encode_fields(unsigned: Unsigned) -> tuple[bytes, bytes]:
-    """The fields before the shard keys, and those after them."""
+    """Encode the fields that precede the shard keys of a native transaction, and those that follow them."""
     numbers = (
         unsigned.chain_id,
         unsigned.nonce,
@@ -97,7 +100,7 @@ def _encode_fields(unsigned: Unsigned) -> tuple[bytes, bytes]:
 
 
 def _sign(kind: int, fields: bytes, private_key: bytes) -> bytes:
-    """The signed transaction: type ‖ list (EIP-2718). The signature forms the last three members of the list."""
+    """Sign the encoded `fields`, and return the transaction: type ‖ rlp([fields…, parity, r, s]) (EIP-2718)."""
     signature = sign(keccak(bytes((kind,)) + rlp.wrap_list(fields)), private_key)
     return _wrap(kind, fields, signature)
 

@@ -12,7 +12,7 @@ two kinds are *explicit*. For all others, the cluster knows where the accounts l
 
 Blob transactions (type 3) are refused, because there is no data availability layer to store blobs.
 
-`decode_transaction` is the only way in; `decoded_fields` passes its result on to other processes. A decoded
+`decode_transaction` is the only entry point; `decoded_fields` passes its result on to other processes. A decoded
 transaction has exactly one encoding, one signature and one hash, and passes all rules that need no state: the size of
 numbers (EIP-1559, EIP-2681), a `to` of 0 or 20 bytes, tip ≤ fee cap, low s (EIP-2), and gas × price + value below
 2^256. Other modules check what depends on the chain: its id, the gas, the size of init code (EIP-3860), the
@@ -74,23 +74,23 @@ def decode_access_list(item: rlp.Item) -> AccessList:
 
 def _decode_entry(item: rlp.Item) -> tuple[Recipient, tuple[Slot, ...]]:
     if not isinstance(item, list) or len(item) != 2:
-        raise InvalidInput("rlp: an access list entry has two fields")
+        raise InvalidInput("rlp: an access list entry must have two fields")
     recipient, slots = item
     if not isinstance(recipient, bytes) or len(recipient) != RECIPIENT_BYTES:
-        raise InvalidInput("rlp: an access list entry names a 20-byte recipient")
+        raise InvalidInput("rlp: an access list entry must name a 20-byte recipient")
     if not isinstance(slots, list):
-        raise InvalidInput("rlp: an access list entry has a list of slots")
+        raise InvalidInput("rlp: an access list entry must have a list of slots")
     return Recipient(recipient), tuple([_decode_slot(slot) for slot in slots])
 
 
 def _decode_slot(item: rlp.Item) -> Slot:
     if not isinstance(item, bytes) or len(item) != 32:
-        raise InvalidInput("rlp: a storage slot has 32 bytes")
+        raise InvalidInput("rlp: a storage slot must have 32 bytes")
     return Slot(item)
 
 
 def warm_keys(recipient: Recipient, slots: Iterable[Slot]) -> list[bytes]:
-    """The journal keys that an access list entry makes warm: the recipient, and each of its slots."""
+    """Return the journal keys that an access list entry makes warm: `recipient`, and each of its `slots`."""
     return [recipient, *(recipient + slot for slot in slots)]
 
 
@@ -116,7 +116,7 @@ class Authorization(NamedTuple):
     s: int
 
     def authority(self) -> Recipient | None:
-        """The signer, or None if the signature is bad. Recovering it takes about 50 µs."""
+        """Recover the signer, or return None if the signature is invalid. That takes about 50 µs."""
         message = _MAGIC + rlp.wrap_list(
             rlp.encode_scalar(self.chain_id)
             + rlp.encode_bytes(self.recipient)
@@ -137,10 +137,10 @@ def decode_authorizations(item: rlp.Item) -> tuple[Authorization, ...]:
 
 def _decode_authorization(item: rlp.Item) -> Authorization:
     if not isinstance(item, list) or len(item) != 6:
-        raise InvalidInput("rlp: an authorization has six fields")
+        raise InvalidInput("rlp: an authorization must have six fields")
     chain_id, recipient, nonce, parity, r, s = item
     if not isinstance(recipient, bytes) or len(recipient) != RECIPIENT_BYTES:
-        raise InvalidInput("rlp: an authorization names a 20-byte recipient")
+        raise InvalidInput("rlp: an authorization must name a 20-byte recipient")
     return Authorization(
         rlp.scalar(chain_id),
         Recipient(recipient),
@@ -182,7 +182,7 @@ class Transaction(Struct, frozen=True, gc=False):
 
     @property
     def is_protected(self) -> bool:
-        """Whether it is signed for one chain (EIP-155). Otherwise, `chain_id` is 0."""
+        """Whether the transaction is signed for one chain (EIP-155). Otherwise, `chain_id` is 0."""
         return self.type != LEGACY or self.chain_id != 0
 
     @property
@@ -200,7 +200,7 @@ class Transaction(Struct, frozen=True, gc=False):
 
     @property
     def named(self) -> tuple[Address, ...]:
-        """The accounts that it names together with a shard key."""
+        """The accounts for which the transaction names a shard key: the payer, and perhaps the target."""
         if self.from_key is None:
             return ()
         payer = Address(self.sender, self.from_key)
@@ -224,12 +224,13 @@ def decode_transaction(
     is_signed: bool = True,
     cluster: int | None = None,
 ) -> Transaction:
-    """Read a signed transaction. Its signer is recovered, unless a trusted peer has already done so and passes
-    `sender`. `is_signed` is False for simulated transactions: they have zeros in place of a signature.
+    """Decode a signed transaction, and check the rules that need no state.
 
-    `cluster` is the id of the chain that reads it, without which the shard keys may be wrong (`chain_ids`). With
-    neither that nor a sender, it also refuses what Ethereum's nodes do: unprotected transactions, and large init
-    code.
+    The signer is recovered, unless a trusted peer has already done so and passes `sender`. `is_signed` is False for
+    simulated transactions, which have zeros in place of a signature.
+
+    `cluster` is the caller's chain id; without it, the shard keys may be wrong (`chain_ids`). With neither `cluster`
+    nor `sender`, Ethereum's defaults apply: unprotected transactions and oversized init code are refused.
 
     Raises InvalidInput or Rejected, and nothing else.
     """
@@ -250,14 +251,14 @@ def decode_transaction(
         raise UnsupportedType("transaction type not supported")
     _check_rules(transaction)
     if sender is None and cluster is None:
-        _check_usual(transaction)
+        _check_ethereum_defaults(transaction)
     return transaction
 
 
 def check_permitted(
     transaction: Transaction, permissions: Permissions, has_role: HasRole = assume_role
 ) -> None:
-    """Raise Rejected if a chain with these permissions doesn't let the sender send this."""
+    """Raise Rejected unless `permissions` allow the sender to send `transaction`, and to deploy its init code."""
     sender = transaction.sender
     if permissions.senders or permissions.denied_senders or permissions.sender_roles:
         _check_sender(transaction, permissions, has_role)
@@ -287,7 +288,8 @@ def _check_sender(transaction: Transaction, permissions: Permissions, has_role: 
     raise Rejected(f"sender not authorized: 0x{sender.hex()} {reason}")
 
 
-def _check_usual(transaction: Transaction) -> None:
+def _check_ethereum_defaults(transaction: Transaction) -> None:
+    """Raise Rejected for a transaction that a chain with the default rules would refuse, whatever its id is."""
     if transaction.type == NATIVE and not is_cluster_chain_id(transaction.chain_id):
         raise Rejected(f"invalid chain id for signer: {transaction.chain_id} is not a cluster's")
     check_permitted(transaction, USUAL_PERMISSIONS)
@@ -296,11 +298,11 @@ def _check_usual(transaction: Transaction) -> None:
 def _decode_legacy(raw: bytes, sender: Recipient | None, cluster: int | None) -> Transaction:
     fields = rlp.decode_list(raw)
     if len(fields) != _LEGACY_FIELDS:
-        raise InvalidInput("rlp: a legacy transaction has nine fields")
+        raise InvalidInput("rlp: a legacy transaction must have nine fields")
     nonce_item, price_item, gas_item, to_item, value_item, data_item, v, r_item, s_item = fields
     chain_id, parity = _read_v(v)
     if not chain_id and sender is None and cluster is None:
-        raise Rejected(UNPROTECTED)  # before any other fault of its fields
+        raise Rejected(UNPROTECTED)  # before any other error in its fields
     r, s, price, nonce, gas_limit, value = rlp.scalars(
         (r_item, s_item, price_item, nonce_item, gas_item, value_item), _LEGACY_BITS
     )
@@ -337,7 +339,9 @@ def _decode_typed(
 ) -> Transaction:
     fields = rlp.decode_list(raw, 1)
     if len(fields) != _TYPED_FIELDS[kind]:
-        raise InvalidInput(f"rlp: a type {kind} transaction has {_TYPED_FIELDS[kind]} fields")
+        raise InvalidInput(
+            f"rlp: a type {kind} transaction must have {_TYPED_FIELDS[kind]} fields"
+        )
     if kind == ACCESS_LIST:
         fields.insert(2, fields[2])  # the gas price is both tip and fee cap
     authorizations = decode_authorizations(fields.pop(9)) if kind == SET_CODE else ()
@@ -383,7 +387,7 @@ def _decode_typed(
 
 
 def _read_v(item: rlp.Item) -> tuple[int, int]:
-    """Chain id and parity of a legacy signature."""
+    """Return the chain id and the parity in a legacy signature's `v`. An unprotected one has chain id 0."""
     v = rlp.scalar(item, bits=72)
     if v - _UNPROTECTED_OFFSET in (0, 1):
         return 0, v - _UNPROTECTED_OFFSET
@@ -394,7 +398,7 @@ def _read_v(item: rlp.Item) -> tuple[int, int]:
 
 def _read_call(to: rlp.Item, data: rlp.Item) -> tuple[Recipient | None, bytes]:
     if not isinstance(to, bytes) or len(to) not in (0, RECIPIENT_BYTES):
-        raise InvalidInput("rlp: a destination has 0 or 20 bytes")
+        raise InvalidInput("rlp: a destination must have 0 or 20 bytes")
     if not isinstance(data, bytes):
         raise InvalidInput("rlp: expected bytes of data, found a list")
     return Recipient(to) if to else None, data
@@ -431,17 +435,17 @@ _UNPROTECTED_OFFSET = 27
 
 
 def legacy_v(chain_id: int, parity: int) -> int:
-    """The `v` of a legacy signature (EIP-155). Chain id 0 stands for an unprotected one."""
+    """Return the `v` of a legacy signature (EIP-155). Chain id 0 stands for an unprotected transaction."""
     return (_EIP155_OFFSET + 2 * chain_id if chain_id else _UNPROTECTED_OFFSET) + parity
 
 
 def split_legacy_v(v: int) -> tuple[int, int]:
-    """Chain id and parity from a `v` of at least 35."""
+    """Return the chain id and the parity in a `v` of at least 35."""
     return divmod(v - _EIP155_OFFSET, 2)
 
 
 def legacy_signing_hash(raw: bytes, chain_id: int, parity: int, r: int, s: int) -> Hash32:
-    """The hash that was signed in `raw`, a well-formed legacy transaction."""
+    """Return the hash that was signed in `raw`, a well-formed legacy transaction."""
     signature_bytes = _size(legacy_v(chain_id, parity), r, s)
     signed = raw[rlp.list_payload_offset(raw) : -signature_bytes]
     chain = rlp.encode_scalar(chain_id) + b"\x80\x80" if chain_id else b""
@@ -449,13 +453,13 @@ def legacy_signing_hash(raw: bytes, chain_id: int, parity: int, r: int, s: int) 
 
 
 def typed_signing_hash(raw: bytes, parity: int, r: int, s: int) -> Hash32:
-    """The hash that was signed in `raw`, a well-formed typed transaction."""
+    """Return the hash that was signed in `raw`, a well-formed typed transaction."""
     signed = raw[rlp.list_payload_offset(raw, 1) : -_size(parity, r, s)]
     return keccak(raw[:1] + rlp.wrap_list(signed))
 
 
 def _size(*numbers: int) -> int:
-    """The size of the RLP of these numbers, each below 2^440."""
+    """Return the total size of the RLP encodings of `numbers`, each of which must be below 2^440."""
     size = 0
     for number in numbers:
         size += 1 if number < 0x80 else 1 + (number.bit_length() + 7 >> 3)

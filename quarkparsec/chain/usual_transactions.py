@@ -37,8 +37,8 @@ from quarkparsec.kernels.subset import (
     sized,
 )
 
-ROOM_FOR_TRANSACTION: Final = 256
-"""The most by which a result exceeds its transaction."""
+TRANSACTION_OVERHEAD_BYTES: Final = 256
+"""The most bytes by which the result for one transaction exceeds its encoding."""
 
 _RAW_BYTES_MAX: Final = 2**15
 _CHAIN_ID, _NONCE, _TIP, _FEE_CAP, _GAS, _TO, _VALUE, _DATA, _ACCESS_LIST, _V, _R, _S = range(12)
@@ -51,7 +51,7 @@ _UNCOMPRESSED: Final = 2
 
 
 class UsualTransactions(Record):
-    """Some signed transactions. Python links the three functions of libsecp256k1, and sets their context."""
+    """The kernel that decodes a batch of transactions. The caller links libsecp256k1's functions and `context`."""
 
     context: int
     parse: Foreign = foreign(None, 65, 64, None)
@@ -60,7 +60,10 @@ class UsualTransactions(Record):
 
     _input: Unpacker
     _starts: Array[int] = array(_FIELDS)
-    """Where each field of the present transaction is. One of type 0 has its gas price twice, and lacks two."""
+    """The offset of each field in the current transaction.
+
+    In type 0, the gas price is both tip and fee cap, and the chain id and the access list are absent.
+    """
     _parity: int
     _signature: memoryview = sized(64)
     _digest: memoryview = sized(32)
@@ -74,7 +77,7 @@ class UsualTransactions(Record):
 
     @entry
     def decode(self, raws: Bytes, chain_id: int) -> None:
-        """Take a list of signed transactions."""
+        """Decode `raws`, a MessagePack list of signed transactions for `chain_id`, into `results`."""
         self._input.position = 0
         self.results.begin_list()
         for _ in range(self._input.count(raws)):
@@ -82,14 +85,14 @@ class UsualTransactions(Record):
             if (
                 self._split(raw)
                 and self._is_usual(raw, chain_id)
-                and self._find_key(raw, chain_id)
+                and self._recover_key(raw, chain_id)
             ):
                 self._report(raw)
             else:
                 self.results.append_none()
 
     def _split(self, raw: Bytes) -> bool:
-        """Find the fields. Returns whether they are all there, in the shortest encoding."""
+        """Store the offsets of the fields of `raw` in `_starts`. Returns whether all are there, in canonical RLP."""
         if not 0 < len(raw) <= _RAW_BYTES_MAX:
             return False
         is_typed = raw[0] == DYNAMIC_FEE
@@ -107,6 +110,7 @@ class UsualTransactions(Record):
         return start == len(raw)
 
     def _is_usual(self, raw: Bytes, chain_id: int) -> bool:
+        """Set `_parity`, and return whether the fields of `raw` are within what this kernel supports."""
         for field in range(_FIELDS):
             value = self._field(raw, field)
             size_max = 32 if field >= _R else 31 if field == _VALUE else _NUMBER_BYTES_MAX
@@ -121,8 +125,8 @@ class UsualTransactions(Record):
         is_priced = self._number(raw, _TIP) <= self._number(raw, _FEE_CAP)
         return is_priced and self._parity in (0, 1) and len(self._field(raw, _TO)) == 20
 
-    def _find_key(self, raw: Bytes, chain_id: int) -> bool:
-        """Recover the signer's public key. Returns whether the signature is canonical, and has one."""
+    def _recover_key(self, raw: Bytes, chain_id: int) -> bool:
+        """Recover the signer's public key into `_key`. Returns whether the signature is canonical and valid."""
         signed, r, s = self._signed, self._field(raw, _R), self._field(raw, _S)
         signed.size = 0
         if raw[0] == DYNAMIC_FEE:
@@ -146,6 +150,7 @@ class UsualTransactions(Record):
         )
 
     def _report(self, raw: Bytes) -> None:
+        """Append the fields, the sender and the hash of `raw` to `results`."""
         results = self.results
         results.count += 1
         results.pack_array(13)
@@ -170,7 +175,7 @@ class UsualTransactions(Record):
 
 
 def _is_whole(raw: Bytes, start: int) -> bool:
-    """Whether an item begins at `start`, ends within `raw`, and has the shortest prefix."""
+    """Return whether an RLP item begins at `start`, ends within `raw`, and has the shortest prefix."""
     if start >= len(raw):
         return False
     if raw[start] < RLP_STRING:
@@ -187,9 +192,9 @@ def _is_whole(raw: Bytes, start: int) -> bool:
     return raw[start] != RLP_STRING + 1 or raw[payload] >= RLP_STRING
 
 
-def _exceeds(one: Bytes, other: Bytes) -> bool:
-    """Whether a big-endian number is greater than another of the same size."""
-    for index in range(len(one)):
-        if one[index] != other[index]:
-            return one[index] > other[index]
+def _exceeds(number: Bytes, limit: Bytes) -> bool:
+    """Return whether `number` is greater than `limit`. Both are big-endian, and have the same size."""
+    for index in range(len(number)):
+        if number[index] != limit[index]:
+            return number[index] > limit[index]
     return False

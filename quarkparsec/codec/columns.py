@@ -23,7 +23,7 @@ _string_prefix, _list_prefix, _scalar = (
 
 
 def strings(values: Sequence[bytes]) -> list[bytes]:
-    """The encodings of byte strings."""
+    """Return the RLP of each byte string in `values`."""
     sizes = list(map(len, values))
     if 1 in sizes:  # such a string may be its own encoding
         return list(map(rlp.encode_bytes, values))
@@ -31,11 +31,11 @@ def strings(values: Sequence[bytes]) -> list[bytes]:
 
 
 def scalars(values: Sequence[int]) -> list[bytes]:
-    """The encodings of non-negative numbers."""
+    """Return the RLP of each non-negative number in `values`."""
     return list(map(_scalar, values))
 
 
 def lists(*columns: Iterable[bytes]) -> list[bytes]:
-    """The encodings of lists. Each has one item of every column, and those are encoded already."""
+    """Return the RLP of one list per row: the nth list has the nth item of every column, which is already encoded."""
     payloads = list(map(b"".join, zip(*columns, strict=False)))
     return list(map(add, map(_list_prefix, map(len, payloads)), payloads))

@@ -1,4 +1,4 @@
-"""Reads what may be compressed with gzip, in bounded memory."""
+"""Decompresses gzip data in bounded memory."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ _PIECE_BYTES: Final = 2**13
 
 
 def unpacked(given: bytes, bytes_max: int) -> bytes | None:
-    """The contents, or `given` itself if it isn't compressed. None if it is damaged, or holds more than the limit."""
+    """Return `given`, decompressed if it is gzip data. Returns None if that is damaged, or exceeds `bytes_max`."""
     if not given.startswith(_GZIP):
         return given
     # The first pass keeps nothing, so that a refusal takes little memory.

@@ -22,7 +22,7 @@ _SIZE_MAX: Final = 32
 
 
 def parse_duration_ms(duration: object) -> float:
-    """The milliseconds of a duration. Raises InvalidInput."""
+    """Parse a duration such as "1h30m" into milliseconds. Raises InvalidInput."""
     if type(duration) is not str or len(duration) > _SIZE_MAX or not _DURATION.fullmatch(duration):
         raise InvalidInput(f"time: invalid duration {str(duration)[:_SIZE_MAX]!r}")
     parts = _PART.findall(duration) if duration != "0" else []
@@ -30,6 +30,6 @@ def parse_duration_ms(duration: object) -> float:
 
 
 def duration_text(time_ms: float) -> str:
-    """Whole milliseconds as a duration, in the largest unit that needs no fraction."""
+    """Format whole milliseconds as a duration, in the largest unit that needs no fraction."""
     unit = next((unit for unit in "hms" if time_ms and not time_ms % _UNITS_MS[unit]), "ms")
     return f"{int(time_ms // _UNITS_MS[unit])}{unit}"

@@ -20,18 +20,18 @@ _STRING: Final = rb'"(?>[^"\\]*+(?:\\.[^"\\]*+)*)"'
 _FLAT: Final = rb'\{(?>(?:[^"{}]++|%b)*)\}' % _STRING
 _NESTED: Final = rb'\{(?>(?:[^"{}]++|%b|%b)*)\}' % (_STRING, _FLAT)
 _FIELDS: Final = re.compile(rb'(?:(?>(?:[^"{}\[\],]++|%b|%b)+),)+' % (_STRING, _NESTED))
-"""Fields that are at most two objects deep, each with the comma after it."""
+"""Matches consecutive fields that are at most two objects deep, each with the comma after it."""
 _NAME: Final = re.compile(rb"\s*+%b\s*+:\s*+" % _STRING)
 _TO_SEPARATOR: Final = re.compile(rb'(?:[^"{}\[\],]++|%b)*' % _STRING)
 _TO_BRACKET: Final = re.compile(rb'(?:[^"{}\[\]]++|%b){0,10000}' % _STRING)
-"""The way to the next bracket, in steps of bounded time and memory."""
+"""Matches the text up to the next bracket outside a string, in steps of bounded time and memory."""
 
 _NOT_MARKS: Final = bytes(set(range(256)) - set(b'[]{}"'))
 _AS_BRACKETS: Final = bytes.maketrans(b"{}", b"[]")
 
 
 class Part(NamedTuple):
-    """Some fields of an object."""
+    """Consecutive fields of a JSON object, as the range `text[start:stop]`."""
 
     text: bytes | mmap
     start: int
@@ -40,22 +40,22 @@ class Part(NamedTuple):
     """If this is set, the part is only the name of one field, and this is its value."""
 
     def alone(self) -> bytes:
-        """An object with only these fields. A large value is null there."""
+        """Return the JSON of an object with only these fields. A large value is replaced by null."""
         value = b"" if self.large is None else b"null"
         return b"{%b%b}" % (self.text[self.start : self.stop], value)
 
 
 class LargeObject:
-    """An object in a text, which hasn't been parsed."""
+    """An unparsed JSON object within a text."""
 
     def __init__(self, text: bytes | mmap, start: int, stop: int | None = None) -> None:
-        """`start` is where its opening brace is. It ends at `stop`, or with the text."""
+        """Refer to the object whose opening brace is at `start`. It ends at `stop`, or with `text`."""
         self.size_bytes: Final = (stop or len(text)) - start
         self._text: Final = text
         self._start: Final = start
 
     def parts(self) -> Iterator[Part]:
-        """All fields, in order. Raises InvalidInput."""
+        """Yield all fields in order, in parts of about PART_BYTES. Raises InvalidInput."""
         text, start = self._text, self._start + 1
         while True:
             if found := _FIELDS.match(text, start, start + PART_BYTES):
@@ -75,7 +75,7 @@ class LargeObject:
 
 
 def _end_of_field(text: bytes | mmap, position: int) -> int:
-    """Where the comma or the brace is that follows the value at a position."""
+    """Return the offset of the comma or the closing brace after the value that begins at `position`."""
     depth, slow_until = 0, position + PART_BYTES
     while True:
         if depth and position >= slow_until:
@@ -95,7 +95,10 @@ def _end_of_field(text: bytes | mmap, position: int) -> int:
 
 
 def _skip_inside(text: bytes | mmap, position: int, depth: int) -> tuple[int, int]:
-    """Pass quickly over pieces without escapes in which the depth never gets to 0. Returns position and depth."""
+    """Skip whole pieces of `text` that have no escapes, and in which the nesting `depth` stays above 0.
+
+    Returns the new position and depth.
+    """
     while b"\\" not in (piece := text[position : position + PART_BYTES]):
         if piece.count(b'"') % 2:  # it ends within a string
             piece = piece[: piece.rindex(b'"')]

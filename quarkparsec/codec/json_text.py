@@ -37,36 +37,37 @@ Value = TypeVar("Value")
 
 
 class JsonLimits(NamedTuple):
-    """What a text may have."""
+    """The most bytes, values and levels of nesting that a JSON text may have."""
 
     bytes_max: int
     values_max: int
-    """Commas and opening brackets outside of strings."""
+    """The most values, counted as commas and opening brackets outside of strings."""
     depth_max: int = DEPTH_MAX
 
 
 USUAL_LIMITS: Final = JsonLimits(512 * 2**20, 2**23)
-"""The largest texts are evidence, which is one long string, and answers of 60 MB."""
+"""The default limits. The largest texts are evidence, which is one long string, and answers of 60 MB."""
 
 GENESIS_LIMITS: Final = JsonLimits(4 * 2**30, 2**25)
-"""Thirty million accounts, and the values of a file of 512 MB. `genesis_limits` allows a longer one more."""
+"""Enough bytes for thirty million accounts, and enough values for a file of 512 MB. `genesis_limits` allows more
+values in a longer file."""
 
 _BYTES_PER_VALUE: Final = 16
-"""No large genesis file has fewer: its values are named by addresses and slots."""
+"""The fewest bytes per value in a large genesis file, whose values are named by addresses and slots."""
 
 
 def genesis_limits(text: bytes) -> JsonLimits:
-    """The limits for this text of a genesis file."""
+    """Return the limits for parsing the genesis file `text`. The number of values grows with its size."""
     values_max = max(GENESIS_LIMITS.values_max, len(text) // _BYTES_PER_VALUE)
     return GENESIS_LIMITS._replace(values_max=values_max)
 
 
 class JsonPastLimit(InvalidInput, msgspec.DecodeError):
-    """A text has too many bytes, values or levels. Whoever handles a malformed text handles this, too."""
+    """A JSON text has too many bytes, values or levels. Handlers of msgspec's DecodeError catch this, too."""
 
 
 def to_json(value: object) -> bytes:
-    """Encode a value that is kept for a while.
+    """Encode `value` as JSON that can be kept without wasting memory.
 
     The text is copied, because orjson's own output keeps its buffer: some KB at least, and up to ten times its size.
     """
@@ -74,12 +75,15 @@ def to_json(value: object) -> bytes:
 
 
 def verbatim(text: bytes) -> object:
-    """A value that `to_json` encodes as this text, which must be JSON."""
+    """Wrap `text`, which must be JSON, so that `to_json` embeds it unchanged."""
     return orjson.Fragment(text)
 
 
 def read_json(text: bytes, limits: JsonLimits = USUAL_LIMITS) -> Any:
-    """Plain values, as fast as possible. Integers beyond 64 bits become floats. Raises ValueError."""
+    """Parse `text` into plain values, as fast as possible.
+
+    Integers beyond 64 bits become floats. Raises ValueError.
+    """
     check_json(text, limits)
     return orjson.loads(text)
 
@@ -87,7 +91,7 @@ def read_json(text: bytes, limits: JsonLimits = USUAL_LIMITS) -> Any:
 def read_typed_json(
     text: bytes, kind: type[Value], limits: JsonLimits = USUAL_LIMITS, *, strict: bool = True
 ) -> Value:
-    """A value of the type `kind`. Raises one of `errors.MALFORMED`."""
+    """Parse `text` into a value of the type `kind`. Raises one of `errors.MALFORMED`."""
     check_json(text, limits)
     return msgspec.json.decode(text, type=kind, strict=strict)
 
@@ -95,7 +99,10 @@ def read_typed_json(
 def read_exact_json(
     text: bytes, limits: JsonLimits, make_object: Callable[[list[tuple[str, Any]]], object] = dict
 ) -> Any:
-    """Plain values with exact numbers. Raises InvalidInput, ValueError, ArithmeticError, RecursionError."""
+    """Parse `text` into plain values with exact numbers. `make_object` builds each object from its pairs.
+
+    Raises InvalidInput, ValueError, ArithmeticError, RecursionError.
+    """
     text = as_utf8(text)
     check_json(text, limits)
     # Given bytes, the parser would guess their encoding, and could see other brackets than the check has.
@@ -105,12 +112,19 @@ def read_exact_json(
 
 @lru_cache(maxsize=8)
 def _exact_decoder(make_object: Callable[[list[tuple[str, Any]]], object]) -> json.JSONDecoder:
-    """Each new decoder leaves a few names in Python's caches. Amid a large file's values, they pin freed memory."""
+    """Return a decoder that uses `make_object`.
+
+    Cached, because each new decoder leaves a few names in Python's caches, which pin freed memory if they are
+    allocated amid a large file's values.
+    """
     return json.JSONDecoder(object_pairs_hook=make_object, parse_float=Decimal)
 
 
 def unpacked_json(given: bytes, bytes_max: int) -> bytes:
-    """The text of JSON that may be compressed with gzip. Raises InvalidInput."""
+    """Return the JSON text in `given`, decompressed to at most `bytes_max` if it is gzip data.
+
+    Raises InvalidInput.
+    """
     text = unpacked(given, bytes_max)
     if text is None:
         raise InvalidInput(
@@ -120,13 +134,13 @@ def unpacked_json(given: bytes, bytes_max: int) -> bytes:
 
 
 def check_size(size_bytes: int, limits: JsonLimits) -> None:
-    """Raise JsonPastLimit if a text of this size is too long."""
+    """Raise JsonPastLimit if a text of `size_bytes` exceeds `limits`."""
     if size_bytes > limits.bytes_max:
         raise JsonPastLimit(f"the JSON has more than {limits.bytes_max:,} bytes")
 
 
 def check_json(text: bytes, limits: JsonLimits) -> None:
-    """Raise JsonPastLimit if a parser would get past a limit. The text is in UTF-8, and may be malformed."""
+    """Raise JsonPastLimit if parsing `text` would exceed `limits`. The text is in UTF-8, and may be malformed."""
     bytes_max, values_max, depth_max = limits
     if (
         len(text) <= values_max <= bytes_max
@@ -150,7 +164,10 @@ def check_json(text: bytes, limits: JsonLimits) -> None:
 
 
 def _structure(text: bytes) -> Iterator[bytes]:
-    """The commas and brackets outside of strings, in pieces. Braces become square brackets."""
+    """Yield the commas and brackets of `text` that are outside of strings, in pieces.
+
+    Braces become square brackets.
+    """
     quote = backslash = b""  # what the last piece has left open
     for start in range(0, len(text), _PIECE_BYTES):
         piece = backslash + text[start : start + _PIECE_BYTES]
@@ -166,6 +183,7 @@ def _structure(text: bytes) -> Iterator[bytes]:
 
 
 def _rises_above(brackets: bytes, levels: int) -> bool:
+    """Return whether the nesting in `brackets` ever gets more than `levels` deeper than at their start."""
     rest = brackets
     for removed in range(_QUICK_LEVELS):
         if removed + rest.count(b"[") <= levels:

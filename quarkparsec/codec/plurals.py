@@ -4,5 +4,5 @@ from __future__ import annotations
 
 
 def counted(count: int, noun: str) -> str:
-    """A count with its noun, such as "1 member" or "2 members"."""
+    """Format `count` with `noun` in the singular or plural, such as "1 member" or "2 members"."""
     return f"{count:,} {noun}{'' if count == 1 else 's'}"

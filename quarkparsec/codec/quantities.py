@@ -49,10 +49,10 @@ def parse_slot(text: object) -> bytes:
 
 
 def quantity(value: int) -> str:
-    """A number as JSON-RPC writes it."""
+    """Format a number as JSON-RPC does: `0x`, and hexadecimal digits without leading zeros."""
     return hex(value)
 
 
 def data(value: bytes) -> str:
-    """Bytes as JSON-RPC writes them."""
+    """Format bytes as JSON-RPC does: `0x`, and two hexadecimal digits for each."""
     return "0x" + value.hex()

@@ -1,4 +1,4 @@
-"""Why a contract has reverted, in geth's wording (accounts/abi: UnpackRevert), because libraries show them.
+"""Decodes revert reasons, in geth's wording (accounts/abi: UnpackRevert), because libraries show them.
 
 Solidity encodes the reason as a call of a function that doesn't exist: `Error(string)` for `require` and `revert`,
 and `Panic(uint256)` for the compiler's own checks.
@@ -32,7 +32,7 @@ _WORD: Final = 32
 
 
 def reason_of(returned: bytes) -> str | None:
-    """The reason in a contract's return data, or None."""
+    """Decode the revert reason in the return data `returned`, or return None if it has none."""
     selector, arguments = returned[:4], returned[4:]
     if selector == _ERROR:
         return _decode_string(arguments)
@@ -47,14 +47,14 @@ def _panic_reason(code: bytes) -> str:
 
 
 def encode_reason(reason: str) -> bytes:
-    """The return data of a contract that reverts with `reason`."""
+    """Return the return data of a contract that reverts with `Error(reason)`."""
     text = reason.encode()
     head = _WORD.to_bytes(_WORD, "big") + len(text).to_bytes(_WORD, "big")
     return _ERROR + head + text + bytes(-len(text) % _WORD)
 
 
 def _decode_string(arguments: bytes) -> str | None:
-    """Decode a single string argument. None if the encoding is bad."""
+    """Decode the ABI encoding of a single string, or return None if it is malformed."""
     start = int.from_bytes(arguments[:_WORD], "big") + _WORD
     if start > len(arguments):
         return None

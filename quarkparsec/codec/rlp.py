@@ -35,18 +35,18 @@ _LIST_PREFIXES: Final = [_prefix(0xC0, size) for size in range(_TABLED_MAX + 1)]
 _SMALL_SCALARS: Final = [bytes((value or 0x80,)) for value in range(0x80)]
 
 _from_bytes: Final = int.from_bytes
-"""Looking it up takes longer than calling it."""
+"""An alias, because looking up `int.from_bytes` takes longer than calling it."""
 
 
 def encode(item: Item) -> bytes:
-    """The encoding of a byte string or a (nested) list."""
+    """Encode a byte string or a (nested) list."""
     if isinstance(item, list):
         return wrap_list(b"".join([encode(element) for element in item]))
     return encode_bytes(item)
 
 
 def encode_bytes(value: bytes) -> bytes:
-    """The encoding of a byte string."""
+    """Encode a byte string."""
     size = len(value)
     if size == 1 and value[0] < 0x80:
         return value
@@ -54,7 +54,7 @@ def encode_bytes(value: bytes) -> bytes:
 
 
 def encode_scalar(value: int) -> bytes:
-    """The encoding of a non-negative number."""
+    """Encode a non-negative number."""
     if 0 <= value < 0x80:
         return _SMALL_SCALARS[value]
     size = (value.bit_length() + 7) >> 3
@@ -73,23 +73,23 @@ def encode_sequence(
 
 
 def wrap_list(payload: bytes) -> bytes:
-    """The encoding of a list with this payload."""
+    """Encode a list from `payload`, the concatenated encodings of its items."""
     size = len(payload)
     return (_LIST_PREFIXES[size] if size <= _TABLED_MAX else _prefix(0xC0, size)) + payload
 
 
 def string_prefix(size: int) -> bytes:
-    """What comes before a byte string of this size, unless that is a single byte below 0x80."""
+    """Return the prefix of a byte string of `size` bytes. It doesn't apply to a single byte below 0x80."""
     return _STRING_PREFIXES[size] if size <= _TABLED_MAX else _prefix(0x80, size)
 
 
 def list_prefix(size: int) -> bytes:
-    """What comes before a list's payload of this size."""
+    """Return the prefix of a list whose payload has `size` bytes."""
     return _LIST_PREFIXES[size] if size <= _TABLED_MAX else _prefix(0xC0, size)
 
 
 def scalar_bytes(value: int) -> bytes:
-    """A number as RLP stores it: big-endian without leading zeros, so zero is empty."""
+    """Return `value` as the byte string that RLP stores: big-endian without leading zeros, so zero is empty."""
     return value.to_bytes((value.bit_length() + 7) >> 3, "big")
 
 
@@ -119,7 +119,7 @@ def flag(item: Item) -> bool:
     """Read a boolean from a decoded item. Raises InvalidInput unless it is 0 or 1."""
     number = scalar(item, bits=8)
     if number > 1:
-        raise InvalidInput("rlp: a flag is 0 or 1")
+        raise InvalidInput("rlp: a flag must be 0 or 1")
     return bool(number)
 
 
@@ -145,7 +145,7 @@ def decode_list(encoded: bytes, offset: int = 0) -> list[Item]:
 
 
 def split_list(encoded: bytes) -> list[bytes]:
-    """The items of an encoded list, still encoded. Raises InvalidInput."""
+    """Split an encoded list into its items, which stay encoded. Raises InvalidInput."""
     if not encoded or encoded[0] < 0xC0:
         raise InvalidInput("rlp: expected a list")
     _, offset, end = _header(encoded, 0, len(encoded))
@@ -163,12 +163,13 @@ def split_list(encoded: bytes) -> list[bytes]:
 
 
 def list_payload_offset(encoded: bytes, offset: int = 0) -> int:
-    """Where the payload begins of the list at `offset`."""
+    """Return the offset at which the payload of the list at `offset` begins."""
     prefix = encoded[offset]
     return offset + 1 if prefix <= 0xF7 else offset + 1 + prefix - 0xF7
 
 
 def _items(encoded: bytes, offset: int, end: int, depth: int) -> list[Item]:
+    """Decode the items in `encoded[offset:end]`, the payload of a list at the nesting level `depth`."""
     if depth > DEPTH_MAX:
         raise InvalidInput("rlp: lists nested too deep")
     items: list[Item] = []
@@ -197,7 +198,7 @@ def _items(encoded: bytes, offset: int, end: int, depth: int) -> list[Item]:
 
 
 def _header(encoded: bytes, offset: int, end: int) -> tuple[bool, int, int]:
-    """Whether the item at `offset` is a list, and where its payload begins and ends."""
+    """Parse the prefix of the item at `offset`. Returns whether it is a list, and its payload's start and end."""
     prefix = encoded[offset]
     if prefix < 0x80:
         return False, offset, offset + 1
@@ -220,6 +221,7 @@ def _header(encoded: bytes, offset: int, end: int) -> tuple[bool, int, int]:
 
 
 def _long_header(encoded: bytes, offset: int, width: int, end: int) -> tuple[int, int]:
+    """Parse a prefix whose length field has `width` bytes. Returns the payload's start and size."""
     start = offset + 1 + width
     if start > end or encoded[offset + 1] == 0:
         raise InvalidInput("rlp: bad length")

@@ -12,12 +12,15 @@ _JSON_OR_COMMENT: Final = re.compile(
     rb'((?:[^"/]++|"(?:[^"\\\n]++|\\.)*+"?)++|/(?![/*]))|//[^\n]*|/\*.*?(?:\*/|\Z)', re.DOTALL
 )
 _COMMENTS_MAX: Final = 2**22
-"""Removing so many takes some seconds."""
+"""The most comments in a JSON text. Removing so many takes some seconds."""
 _OFFSET: Final = re.compile(r"\(byte (\d+)\)$")
 
 
 def as_utf8(text: bytes) -> bytes:
-    """The text in UTF-8, without a byte order mark. Other encodings must begin with ASCII. Raises InvalidInput."""
+    """Convert `text` to UTF-8 without a byte order mark. Raises InvalidInput.
+
+    Another encoding is only detected if the text begins with such a mark, or with ASCII.
+    """
     encoding = json.detect_encoding(text)
     try:
         return text if encoding == "utf-8" else text.decode(encoding).encode()
@@ -26,14 +29,14 @@ def as_utf8(text: bytes) -> bytes:
 
 
 def plain_text(text: bytes) -> bytes:
-    """The text in UTF-8, with lines that end as on Unix."""
+    """Convert `text` to UTF-8 with Unix line ends. Raises InvalidInput."""
     return as_utf8(text).replace(b"\r\n", b"\n").replace(b"\r", b"\n")
 
 
 def plain_json(text: bytes) -> bytes:
-    """JSON as `plain_text`, without the comments that Besu and many editors allow. Lines keep their numbers.
+    """Convert the JSON `text` to UTF-8, and strip the comments that Besu and many editors allow.
 
-    Raises InvalidInput.
+    Lines keep their numbers. Raises InvalidInput.
     """
     text = as_utf8(text)
     if b"//" not in text and b"/*" not in text:
@@ -47,7 +50,7 @@ def plain_json(text: bytes) -> bytes:
 
 
 def with_line(error: Exception, text: bytes) -> str:
-    """The message of an error that msgspec has found in a text, with a line number instead of a byte offset."""
+    """Return the message of msgspec's `error` about `text`, with a line number instead of the byte offset."""
 
     def line(offset: re.Match[str]) -> str:
         number = text.count(b"\n", 0, int(offset[1])) + 1

@@ -16,7 +16,7 @@ _TIME: Final = re.compile(r"([1-9]\d{3})-(0[1-9]|1[0-2])-(\d\d)T(\d\d):(\d\d):(\
 
 
 def time_text(time_s: int) -> str:
-    """The text for some seconds since 1970. Raises InvalidInput."""
+    """Format `time_s`, in seconds since 1970, as RFC 3339. Raises InvalidInput if it is out of range."""
     if not 0 <= time_s <= TIME_MAX_S:
         raise InvalidInput("a time must be in the years 1970 to 9999")
     month = bisect_right(range(12 * 10_000), time_s, lo=12 * 1970, key=_start_of_month) - 1
@@ -34,5 +34,5 @@ def parse_time(text: str) -> int:
 
 
 def _start_of_month(month: int) -> int:
-    """`month` counts from January of the year 0."""
+    """Return the first second of `month`, which counts from January of the year 0, in seconds since 1970."""
     return timegm((month // 12, month % 12 + 1, 1, 0, 0, 0))

@@ -35,14 +35,14 @@ class _Payload(msgspec.Struct):
 
 
 def make_token(secret: bytes, now_s: int) -> str:
-    """A token that is valid for a minute."""
+    """Return a token that is signed with `secret`, and valid for a minute from `now_s`."""
     payload = msgspec.json.encode(_Payload(now_s))
     signed = _encode(_HEADER) + "." + _encode(payload)
     return signed + "." + _encode(_sign(secret, signed))
 
 
 def check_token(token: str, secret: bytes, now_s: int) -> None:
-    """Raise InvalidInput unless the token was made with `secret` within the last minute."""
+    """Raise InvalidInput unless `token` is signed with `secret`, and was issued within a minute of `now_s`."""
     if not token.isascii():
         raise InvalidInput("the token is malformed")
     signed, _, signature = token.rpartition(".")

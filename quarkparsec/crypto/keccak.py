@@ -21,13 +21,13 @@ if _library.failure:
 
 
 def keccak(data: bytes) -> Hash32:
-    """The 32-byte Keccak-256 hash of `data`."""
+    """Return the 32-byte Keccak-256 hash of `data`."""
     digest: Hash32 = keccak_256(data).digest()
     return digest
 
 
 def keccak_each(items: Iterable[bytes]) -> list[Hash32]:
-    """The hash of each item. A call of `keccak` for each would cost more."""
+    """Return the hash of each of `items`. This is faster than calling `keccak` in a loop."""
     return [hasher.digest() for hasher in map(keccak_256, items)]
 
 

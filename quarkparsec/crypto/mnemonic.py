@@ -18,7 +18,7 @@ TEST_MNEMONIC: Final = "test test test test test test test test test test test j
 """The mnemonic of the test accounts. anvil and hardhat use it, too."""
 
 TEST_ACCOUNTS: Final = 10
-"""How many of its accounts have money on development chains."""
+"""How many accounts of TEST_MNEMONIC are funded on development chains."""
 
 _SEED_ROUNDS: Final = 2048
 _HARDENED: Final = 2**31
@@ -26,7 +26,7 @@ _ACCOUNT_PATH: Final = (_HARDENED + 44, _HARDENED + 60, _HARDENED, 0)
 
 
 def derive_keys(mnemonic: str, count: int) -> list[bytes]:
-    """The first `count` private keys, 32 bytes each."""
+    """Derive the first `count` private keys of `mnemonic`, 32 bytes each."""
     seed = hashlib.pbkdf2_hmac("sha512", mnemonic.encode(), b"mnemonic", _SEED_ROUNDS)
     node = hmac.digest(b"Bitcoin seed", seed, "sha512")
     for index in _ACCOUNT_PATH:
@@ -35,12 +35,12 @@ def derive_keys(mnemonic: str, count: int) -> list[bytes]:
 
 
 def recipient_of(private_key: bytes) -> Recipient:
-    """The account that a key belongs to."""
+    """Return the address of the account with `private_key`."""
     return Recipient(keccak(public_key_of(private_key))[12:])
 
 
 def _child(node: bytes, index: int) -> bytes:
-    """BIP-32's private child derivation. A node is key ‖ chain code."""
+    """Derive the private child `index` of `node` (BIP-32). A node is key ‖ chain code."""
     key, chain_code = node[:32], node[32:]
     data = (
         b"\0" + key if index >= _HARDENED else _compressed(public_key_of(key))
@@ -51,5 +51,5 @@ def _child(node: bytes, index: int) -> bytes:
 
 
 def _compressed(public_key: bytes) -> bytes:
-    """SEC 1's short form of a point: the parity of y, and x."""
+    """Return `public_key` in SEC 1's compressed form: the parity of y, and x."""
     return bytes((2 + public_key[-1] % 2,)) + public_key[:32]

@@ -19,7 +19,7 @@ Signer = Callable[[bytes], bytes]
 
 
 class RecoveryFunctions(NamedTuple):
-    """Where libsecp256k1's context and its three functions for recovering a key are, for machine code."""
+    """The memory addresses of libsecp256k1's context and its three functions for key recovery, for kernels."""
 
     context: int
     parse: int
@@ -50,17 +50,20 @@ with OptionalLibrary("coincurve" if _HAS_COINCURVE else "btclib_secp256k1") as _
     )
 
     def public_key_of(private_key: bytes) -> bytes:
-        """The public key of a private one."""
+        """Return the public key, x ‖ y, of `private_key`."""
         point = ffi.new(_POINT)
         lib.secp256k1_ec_pubkey_create(_context, point, _secret(private_key))
         return _coordinates(point)
 
     def signer_of(private_key: bytes) -> Signer:
-        """What signs with this key."""
+        """Return a function that signs hashes with `private_key`."""
         return partial(_sign, _secret(private_key))
 
     def _secret(private_key: bytes) -> bytes:
-        """A key in the 32 bytes that the library reads. No call fails with a key that has passed this check."""
+        """Return `private_key` as the 32 bytes that the library reads. Raises ValueError if it is out of range.
+
+        No call of the library fails with a key that has passed this check.
+        """
         secret = bytes(private_key).lstrip(b"\0").rjust(32, b"\0")
         if len(secret) != 32 or not lib.secp256k1_ec_seckey_verify(_context, secret):
             raise ValueError("a private key must be above 0 and below the curve's order")
@@ -80,13 +83,14 @@ with OptionalLibrary("coincurve" if _HAS_COINCURVE else "btclib_secp256k1") as _
         return bytes(ffi.buffer(numbers))
 
     def _coordinates(point: object) -> bytes:
+        """Serialize the library's public key `point` as x ‖ y."""
         key = ffi.new(_BYTES)
         lib.secp256k1_ec_pubkey_serialize(_context, key, [65], point, _UNCOMPRESSED)
         coordinates: bytes = ffi.buffer(key)[1:]
         return coordinates
 
     def recover_public_key(message_hash: bytes, signature: bytes) -> bytes | None:
-        """The key that made a signature, or None if no key can have made it."""
+        """Return the public key that made `signature` of `message_hash`, or None if no key can have made it."""
         # The library is called directly, because the bindings' wrappers are slow. It relies on these sizes.
         if len(message_hash) != 32 or len(signature) != 65 or signature[64] > 3:
             return None
@@ -100,19 +104,19 @@ with OptionalLibrary("coincurve" if _HAS_COINCURVE else "btclib_secp256k1") as _
             return None
         return _coordinates(point)
 
-    # coincurve's binding is private, so a name may be gone.
+    # Call each function once, so that the fallback takes over if coincurve's private binding has lost a name.
     public_key_of(b"\x01" * 32)
     recover_public_key(bytes(32), signer_of(b"\x01" * 32)(bytes(32)))
 
 
 @cache
 def recovery_functions() -> RecoveryFunctions | None:
-    """The addresses in the library; None if it isn't loaded, or its binding doesn't tell."""
+    """Return the addresses of the library's functions, or None if it isn't loaded or its binding hides them."""
     names = "ecdsa_recoverable_signature_parse_compact", "ecdsa_recover", "ec_pubkey_serialize"
     if _library.failure is None:
         with suppress(AttributeError, TypeError, ffi.error):
             pointers = _context, *[ffi.addressof(lib, f"secp256k1_{name}") for name in names]
-            return RecoveryFunctions(*[int(ffi.cast("intptr_t", at)) for at in pointers])
+            return RecoveryFunctions(*[int(ffi.cast("intptr_t", pointer)) for pointer in pointers])
     return None
 
 
@@ -121,11 +125,11 @@ if _library.failure:
     from eth_keys.exceptions import BadSignature
 
     def public_key_of(private_key: bytes) -> bytes:
-        """The public key of a private one."""
+        """Return the public key, x ‖ y, of `private_key`."""
         return bytes(ecdsa.private_key_to_public_key(private_key))
 
     def signer_of(private_key: bytes) -> Signer:
-        """What signs with this key."""
+        """Return a function that signs hashes with `private_key`."""
 
         def sign(message_hash: bytes) -> bytes:
             parity, r, s = ecdsa.ecdsa_raw_sign(message_hash, private_key)
@@ -134,7 +138,7 @@ if _library.failure:
         return sign
 
     def recover_public_key(message_hash: bytes, signature: bytes) -> bytes | None:
-        """The key that made a signature, or None if no key can have made it."""
+        """Return the public key that made `signature` of `message_hash`, or None if no key can have made it."""
         r, s = int.from_bytes(signature[:32], "big"), int.from_bytes(signature[32:64], "big")
         try:
             return bytes(ecdsa.ecdsa_raw_recover(message_hash, (signature[64], r, s)))

@@ -26,7 +26,7 @@ def check_signature(parity: int, r: int, s: int) -> None:
 
 
 def is_private_key(key: bytes) -> bool:
-    """Whether it has 32 bytes, and is above 0 and below the curve's order."""
+    """Return whether `key` has 32 bytes, and is above 0 and below the curve's order."""
     return len(key) == 32 and 0 < int.from_bytes(key, "big") < CURVE_ORDER
 
 
@@ -42,7 +42,7 @@ def sign(message_hash: Hash32, private_key: bytes) -> tuple[int, int, int]:
 
 
 def recover(message_hash: Hash32, parity: int, r: int, s: int) -> Recipient:
-    """The account whose key signed `message_hash`. Raises InvalidInput for a bad signature."""
+    """Return the address whose key signed `message_hash`. Raises InvalidInput for a bad signature."""
     check_signature(parity, r, s)
     signature = r.to_bytes(32, "big") + s.to_bytes(32, "big") + bytes((parity,))
     key = recover_public_key(message_hash, signature)
@@ -52,18 +52,18 @@ def recover(message_hash: Hash32, parity: int, r: int, s: int) -> Recipient:
 
 
 def hash_message(message: bytes) -> Hash32:
-    """What a wallet signs for a message (EIP-191). No transaction has such a hash."""
+    """Return the hash that a wallet signs for `message` (EIP-191). No transaction has such a hash."""
     return keccak(b"\x19Ethereum Signed Message:\n%d" % len(message) + message)
 
 
 def sign_hash(message_hash: Hash32, private_key: bytes) -> bytes:
-    """A signature as wallets give it: r ‖ s ‖ 27 + parity. Raises InvalidInput for a bad key."""
+    """Sign `message_hash`, and return r ‖ s ‖ 27 + parity, as wallets do. Raises InvalidInput for a bad key."""
     parity, r, s = sign(message_hash, private_key)
     return r.to_bytes(32, "big") + s.to_bytes(32, "big") + bytes((27 + parity,))
 
 
 def recover_hash(message_hash: Hash32, signature: bytes) -> Recipient:
-    """The account that has made such a signature. Raises InvalidInput."""
+    """Return the address that made `signature`, in the format of `sign_hash`. Raises InvalidInput."""
     if len(signature) != SIGNATURE_BYTES:
         raise InvalidInput(f"a signature has {SIGNATURE_BYTES} bytes, not {len(signature)}")
     r, s = int.from_bytes(signature[:32], "big"), int.from_bytes(signature[32:64], "big")
@@ -71,16 +71,16 @@ def recover_hash(message_hash: Hash32, signature: bytes) -> Recipient:
 
 
 def sign_text(text: str, private_key: bytes) -> bytes:
-    """What a wallet gives for a message. Raises InvalidInput for a bad key."""
+    """Sign `text` as a wallet signs a message (EIP-191). Raises InvalidInput for a bad key."""
     return sign_hash(hash_message(text.encode()), private_key)
 
 
 def signer_of_text(text: str, signature: bytes) -> Recipient:
-    """The account that has signed a message. Raises InvalidInput."""
+    """Return the address that signed the message `text` (EIP-191). Raises InvalidInput."""
     return recover_hash(hash_message(text.encode()), signature)
 
 
 def with_usual_parity(signature: bytes) -> bytes:
-    """A wallet's signature with 27 or 28 as its last byte. Some hardware wallets give 0 or 1 there."""
+    """Return `signature` with 27 or 28 as its last byte, where some hardware wallets put 0 or 1."""
     is_bare = len(signature) == SIGNATURE_BYTES and signature[-1] < 2
     return signature[:-1] + bytes((27 + signature[-1],)) if is_bare else signature

@@ -11,6 +11,6 @@ Data structures:
 
     cache       a bounded cache of recently used values
     restarts    exponential back-off
-    duty_cycle  how long background work rests
+    duty_cycle  pauses that limit background work to a share of the time
     named_only  named tuples that can gain fields
 """

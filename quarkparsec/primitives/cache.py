@@ -2,7 +2,7 @@
 
 It has two generations, young and old. A hit in the old generation moves the entry to the young one. When the young
 generation is full, it becomes the old one, and the previous old one is dropped. So an entry survives at least half as
-many insertions as the cache has room for. Eviction costs nothing, and a hit costs one lookup; with strict
+many insertions as the cache's capacity. Eviction costs nothing, and a hit costs one lookup; with strict
 least-recently-used order, every hit would change a dict twice.
 
 Evictions depend only on the order of use, so replays agree. Even so, no decision may depend on the contents of a
@@ -16,13 +16,14 @@ from itertools import repeat
 from typing import Final, Generic, TypeVar
 
 SHARDS_AT_EASE: Final = 4
-"""A process gives this many shards caches and buffers of full size. More shards share the same memory."""
+"""Up to this many shards in one process get caches and buffers of full size. More shards share the same memory."""
 
 CACHES_BYTES: Final = 1_400_000_000
-"""About what those take together."""
+"""The approximate memory of all caches and buffers of SHARDS_AT_EASE shards."""
 
 SHARED_ENTRIES_MIN: Final = 512
-"""What a small cache keeps however many shards share the memory, so that a transaction finds its own entries."""
+"""The least capacity of a small cache, however many shards share the memory, so that a transaction finds its own
+entries."""
 
 
 K = TypeVar("K")
@@ -30,7 +31,7 @@ V = TypeVar("V")
 
 
 class Cache(Generic[K, V]):
-    """At most `entries_max` values by key, but always room for two. None can't be a value."""
+    """A map with a capacity of `entries_max` values, but at least two. None can't be a value."""
 
     __slots__ = ("_generation_max", "_old", "_young")
 
@@ -43,33 +44,33 @@ class Cache(Generic[K, V]):
         return len(self._young) + len(self._old)
 
     def limit(self, entries_max: int) -> None:
-        """Change the size. Surplus values are evicted as new ones are added."""
+        """Set the capacity to `entries_max`. Surplus values are evicted as new ones are added."""
         self._generation_max = max(entries_max // 2, 1)
 
     def share(self, entries_max: int, sharers: int) -> None:
-        """Limit a small cache of one shard among `sharers`. A shard on its own may keep `entries_max` values."""
+        """Set the capacity to one shard's share among `sharers`, where a shard on its own may keep `entries_max`."""
         self.limit(max(share_of_room(entries_max, sharers), SHARED_ENTRIES_MIN))
 
     def age(self) -> None:
-        """Drop the values that haven't been used since the last call."""
+        """Start a new generation: drop the values that haven't been used since the previous one started."""
         self._old, self._young = self._young, {}
 
     def get(self, key: K) -> V | None:
-        """The value, or None. It becomes the most recently used one."""
+        """Return the value of `key` and mark it as recently used, or return None."""
         found = self._young.get(key)
         if found is None and (found := self._old.pop(key, None)) is not None:
             self.put(key, found)
         return found
 
     def put(self, key: K, value: V) -> None:
-        """Add a value as the most recently used one."""
+        """Store `value` under `key`, and mark it as recently used."""
         young = self._young
         young[key] = value
         if len(young) >= self._generation_max:
             self.age()
 
     def get_all(self, keys: Iterable[K]) -> dict[K, V]:
-        """The values of those keys that have one. They become the most recently used ones."""
+        """Return the cached values of `keys`, by key, and mark them as recently used."""
         young, old = self._young, self._old
         found, renewed = {}, {}
         for key in keys:
@@ -81,7 +82,7 @@ class Cache(Generic[K, V]):
         return found
 
     def put_all(self, values: Mapping[K, V]) -> None:
-        """Add values as the most recently used ones."""
+        """Store all `values`, and mark them as recently used."""
         if len(self._young) + len(values) < self._generation_max:
             self._young.update(values)
         else:
@@ -97,13 +98,13 @@ class Cache(Generic[K, V]):
         return [old if young is None else young for young, old in zip(found, older, strict=True)]
 
     def copy(self) -> Cache[K, V]:
-        """Another cache with the same values."""
+        """Return an independent cache with the same capacity and values."""
         other: Cache[K, V] = Cache(2 * self._generation_max)
         other._young, other._old = self._young.copy(), self._old.copy()
         return other
 
     def pop(self, key: K) -> V | None:
-        """Remove a value and return it, or None."""
+        """Remove the value of `key` and return it, or return None."""
         young = self._young.pop(key, None)
         old = self._old.pop(key, None)
         return old if young is None else young
@@ -119,12 +120,12 @@ class ExpiringCache(Cache[K, V]):
         self._period = 0
 
     def expire(self, period: int) -> None:
-        """Take the number of the present period, and drop the unused values if it is a new one."""
+        """Drop the unused values if `period`, the number of the current period, has changed since the last call."""
         if period != self._period:
             self._period = period
             self.age()
 
 
 def share_of_room(size: int, sharers: int) -> int:
-    """The share of one shard among `sharers` in a process, if a shard on its own may use `size`."""
+    """Return one shard's share of memory in a process with `sharers` shards, if a shard on its own may use `size`."""
     return size * SHARDS_AT_EASE // max(sharers, SHARDS_AT_EASE)

@@ -1,35 +1,45 @@
-"""How long background work rests, so that it takes only its share of a process's time."""
+"""Duty cycles: pauses that limit background work to a share of a process's time."""
 
 from __future__ import annotations
 
 from typing import Final
 
 SAVED_MS_MAX: Final = 50
-"""Time that work can save up while there is little of it: enough to read a few thousand rows."""
+"""The largest burst: the time credit that accumulates while there is little work.
+
+It is enough to read a few thousand rows.
+"""
 
 REST_MS_MIN: Final = 5
-"""Shorter pauses would cost as much as they save."""
+"""The shortest pause. Shorter ones would cost as much as they save."""
 
 REST_MS_MAX: Final = 2_000
-"""The longest pause after a piece of work that may have stood still with its process or its disk. Requests that wait
-behind the pause must not time out."""
+"""The longest pause after work that may only have been slow because its process or its disk stalled.
+
+Requests that wait behind the pause must not time out.
+"""
 
 
 def rest_s(worked_s: float, factor: float = 1, cpu_s: float = 0) -> float:
-    """The pause after a piece of work: `factor` times as long. Beyond a limit, only the process's CPU time counts."""
+    """Return how long to pause after `worked_s` of work: `factor` times as long.
+
+    The pause exceeds REST_MS_MAX only as far as `cpu_s`, the CPU time of the work, justifies that.
+    """
     return min(factor * worked_s, max(REST_MS_MAX / 1000, factor * cpu_s))
 
 
 class DutyCycle:
-    """The share of a process's time that some work may use."""
+    """A token bucket that limits some work to `share_percent` of a process's time."""
 
     def __init__(self, now_ms: float, share_percent: int) -> None:
         self._share: Final = share_percent / 100
         self._saved_ms = 0.0
+        """The time credit, negative while the work is over its share: -REST_MS_MAX · share ≤ credit ≤
+        SAVED_MS_MAX."""
         self._since_ms = now_ms
 
     def rest_ms(self, worked_ms: float, now_ms: float) -> float:
-        """How long to pause now, after `worked_ms` of work since the last call."""
+        """Charge `worked_ms` of work since the last call, and return how long to pause now, in milliseconds."""
         earned_ms = (now_ms - self._since_ms) * self._share
         saved_ms = min(self._saved_ms + earned_ms, SAVED_MS_MAX) - worked_ms
         self._saved_ms = max(saved_ms, -REST_MS_MAX * self._share)

@@ -1,4 +1,4 @@
-"""The effects that a machine asks for, and the events that answer them.
+"""Sans-I/O state machines: the effects that they request, and the events that report the results.
 
 A machine (`quarkparsec.shard.machine`, `quarkparsec.root.machine`) takes one event per step and returns effects. Its
 driver must carry them out:
@@ -14,8 +14,8 @@ driver must carry them out:
 4. WakeAt: send `Tick()` at that time. A newer WakeAt replaces the last one. Extra ticks are harmless.
 
 All other effects are announcements; their classes say what they mean. When a shard is split, it asks its driver for
-more (`quarkparsec.shard.events`: Divide, SplitPool). These must be done in order, after the writes that came before
-them.
+more (`quarkparsec.shard.events`: SplitDatabase, SplitPool). These must be done in order, after the writes that came
+before them.
 
 After an exception in a step, the machine's state is undefined: stop it, and start it again from its store.
 """
@@ -29,7 +29,7 @@ from quarkparsec.primitives.store import WriteBatch
 
 
 class Stopwatch(NamedTuple):
-    """The time that a job has taken. The job itself decides when to stop."""
+    """The clocks with which a job measures its own time. The job itself decides when to stop."""
 
     elapsed_ms: Callable[[], float]
     """Time since the job began. Cheap to call."""
@@ -66,7 +66,7 @@ class Run(NamedTuple):
     job_id: int
     job: Job
     is_short: bool = False
-    """Whether it takes about a millisecond, whatever clients have sent. Waking a thread would cost as much."""
+    """Whether the job takes about a millisecond, whatever clients have sent. Waking a thread would cost as much."""
 
 
 class WakeAt(NamedTuple):
@@ -110,23 +110,23 @@ class Effects(Generic[Announced]):
         self._gathered: list[Any] = []
 
     def send(self, message: Any) -> None:
-        """Send a message."""
+        """Request that `message` is sent."""
         self._gathered.append(Send(message))
 
     def persist(self, batch: WriteBatch, *, sync: bool) -> int:
-        """Apply a write batch. Returns the token that `Persisted` will have."""
+        """Request that `batch` is written. Returns the token that `Persisted` will have."""
         self._numbers += 1
         self._gathered.append(Persist(batch, sync, self._numbers))
         return self._numbers
 
     def run(self, job: Job, *, is_short: bool = False) -> int:
-        """Run a job. Returns the id that `JobDone` will have."""
+        """Request that `job` is run. Returns the id that `JobDone` will have."""
         self._numbers += 1
         self._gathered.append(Run(self._numbers, job, is_short))
         return self._numbers
 
     def wake_at(self, at_ms: int) -> None:
-        """Ask for a tick."""
+        """Request a `Tick` at the time `at_ms`, in place of any earlier request."""
         self._gathered.append(WakeAt(at_ms))
 
     def announce(self, what: Announced) -> None:

@@ -1,4 +1,4 @@
-"""Optional native libraries: whatever keeps one from loading leads to its fallback.
+"""Optional native libraries: any failure to load one selects its fallback.
 
 A library can fail in more ways than by being absent. The system may refuse its code, a release of Python may break
 its binding, or a symbol may be missing.
@@ -14,7 +14,7 @@ FAILURES: Final[dict[str, BaseException]] = {}
 
 
 class OptionalLibrary:
-    """A context in which a library is imported, and used once. It keeps any error instead of raising it."""
+    """A context manager in which a library is imported and tried out. It stores any error in `failure`."""
 
     def __init__(self, module: str) -> None:
         self._module: Final = module
@@ -24,7 +24,7 @@ class OptionalLibrary:
         return self
 
     def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> bool:
-        # Not only an Exception: the panic of a library in Rust is none.
+        # Catch BaseException, because the panic of a library in Rust is not an Exception.
         if error is None or isinstance(error, KeyboardInterrupt):
             return False
         self.failure = error
@@ -35,5 +35,5 @@ class OptionalLibrary:
 
 
 def first_line(failure: BaseException) -> str:
-    """An error in a few words."""
+    """Return the first line of the message of `failure`, or the name of its type if it has no message."""
     return str(failure).strip().partition("\n")[0] or type(failure).__name__

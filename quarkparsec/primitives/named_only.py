@@ -1,6 +1,6 @@
-"""Fields of a named tuple that have a name but no position, as the later ones of `os.stat_result`.
+"""Keyword-only fields for named tuples, like the later fields of `os.stat_result`.
 
-Programs unpack the tuples that the manual promises, so these can't get longer.
+Programs unpack the tuples that the manual promises, so those tuples can't get longer.
 """
 
 from __future__ import annotations
@@ -9,9 +9,9 @@ from typing import Any, ClassVar, Self
 
 
 class NamedOnly:
-    """The first base of a class whose second base is a named tuple.
+    """A mixin that adds fields without a position to a named tuple. It must come first among the bases.
 
-    The class lists its further fields in `named_only`, and has their defaults as attributes. They can be given by
+    The subclass lists these fields in `named_only`, and has their defaults as class attributes. They can be given by
     keyword and replaced, and they count in comparisons.
     """
 
@@ -19,14 +19,14 @@ class NamedOnly:
 
     def __new__(cls, *values: Any, **by_name: Any) -> Self:
         further = {name: by_name.pop(name) for name in cls.named_only if name in by_name}
-        made = super().__new__(cls, *values, **by_name)
-        vars(made).update(
+        instance = super().__new__(cls, *values, **by_name)
+        vars(instance).update(
             {name: value for name, value in further.items() if value != getattr(cls, name)}
         )
-        return made
+        return instance
 
     def __init__(self, *values: Any, **by_name: Any) -> None:
-        """Tells type checkers of the further keywords."""
+        """Do nothing. The signature only makes type checkers accept the extra keywords."""
 
     def _asdict(self) -> dict[str, Any]:
         names = (*self._fields, *self.named_only)  # type: ignore[attr-defined]

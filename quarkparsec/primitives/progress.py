@@ -12,16 +12,16 @@ MANY_STEPS: Final = 2_000
 
 
 class Track(Protocol):
-    """Returns the steps of a stage, and observes how many have been taken."""
+    """A function that wraps the steps of a stage in an iterable, and reports progress as they are consumed."""
 
     def __call__(self, stage: str, steps: Collection[Step], /) -> Iterable[Step]: ...
 
 
 def untracked(_stage: str, steps: Collection[Step], /) -> Iterable[Step]:
-    """The `Track` that shows nothing."""
+    """Return `steps` unchanged: the `Track` that reports nothing."""
     return steps
 
 
 def track_if_many(track: Track, stage: str, steps: Collection[Step]) -> Iterable[Step]:
-    """Track a stage of small steps, if there are many of them."""
+    """Wrap `steps` with `track` if there are at least MANY_STEPS, or else return them unchanged."""
     return track(stage, steps) if len(steps) >= MANY_STEPS else steps

@@ -20,35 +20,40 @@ of it."""
 RESTART_STEADY_MS: Final = 10_000
 """A process that runs this long counts as healthy."""
 
-CRASH_LOOP_ENDS: Final = 3
-"""A process that has ended by itself so many times in a row, each soon after its start, won't recover unaided."""
+CRASH_LOOP_EXITS: Final = 3
+"""A process that has exited by itself this many times in a row, each soon after its start, is in a crash loop."""
 
 CRASH_LOOP_LIFE_MS: Final = 60_000
-"""What counts as soon for that. It includes the start, which takes long on a busy machine."""
+"""An exit within this time after the start counts towards a crash loop.
+
+It includes the startup, which takes long on a busy machine.
+"""
 
 
 class CrashLoop:
-    """Notices that one process keeps ending by itself."""
+    """Detects that one process keeps exiting by itself soon after its start."""
 
     def __init__(self) -> None:
-        self._ends = 0
+        self._early_exits = 0
 
     def is_found(self, lived_ms: float, *, was_killed: bool) -> bool:
-        """Count an end after `lived_ms`. Returns whether that completes a crash loop, and then counts anew."""
-        self._ends = 0 if was_killed or lived_ms >= CRASH_LOOP_LIFE_MS else self._ends + 1
-        is_found = self._ends == CRASH_LOOP_ENDS
-        self._ends %= CRASH_LOOP_ENDS
+        """Record an exit after `lived_ms`, and return whether it completes a crash loop. The count then restarts."""
+        self._early_exits = (
+            0 if was_killed or lived_ms >= CRASH_LOOP_LIFE_MS else self._early_exits + 1
+        )
+        is_found = self._early_exits == CRASH_LOOP_EXITS
+        self._early_exits %= CRASH_LOOP_EXITS
         return is_found
 
 
 class Restarts:
-    """The restarts of one process."""
+    """The exponential back-off between the restarts of one process."""
 
     def __init__(self) -> None:
         self._delay_ms = RESTART_DELAY_MS_MIN
 
     def delay_ms(self, lived_ms: float, *, is_own_fault: bool) -> int:
-        """The delay for a process that has just ended after `lived_ms`."""
+        """Record an exit after `lived_ms`, and return the delay before the restart: 0 unless `is_own_fault`."""
         if lived_ms >= RESTART_STEADY_MS:
             self._delay_ms = RESTART_DELAY_MS_MIN
         if not is_own_fault:

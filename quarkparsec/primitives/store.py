@@ -1,4 +1,4 @@
-"""The store that a shard or the root chain needs: ordered keys, snapshots and atomic write batches.
+"""The key-value store of a shard or the root chain: ordered keys, snapshots and atomic write batches.
 
 A write batch maps keys to values, or to None for deletion. It is applied wholly or not at all. Keys are compared as
 bytes. A running node uses `cluster.disk.leveldb`; the simulator and tests use `MemoryStore`, which needs no disk.
@@ -25,20 +25,20 @@ class Reader(Protocol):
     """A consistent view of a store's contents."""
 
     def get(self, key: bytes) -> bytes | None:
-        """The value of `key`, or None."""
+        """Return the value of `key`, or None."""
 
     def scan(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes]]:
-        """Entries with start ≤ key < stop, in ascending order of keys."""
+        """Yield the entries with start ≤ key < stop, in ascending order of keys."""
 
 
 class Source(Reader, Protocol):
-    """A store, as those see it who only read."""
+    """The read-only interface of a store."""
 
     def snapshot(self) -> Reader:
-        """A view that isn't affected by later writes."""
+        """Return a view that isn't affected by later writes."""
 
     def size_bytes(self) -> int:
-        """The approximate size."""
+        """Return the approximate size of the store."""
 
 
 class Store(Source, Protocol):
@@ -116,13 +116,13 @@ class Overlay:
 
 
 def write_in_pieces(store: Store, rows: Iterable[tuple[bytes, bytes | None]]) -> None:
-    """Write any number of rows with bounded memory. That is neither atomic nor durable."""
+    """Write `rows` to `store` in batches of ROWS_AT_ONCE, to bound memory. That is neither atomic nor durable."""
     rest = iter(rows)
     while batch := dict(islice(rest, ROWS_AT_ONCE)):
         store.write(batch, sync=False)
 
 
 def prefix_stop(prefix: bytes) -> bytes:
-    """The smallest key above all keys that start with `prefix`, which must have a byte other than 0xff."""
+    """Return the smallest key above all keys that start with `prefix`, which must have a byte other than 0xff."""
     trimmed = prefix.rstrip(b"\xff")
     return trimmed[:-1] + bytes((trimmed[-1] + 1,))

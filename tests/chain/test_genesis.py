@@ -161,7 +161,7 @@ def test_a_missing_field_is_named(name: str) -> None:
             {"alloc": {USER: {"balance": hex(2**256 - 1)}, PLACED: {"balance": "0x1"}}},
             "alloc holds more",
         ),
-        ({"alloc": {WELL_KNOWN: {"balance": "0x1"}}}, "a well-known contract is in alloc"),
+        ({"alloc": {WELL_KNOWN: {"balance": "0x1"}}}, "a predeploy must not be in alloc"),
         ({"well_known": {WELL_KNOWN: {"code": "0x00"}}}, "name"),
         ({"well_known": {WELL_KNOWN: {"name": "x", "code": "0x0"}}}, f"{WELL_KNOWN}.code"),
         (

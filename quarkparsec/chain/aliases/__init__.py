@@ -1,1 +1,1 @@
-"""Module names that a release has offered. Programs import them as if they were in `quarkparsec.chain`."""
+"""Aliases for modules of earlier releases. Programs import them as if they were in `quarkparsec.chain`."""

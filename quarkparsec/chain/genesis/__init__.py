@@ -1,13 +1,15 @@
-"""The beginning of a chain, and the files that describe it. docs/reference/genesis.md explains their fields.
+"""A chain's genesis, and the files that describe it. docs/reference/genesis.md explains their fields.
 
-definition    `Genesis`: what all nodes of a chain agree on
-accounts      the accounts of block 0, and their summary
-values        numbers, addresses and bytes as people write them
-fields        what each field of our own format means
-file          our own format
-importing     the formats of other nodes: `ethereum`, `subnet` and `quarkchain` translate them into ours
-subnet_roles  the allow-lists and the minter of subnet-evm
-system_contracts    those of Ethereum, which such files have
+definition        `Genesis`: what all nodes of a chain agree on
+accounts          the accounts of block 0, and their summary
+values            lenient parsers for numbers, addresses and bytes
+fields            what each field of our own format means
+file              reads and edits our own format
+format_2          upgrades a file of data format 2
+importing         detects the formats of other nodes: `ethereum`, `subnet` and `quarkchain` translate them into ours
+translation       the draft of a translated file, and the report for the user
+subnet_roles      the allow-lists and the minter of subnet-evm
+system_contracts  Ethereum's system contracts, which other nodes' files have
 """
 
 from typing import Final
@@ -29,7 +31,7 @@ from quarkparsec.chain.genesis.file import (
 )
 
 CHAIN_IDS_OF_TOOLS: Final = frozenset({1337, 31337})
-"""Chain ids that tools take for those of their own development chains."""
+"""The chain ids by which tools recognise their own development chains."""
 
 __all__ = [
     "CHAIN_IDS_OF_TOOLS",

@@ -43,10 +43,13 @@ from quarkparsec.types import (
 )
 
 Entries = Mapping[Recipient, GenesisEntry]
-"""A user's further account under another shard key has all 24 bytes of its address in place of the recipient."""
+"""Genesis accounts by recipient.
+
+A user's account under another key than its home key is listed by its 24-byte address instead.
+"""
 
 Wanted = Callable[[ShardKey], bool]
-"""Whether the accounts under a key are needed."""
+"""Returns whether the accounts under a shard key are needed."""
 
 ACCOUNT_FIELDS: Final = ("balance", "nonce", "code", "storage", "shard_key", "spread")
 
@@ -69,7 +72,7 @@ class AllocSummary(msgspec.Struct, frozen=True):
 
 
 class Alloc:
-    """A summary of the accounts. The accounts themselves are only read when they are needed."""
+    """The genesis accounts, loaded lazily, and their summary, which is always at hand."""
 
     def __init__(
         self,
@@ -78,7 +81,7 @@ class Alloc:
         track: Track = untracked,
         read_some: Callable[[Wanted], Entries] | None = None,
     ) -> None:
-        """`read_some` leaves out what the shards with the wanted keys don't need."""
+        """Store the loaders: `read` loads all accounts, and `read_some` only what the wanted shard keys need."""
         self._read_some: Final = read_some
         self.summary: Final = summary
         self.track: Final = track
@@ -91,7 +94,10 @@ class Alloc:
         return self._read()
 
     def only(self, wanted: Wanted) -> Alloc:
-        """The accounts that the shards with some keys need. They are read anew, and aren't kept here."""
+        """Return an `Alloc` that loads only the accounts that the `wanted` shard keys need.
+
+        It reads them anew, and doesn't cache them in this object. Without `read_some`, this object is returned.
+        """
         read_some = self._read_some
         return (
             self
@@ -101,7 +107,7 @@ class Alloc:
 
 
 def sum_up(entries: Entries, track: Track = untracked) -> Alloc:
-    """Summarise accounts that have been read."""
+    """Compute the summary of `entries`, and return both as an `Alloc`."""
     summary = AllocSummary(
         digest_of(entries, track),
         Wei(sum(entry.balance for entry in entries.values())),
@@ -115,13 +121,13 @@ def sum_up(entries: Entries, track: Track = untracked) -> Alloc:
 
 
 def digest_of(entries: Entries, track: Track = untracked) -> Hash32:
-    """A hash of accounts that doesn't depend on their order."""
+    """Return a hash of the accounts in `entries` that doesn't depend on their order."""
     recipients = track_if_many(track, "hashing genesis accounts", sorted(entries))
     return keccak(_joined(_encode(recipient, entries[recipient]) for recipient in recipients))
 
 
 def _joined(pieces: Iterable[bytes]) -> bytes:
-    """Unlike `bytes.join`, this doesn't hold all pieces at once."""
+    """Concatenate `pieces`. Unlike `bytes.join`, this doesn't hold all of them in memory at once."""
     with BytesIO() as whole:
         whole.writelines(pieces)
         return whole.getvalue()
@@ -159,9 +165,9 @@ def read_alloc(alloc: Fields, track: Track) -> Entries:
 def read_named_accounts(
     names: Iterable[tuple[Fields, str]], track: Track, wanted: Wanted | None = None
 ) -> Entries:
-    """Read accounts, each from the part of the file that has its name. Raises InvalidInput.
+    """Parse the accounts in `names`: pairs of a part of `alloc` and an address in it. Raises InvalidInput.
 
-    With `wanted`, the file must have been checked. Then the users and the slots of other shards are left out.
+    With `wanted`, the users and the slots of other shards are skipped, so the file must have been validated before.
     """
     entries: dict[Recipient, GenesisEntry] = {}
     empty: set[str] = set()
@@ -191,7 +197,7 @@ def read_named_accounts(
 
 
 def read_long_address(text: str) -> Address:
-    """An address with its shard key, or else under its home key. Raises InvalidInput."""
+    """Parse an address of 24 bytes, or one of 20 bytes, which gets its home key. Raises InvalidInput."""
     if len(text) >= 2 * ADDRESS_BYTES and len(encoded := read_data(text)) == ADDRESS_BYTES:
         return Address.decode(encoded)
     recipient = read_address(text)
@@ -199,7 +205,7 @@ def read_long_address(text: str) -> Address:
 
 
 def read_account(account: Fields, key: ShardKey, nonce: int = 0) -> GenesisEntry:
-    """Read one account, which by default has this key and nonce. Raises InvalidInput."""
+    """Parse the fields of one account. `key` and `nonce` are the defaults. Raises InvalidInput."""
     return _read_account(account, key, nonce, _read_storage(account, untracked))
 
 
@@ -218,6 +224,7 @@ def _read_account(
 def _read_storage(
     account: Fields, track: Track, keeps: Callable[[Slot], bool] | None = None
 ) -> dict[Slot, int]:
+    """Parse the nonzero storage words of `account`; with `keeps`, only those of the slots that it accepts."""
     storage: dict[Slot, int] = {}
     if "storage" not in account.entries:
         return storage
@@ -236,7 +243,10 @@ def _read_storage(
 def _wanted_storage(
     account: Fields, address: Address, track: Track, wanted: Wanted | None
 ) -> dict[Slot, int] | None:
-    """The slots of an account that are in wanted shards; None if nothing of the account is needed there."""
+    """Parse the slots of `account` that are in `wanted` shards.
+
+    Returns None if they don't need the account at all.
+    """
     if wanted is None:
         return _read_storage(account, track)
     if account.get("spread", read_flag, False):
@@ -245,11 +255,16 @@ def _wanted_storage(
         )
     if wanted(ShardKey(account.get("shard_key", _read_key, int(address.shard_key)))):
         return _read_storage(account, track)
-    return {} if "code" in account.entries else None  # its home has a reference to a contract
+    return (
+        {} if "code" in account.entries else None
+    )  # a contract's home needs a forwarding pointer
 
 
 def write_account(entry: GenesisEntry) -> dict[str, object]:
-    """The fields that geth's files and ours have in common. Those that are empty are left out, but the balance."""
+    """Return the JSON fields of `entry` that geth's files and ours share.
+
+    Empty ones are omitted, except the balance.
+    """
     storage = {f"0x{slot.hex()}": f"{word:#066x}" for slot, word in entry.storage.items()}
     fields = {
         "balance": hex(entry.balance),
@@ -261,5 +276,5 @@ def write_account(entry: GenesisEntry) -> dict[str, object]:
 
 
 def write_contract(entry: GenesisEntry) -> dict[str, object]:
-    """The fields of an account at its home in a file of ours."""
+    """Return the JSON fields of `entry` in our own format, with `spread`, for an account under its home key."""
     return write_account(entry) | ({"spread": True} if entry.spread is Spread.STORAGE else {})

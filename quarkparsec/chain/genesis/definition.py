@@ -1,6 +1,6 @@
-"""The beginning of a chain.
+"""`Genesis`, the parsed form of a genesis file.
 
-`Genesis.hash` covers everything that all nodes of a chain must agree on. The pace of epochs, the start block and
+`Genesis.hash` covers everything that all nodes of a chain must agree on. The block interval, the start block and
 the length of the history aren't part of it. Nor is the base fee's doubling time, which block 1 names: so a file that
 has gained one, as the devnet's, still describes the chains that began without it.
 
@@ -46,7 +46,7 @@ SETTINGS: Final = ("min_epoch_ms", "heartbeat_ms", "history_ms", "archive")
 """Fields that aren't part of the hash, and so may change. `confirmations` is one, too."""
 
 USUAL_CONFIRMATIONS: Final = 12
-"""Blocks that follow the last transaction quickly: as many as careful clients wait for."""
+"""The default number of blocks that quickly follow the last transaction: as many as careful clients wait for."""
 
 ContractKey = Literal["home", "common"]
 """Where a new contract lives: under its creator's home key, or all under one key."""
@@ -59,19 +59,22 @@ Shuffle = Literal["none", "seeded"]
 
 
 class Migration(NamedTuple):
-    """What today's rules can't derive of a chain that began under earlier ones."""
+    """The facts about a migrated chain that the current rules can't derive, because it began under earlier ones."""
 
     block_0: RootBlock
     first_block: Epoch
-    """The block that brought the state into today's form."""
+    """The block that converted the state to the current format."""
     first_hash: Hash32
-    """The hash of `first_block`, which vouches for all earlier blocks."""
+    """The hash of `first_block`, which commits to all earlier blocks."""
     digest: Hash32
-    """`Genesis.digest` at the time, because the hash of such a chain doesn't cover the new fields."""
+    """`Genesis.digest` at the time of the migration.
+
+    It detects edits, because such a chain's hash doesn't cover the new fields.
+    """
 
 
 class Genesis(msgspec.Struct, frozen=True, dict=True):
-    """The beginning of a chain."""
+    """The initial rules, settings and accounts of a chain."""
 
     chain_id: int
     fork: Fork
@@ -79,9 +82,9 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
     timestamp: int
     """Seconds since 1970."""
     gas_limit: Gas
-    """The limit of one shard's block."""
+    """The gas limit of one shard's block."""
     transaction_gas_limit: Gas
-    """The limit of one transaction (EIP-7825)."""
+    """The gas limit of one transaction (EIP-7825)."""
     base_fee: Wei
     """The base fee of epoch 1. 0 makes gas free forever."""
     coinbase: Recipient
@@ -99,9 +102,9 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
     extra_data: bytes
     alloc: Alloc
     well_known: Mapping[Recipient, GenesisEntry]
-    """Contracts that tools expect. They live at home, and every shard has their code."""
+    """The predeploys: contracts that tools expect. They live in their home shards, and every shard has their code."""
     everywhere: frozenset[Recipient]
-    """The well-known contracts without storage, which can run under any key and in every shard."""
+    """The predeploys without storage, which can run under any key and in every shard."""
     development: bool = False
     """Whether the chain's user may change accounts and the time, and go back to earlier blocks."""
     migration: Migration | None = None
@@ -113,7 +116,7 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
     spread_contracts: bool = False
     """Whether transactions can create spread contracts."""
     start_block: int = 0
-    """The block of another chain from which the accounts are. Contracts may have stored its number."""
+    """The number of the other chain's block at which the accounts were exported. Contracts may have stored it."""
     base_fee_doubling_s: int = 0
     """The time in which a full cluster doubles the base fee. With 0, the fee moves with every block."""
     min_base_fee: int = 0
@@ -133,13 +136,13 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
 
     @property
     def empty_until(self) -> int:
-        """The block up to which a new chain makes empty ones at once: `start_block`, or 0 if that is too far."""
+        """The number of empty blocks with which a new chain starts: `start_block`, or 0 if that is too many."""
         most = MINED_BLOCKS_MAX if self.development else START_BLOCK_MAX
         return self.start_block if self.start_block <= most else 0
 
     @property
     def first_block(self) -> Epoch:
-        """The block whose state replays begin with. Those up to it are kept, but can't be executed again."""
+        """The block from whose state a replay starts. Blocks up to it are kept, but can't be executed again."""
         return Epoch(0) if self.migration is None else self.migration.first_block
 
     @cached_property
@@ -180,7 +183,7 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
 
     @cached_property
     def hash(self) -> Hash32:
-        """A hash that all nodes of the chain have in common."""
+        """The hash that identifies the chain. A migrated chain keeps the hash that it had before."""
         return self.digest if self.migration is None else self.migration.block_0.header.prevrandao
 
     @property
@@ -216,22 +219,22 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
         )
 
     def key_of_contract(self, recipient: Recipient) -> ShardKey | None:
-        """The shard key of a contract that exists from the start, or None if there is none."""
+        """Return the shard key of the genesis contract at `recipient`, or None if there is none."""
         entry = self.well_known.get(recipient)
         return self.alloc.summary.contracts.get(recipient) if entry is None else entry.shard_key
 
     def accounts(self, shard_id: ShardId) -> dict[Recipient, GenesisEntry]:
-        """The first state of a shard.
+        """Return the genesis state of the shard `shard_id`.
 
-        It has the shard's own accounts, and references to the well-known contracts of other shards. It also has
-        references to contracts that have their home here and live elsewhere, as if transactions had created them.
-        The storage of spread contracts is in their parts.
+        It has the shard's own accounts, and forwarding pointers to the predeploys of other shards. It also has
+        forwarding pointers to contracts that have their home here and live elsewhere, as if transactions had created
+        them. The storage of spread contracts is in their partitions.
         """
         found: dict[Recipient, GenesisEntry] = {}
-        parts: dict[Recipient, dict[Slot, int]] = {}
+        partitions: dict[Recipient, dict[Slot, int]] = {}
         for recipient, entry in chain(self.alloc.entries.items(), self.well_known.items()):
             if entry.spread:
-                parts |= by_part(recipient, entry.storage)
+                partitions |= by_part(recipient, entry.storage)
             if self._shard_of(entry.shard_key) == shard_id:
                 own = entry._replace(storage={}) if entry.spread else entry
                 found[Recipient(recipient[:RECIPIENT_BYTES])] = own
@@ -242,14 +245,14 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
                 found[recipient] = GenesisEntry(
                     entry.shard_key, 1, 0, entry.code, {}, entry.spread
                 )
-        for part, words in parts.items():
-            if self._shard_of(key := home_key(part)) == shard_id:
-                paid = found.get(part) or GenesisEntry(key, 0, 0, b"", {})
-                found[part] = paid._replace(storage=words)
+        for partition, words in partitions.items():
+            if self._shard_of(key := home_key(partition)) == shard_id:
+                account = found.get(partition) or GenesisEntry(key, 0, 0, b"", {})
+                found[partition] = account._replace(storage=words)
         return found
 
     def for_shards(self, shards: Collection[ShardId]) -> Genesis:
-        """This chain, for making the first states of only some shards. Their accounts are freed with it."""
+        """Return a copy that loads only the accounts that `shards` need. Their memory is freed with the copy."""
         wanted, count = frozenset(shards), self.shard_count
         alloc = self.alloc.only(lambda key: shard_of(key, count) in wanted)
         return msgspec.structs.replace(self, alloc=alloc)
@@ -259,7 +262,7 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
 
 
 def edited_since(block_0: RootBlock, genesis: Genesis) -> InvalidInput:
-    """The error for a genesis file that isn't a chain's own. It names the fields that block 0 shows to differ."""
+    """Return the error for a genesis file that doesn't match the chain's `block_0`, naming the fields that differ."""
     first = block_0.summaries[0].shard_header()
     fields = {
         "shard_count": (block_0.shard_count, genesis.shard_count),

@@ -1,6 +1,7 @@
 """Translates the genesis files of geth, Besu, GoQuorum and subnet-evm, and the state dumps of anvil and forge.
 
-All functions raise InvalidInput.
+Balances and permissions that can't be carried over only cause warnings, because earlier releases have accepted
+anything in those fields. Other mistakes raise InvalidInput.
 """
 
 from __future__ import annotations
@@ -34,7 +35,7 @@ ANVIL_CHAIN_ID: Final = 31_337
 """The chain id that anvil has by default. A dump names none."""
 
 _FIRST_BASE_FEE: Final = 10**9
-"""EIP-1559's, if a file names none."""
+"""The initial base fee of EIP-1559, for a file that names none."""
 
 _EXTRA_BYTES_MAX: Final = 32
 """A longer `extraData` lists the validators of clique, IBFT or QBFT."""
@@ -51,6 +52,7 @@ _USED: Final = frozenset(
         "comment",
     }
 )
+"""The top-level fields that the translation handles, in lower case."""
 _USED_OF_CONFIG: Final = frozenset({"chainid", "zerobasefee", "contractsizelimit", "comment"})
 _EARLIER_FORKS: Final = (
     *(
@@ -64,7 +66,7 @@ _EARLIER_FORKS: Final = (
     ),
     *("berlin", "london", "arrowglacier", "grayglacier", "mergenetsplit", "shanghai", *FORKS),
 )
-"""How the names of forks begin. Every fork of ours includes those before it."""
+"""The prefixes of the fields that schedule forks which this node has. Each of our forks includes all earlier ones."""
 
 _P256_FORKS: Final = [fork for fork in FORKS if (0x100).to_bytes(20, "big") in PRECOMPILES[fork]]
 """The forks that have P256VERIFY (EIP-7951)."""
@@ -72,7 +74,8 @@ _P256_FORKS: Final = [fork for fork in FORKS if (0x100).to_bytes(20, "big") in P
 _SHORT_ADDRESS: Final = re.compile(r"(?:0[xX])?([0-9a-fA-F]{1,39})")
 
 _FORK_BY_TIME: Final = re.compile(r"(?!bpo\d)(\w+)time")
-"""How forks since Shanghai are scheduled. Those that are named bpo only change the number of blobs."""
+"""Matches the fields that schedule forks since Shanghai, except the bpo forks, which only change the number of
+blobs."""
 
 _ACCOUNT_INGRESS: Final = Recipient((0x8888).to_bytes(RECIPIENT_BYTES))
 
@@ -92,11 +95,11 @@ _INSTEAD: Final = {
     "qip714block|.*permission.*|.*(allow|deny|block|white|black)list.*": "it bars nobody from sending or deploying",
     "(admin|manager|enabled)addresses": "those accounts get no role",
 }
-"""What holds instead, by the names of fields at any depth, in lower case."""
+"""A pattern for the lower-case names of unsupported fields, at any depth → what this chain does instead."""
 
 
 def translate_genesis(file: Fields, draft: Translation) -> None:
-    """A file of geth or Besu."""
+    """Translate a genesis file of geth, Besu, GoQuorum or subnet-evm into `draft`."""
     top = in_lower_case(file)
     written = top.inner("config")
     config = in_lower_case(written)
@@ -106,7 +109,7 @@ def translate_genesis(file: Fields, draft: Translation) -> None:
     else:
         draft.choose("chain_id", 1337, "chain id 1337")
     _take_fork(config, draft)
-    used = _USED_OF_CONFIG | _name_later_forks(config, draft)
+    used = _USED_OF_CONFIG | _report_unknown_forks(config, draft)
     draft.take_timestamp(top, "timestamp")
     gas_limit = top.get("gaslimit", read_number, 0) or _subnet_gas_limit(config, draft)
     draft.take_gas_limit(managed_gas_limit(config, gas_limit, draft))
@@ -131,16 +134,20 @@ def translate_genesis(file: Fields, draft: Translation) -> None:
         for name, value in written.entries.items()
         if name.lower() not in used - {"transitions"}
     }
-    warn_of_fields(
-        unused | {name: value for name, value in file.entries.items() if name.lower() not in _USED},
+    _warn_of_unused_fields(
+        unused
+        | {name: value for name, value in file.entries.items() if name.lower() not in _USED},
         draft,
     )
-    warn_of_airdrop(top, draft)
-    warn_of_ingress(entries, draft)
+    _warn_of_airdrop(top, draft)
+    _warn_of_ingress(entries, draft)
 
 
 def _read_short_address(draft: Translation, value: object) -> Recipient:
-    """Besu fills an address up with zeros on the left. A digit may just as well have been lost, so this warns."""
+    """Parse an address, padding a short one with leading zeros as Besu does.
+
+    That warns: a digit may have been lost.
+    """
     if not (isinstance(value, str) and (found := _SHORT_ADDRESS.fullmatch(value.strip()))):
         return read_address(value)
     address = read_address(found[1].zfill(40))
@@ -149,14 +156,14 @@ def _read_short_address(draft: Translation, value: object) -> Recipient:
 
 
 def head_of_dump(dump: Fields) -> Fields:
-    """The field of a state dump that has its `number` and `timestamp`: `head` in ours, `block` in anvil's."""
+    """Return the object in a state dump that has its `number` and `timestamp`: `head` in ours, `block` in anvil's."""
     return dump.inner("head" if "head" in dump.entries else "block")
 
 
 def translate_dump(file: Fields, draft: Translation, funded: Entries | None = None) -> None:
-    """The state that `anvil --dump-state` writes. The new chain begins with it, and goes on to its block.
+    """Translate the state that `anvil --dump-state` writes into `draft`. Its block number becomes `start_block`.
 
-    `funded`: accounts that are added unless the dump has them.
+    The accounts in `funded` are added unless the dump has them.
     """
     block = file.inner("block")
     head = block if draft.as_before_0_4 else head_of_dump(file)
@@ -172,7 +179,7 @@ def translate_dump(file: Fields, draft: Translation, funded: Entries | None = No
 
 
 def translate_allocations(file: Fields, draft: Translation, funded: Entries | None = None) -> None:
-    """The accounts that forge's `vm.dumpState` writes, with nothing around them. `funded` ones are added."""
+    """Translate the bare accounts that forge's `vm.dumpState` writes into `draft`, and add missing `funded` ones."""
     _take_block(Fields({}), Fields({}), draft)
     draft.take_alloc(file, funded)
 
@@ -193,7 +200,7 @@ def _take_block(block: Fields, head: Fields, draft: Translation) -> None:
 
 
 def _take_fork(config: Fields, draft: Translation) -> None:
-    """The last fork that the file schedules holds from the start."""
+    """Set the fork of `draft` to the last one that `config` schedules, which then applies from block 0."""
     times = {fork: config.get(f"{fork}time", read_number, -1) for fork in FORKS}
     scheduled = [fork for fork in FORKS if times[fork] >= 0]
     if (
@@ -214,8 +221,8 @@ def _take_fork(config: Fields, draft: Translation) -> None:
     draft.take("fork", fork, f"the fork {fork}{since}")
 
 
-def _name_later_forks(config: Fields, draft: Translation) -> set[str]:
-    """Say which scheduled forks this node lacks. Returns the names of their fields."""
+def _report_unknown_forks(config: Fields, draft: Translation) -> set[str]:
+    """Report the forks that `config` schedules and this node lacks. Returns the names of their fields."""
     names = set()
     for name, time in config.entries.items():
         found = _FORK_BY_TIME.fullmatch(name)
@@ -228,9 +235,9 @@ def _name_later_forks(config: Fields, draft: Translation) -> set[str]:
 
 
 def _take_quorum_code_size(config: Fields, draft: Translation) -> set[str]:
-    """GoQuorum has three fields for the limit, all in KiB. The newest field's last value holds from the start.
+    """Take GoQuorum's code size limit, and return the names of the fields that this has handled.
 
-    Returns the names of the fields that say nothing else.
+    GoQuorum has three fields for the limit, all in KiB. The newest field's last value applies from block 0.
     """
     with suppress(InvalidInput):  # Besu's `transitions` is an object, and has no such limit
         sizes = [config.get("maxcodesize", read_number, 0)]
@@ -252,19 +259,20 @@ def _take_quorum_code_size(config: Fields, draft: Translation) -> set[str]:
 
 
 def _steps(config: Fields, name: str) -> list[Fields]:
-    """The objects of a list in which GoQuorum schedules changes."""
+    """Return the objects in the list `name`, in which GoQuorum schedules changes."""
     listed: list[object] = config.get(name, read_list, [])
     return [Fields(step) for step in listed]
 
 
 def _subnet_gas_limit(config: Fields, draft: Translation) -> int:
+    """Return the gas limit in subnet-evm's `feeConfig`, or 0 if there is none."""
     if draft.as_before_0_7:
         return 0
     return in_lower_case(config.inner("feeconfig")).get("gaslimit", read_number, 0)
 
 
 def _take_prices(top: Fields, config: Fields, alloc: Entries, draft: Translation) -> set[str]:
-    """Take the base fee, its rules and the allow-lists. Returns the names of the fields that are dealt with."""
+    """Take the base fee, its bounds and the allow-lists. Returns the names of the fields that this has handled."""
     has_fees = any(name.startswith(("london", "shanghai", *FORKS)) for name in config.entries)
     wei = top.get("basefeepergas", read_number, _FIRST_BASE_FEE if has_fees else 0)
     is_free = config.get("zerobasefee", read_flag, False)
@@ -316,22 +324,18 @@ def _take_extra_data(top: Fields, draft: Translation) -> None:
     draft.leave_out(["extraData"])
 
 
-# Warns of the money and the permissions in another node's genesis file that no chain here can have.
-#
-# Nothing here refuses a file, because earlier releases have accepted anything in these fields.
-
-
-def warn_of_fields(unused: Mapping[str, object], draft: Translation) -> None:
-    """Warn once of each kind of loss among the fields that the translation hasn't used."""
+def _warn_of_unused_fields(unused: Mapping[str, object], draft: Translation) -> None:
+    """Warn about the unsupported features that the fields in `unused` configure, once for each feature."""
     first: dict[str, str] = {}
-    for path, instead in _losses(unused, ""):
+    for path, instead in _unsupported_fields(unused, ""):
         first.setdefault(instead, path)
     for instead, path in first.items():
         draft.warn(f"{path} isn't carried over: {instead}")
 
 
-def warn_of_airdrop(file: Fields, draft: Translation) -> None:
-    """subnet-evm reads the accounts of an airdrop from another file. `file` has its names in lower case."""
+def _warn_of_airdrop(file: Fields, draft: Translation) -> None:
+    """Warn if `file`, whose names are in lower case, has an airdrop. subnet-evm reads its accounts from another
+    file."""
     if _is_set("airdrophash", file.entries.get("airdrophash")):
         draft.warn(
             f"the airdrop of {shown(file.entries.get('airdropamount'))} wei for each account isn't paid, because "
@@ -339,8 +343,11 @@ def warn_of_airdrop(file: Fields, draft: Translation) -> None:
         )
 
 
-def warn_of_ingress(alloc: Entries, draft: Translation) -> None:
-    """Besu can ask a contract who may send. Only its options say so, but that contract has a customary address."""
+def _warn_of_ingress(alloc: Entries, draft: Translation) -> None:
+    """Warn if `alloc` seems to have Besu's account permissioning contract, which has no effect here.
+
+    Only Besu's options enable that contract, but it has a customary address.
+    """
     if _ACCOUNT_INGRESS in alloc and alloc[_ACCOUNT_INGRESS].code:
         draft.warn(
             f"if {data(_ACCOUNT_INGRESS)} is Besu's contract for the permissions of accounts, it bars nobody here; "
@@ -348,21 +355,23 @@ def warn_of_ingress(alloc: Entries, draft: Translation) -> None:
         )
 
 
-def _losses(value: object, path: str) -> Iterator[tuple[str, str]]:
-    """The paths of the lost fields within a value, each with what holds instead."""
+def _unsupported_fields(value: object, path: str) -> Iterator[tuple[str, str]]:
+    """Yield the path of each unsupported field that is set within `value`, with what this chain does instead."""
     for element in value if isinstance(value, list) else ():
-        yield from _losses(element, path)
+        yield from _unsupported_fields(element, path)
     for name, inner in value.items() if isinstance(value, dict) else ():
         short = named(name).lower()
-        instead = next((text for names, text in _INSTEAD.items() if re.fullmatch(names, short)), "")
+        instead = next(
+            (text for names, text in _INSTEAD.items() if re.fullmatch(names, short)), ""
+        )
         if instead and _is_set(short, inner):
             yield path + named(name), instead
         if not (instead and short.endswith("config")):  # a contract's warning covers its roles
-            yield from _losses(inner, f"{path}{named(name)}.")
+            yield from _unsupported_fields(inner, f"{path}{named(name)}.")
 
 
 def _is_set(name: str, value: object) -> bool:
-    """Whether a field has an effect. An amount of 0 has none, but block 0 has."""
+    """Return whether the field `name` has an effect with `value`. An amount of 0 has none, but block 0 has."""
     with suppress(InvalidInput):
         return bool(read_number(value)) or name.endswith("block")
     return value not in (None, False, "", [])

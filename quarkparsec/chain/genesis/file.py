@@ -1,4 +1,7 @@
-"""Our own format of genesis files. Unknown, missing and malformed fields are InvalidInput, with their paths."""
+"""Reads and edits genesis files in our own format.
+
+An unknown, missing or malformed field raises InvalidInput with its path.
+"""
 
 from __future__ import annotations
 
@@ -128,12 +131,12 @@ def parse_genesis(text: bytes, known: Alloc | None = None, track: Track = untrac
 
 
 def parse_accounts(text: bytes, track: Track = untracked) -> Entries:
-    """Read only the accounts of a genesis file that has already been checked."""
+    """Parse only the accounts of a genesis file that has already been validated."""
     return _read_alloc(_load_large(text), track)
 
 
 def parse_some_accounts(text: bytes | mmap, wanted: Wanted, track: Track = untracked) -> Entries:
-    """Read what some shards need of the accounts in a checked file. Plain JSON is read in place, without a copy."""
+    """Parse the accounts that the `wanted` shard keys need from a validated file. Plain JSON isn't copied."""
     is_plain = (
         text[:2] in (b"{\n", b"{\r", b'{"', b"{ ")
         and text.find(b"//") < 0
@@ -147,7 +150,7 @@ def parse_some_accounts(text: bytes | mmap, wanted: Wanted, track: Track = untra
 
 
 def raw_fields(text: bytes) -> dict[str, msgspec.Raw]:
-    """The fields of a file, still encoded. Raises InvalidInput."""
+    """Return the top-level fields of a genesis file, with their values still encoded. Raises InvalidInput."""
     text = plain_json(text)
     try:
         return read_typed_json(text, dict[str, msgspec.Raw], genesis_limits(text))
@@ -157,17 +160,17 @@ def raw_fields(text: bytes) -> dict[str, msgspec.Raw]:
 
 
 def encode_file(fields: Mapping[str, object]) -> bytes:
-    """The text of a file with these fields."""
+    """Return the formatted JSON of a genesis file with `fields`."""
     return msgspec.json.format(_ENCODER.encode(fields)) + b"\n"
 
 
 def with_fields(text: bytes, changes: Mapping[str, object]) -> bytes:
-    """A file with other values in some fields. Raises InvalidInput."""
+    """Return the genesis file `text` with the top-level fields in `changes` set. Raises InvalidInput."""
     return encode_file({**raw_fields(text), **changes})
 
 
 def without_producer(text: bytes) -> bytes:
-    """A file that names no producer, owner or members. Raises InvalidInput."""
+    """Return the genesis file `text` without its producer, owner, members and threshold. Raises InvalidInput."""
     fields = raw_fields(text)
     keys = ("producer", "owner", "members", "threshold")
     kept = {name: value for name, value in fields.items() if name not in keys}
@@ -175,12 +178,15 @@ def without_producer(text: bytes) -> bytes:
 
 
 def without_accounts(text: bytes) -> bytes:
-    """A file with an empty `alloc`. Raises InvalidInput."""
+    """Return the genesis file `text` with an empty `alloc`. Raises InvalidInput."""
     return with_fields(text, {"alloc": {}})
 
 
 def with_first_block(text: bytes, genesis: Genesis, block_0: RootBlock, first: RootBlock) -> bytes:
-    """The genesis file of a chain that was migrated in block `first`. `genesis` is the parsed `text`."""
+    """Return the genesis file `text` with the record of a migration in block `first`.
+
+    `genesis` is the parsed `text`.
+    """
     migrated = {
         "first_block": first.number,
         "first_hash": data(first.hash),
@@ -191,23 +197,23 @@ def with_first_block(text: bytes, genesis: Genesis, block_0: RootBlock, first: R
 
 
 def for_new_chain(text: bytes) -> bytes:
-    """A genesis file without the record of a migration: a new chain has no earlier blocks. Raises InvalidInput."""
+    """Return the genesis file `text` without any record of a migration. Raises InvalidInput."""
     fields = raw_fields(text)
     return text if fields.pop("migrated", None) is None else encode_file(fields)
 
 
 def plain_fields(text: bytes) -> dict[str, Any]:
-    """The fields of a file for a new chain, but no accounts. Raises InvalidInput."""
+    """Return the parsed JSON of the genesis file `text`, without accounts and migration. Raises InvalidInput."""
     return _load(for_new_chain(without_accounts(text))).entries
 
 
 def write_well_known(contract: Mapping[str, object], entry: GenesisEntry) -> dict[str, object]:
-    """The entry of `well_known` for a contract that has the state of `entry`."""
+    """Return the JSON of a predeploy, with the name and flags of `contract` and the state of `entry`."""
     kept = {name: contract[name] for name in ("name", "has_storage") if name in contract}
     return {**kept, "nonce": hex(entry.nonce), **write_account(entry)}
 
 
-# --- within
+# --- parsing and validation
 
 
 def _load(text: bytes) -> Fields:
@@ -215,13 +221,13 @@ def _load(text: bytes) -> Fields:
 
 
 def _load_large(text: bytes) -> Fields:
-    """The fields of a file whose accounts would take too much memory if they were parsed at once."""
+    """Parse the top level of a genesis file. Large objects stay unparsed, because they would take too much memory."""
     text = current_genesis(plain_json(text))
     return Fields(load_in_parts(text) if is_large_json(text) else load_object(text))
 
 
 def is_large_json(text: bytes) -> bool:
-    """Whether plain JSON is worth reading in parts, and well-formed enough for that."""
+    """Return whether the plain JSON `text` is worth parsing in parts, and well-formed enough for that."""
     try:
         return len(text) > PART_BYTES and bool(
             read_typed_json(text, dict[str, msgspec.Raw], genesis_limits(text))
@@ -266,7 +272,7 @@ def _read_allowed(value: object) -> AllowList:
 
 
 def _read_well_known(section: Fields) -> tuple[Entries, frozenset[Recipient]]:
-    """The contracts, and those of them that have no storage."""
+    """Parse the predeploys. Returns their accounts, and the addresses of those that have no storage."""
     contracts, everywhere = {}, set()
     for text in section.entries:
         if text == COMMENT:
@@ -306,7 +312,7 @@ def _check_accounts(genesis: Genesis) -> None:
     entries, count = genesis.alloc.entries, genesis.shard_count
     if twice := genesis.well_known.keys() & entries.keys():
         raise InvalidInput(
-            f"genesis: alloc.{data(min(twice))}: a well-known contract is in alloc; give it its balance in well_known"
+            f"genesis: alloc.{data(min(twice))}: a predeploy must not be in alloc; give it its balance in well_known"
         )
     taken = set()
     for name in sorted(name for name in entries if len(name) != RECIPIENT_BYTES):
@@ -327,13 +333,14 @@ def _check_accounts(genesis: Genesis) -> None:
 
 def _check(genesis: Genesis) -> None:
     """Raise InvalidInput for values that are out of range or contradict each other."""
-    rules = (
+    rules_error = genesis.rules.fault()
+    conditions = (
         (
             0 < genesis.chain_id <= CHAIN_ID_MAX,
             f"chain_id must be between 1 and {CHAIN_ID_MAX}, which wallets accept",
         ),
         (is_shard_count(genesis.shard_count), "shard_count must be a power of two"),
-        (not genesis.rules.fault(), genesis.rules.fault()),
+        (not rules_error, rules_error),
         (
             genesis.base_fee or not genesis.rules.least_base_fee,
             "a base_fee of 0 makes gas free, so there can be no min_base_fee or fixed_base_fee",
@@ -341,7 +348,8 @@ def _check(genesis: Genesis) -> None:
         (
             genesis.permissions.role_admins
             or all(
-                genesis.key_of_contract(contract) is not None for contract in genesis.permissions.role_lists
+                genesis.key_of_contract(contract) is not None
+                for contract in genesis.permissions.role_lists
             ),
             "sender_roles and deployer_roles need their contracts in alloc, or role_admins",
         ),
@@ -357,7 +365,7 @@ def _check(genesis: Genesis) -> None:
             "migrated.first_block must be positive",
         ),
     )
-    for holds, reason in rules:
+    for holds, reason in conditions:
         if not holds:
             raise InvalidInput(f"genesis: {reason}")
     if genesis.migration is not None and genesis.migration.digest != genesis.digest:

@@ -1,7 +1,7 @@
-"""Translates a genesis file of data format 2 into today's fields.
+"""Translates a genesis file of data format 2 into the current format.
 
-A chain may begin from an old genesis file today, and its data directory keeps that file as it is. So the translation
-is part of such a chain's hash, and must never change.
+A new chain may still start from an old genesis file, and its data directory keeps that file as it is. So the
+translation is part of such a chain's hash, and must never change.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import MALFORMED, InvalidInput, malformed_as
 
 _GAS_LIMIT_MAX: Final = 100_000_000
-"""The highest gas limit today. Format 2 had no such limit."""
+"""The highest gas limit in the current format. Format 2 had no such limit."""
 
 _STATELESS: Final = frozenset(
     map(
@@ -28,13 +28,13 @@ _STATELESS: Final = frozenset(
         ),
     )
 )
-"""The hashes of well-known codes that use no storage. Format 2 didn't say which those are."""
+"""The code hashes of the predeploys that use no storage. Format 2 didn't mark them."""
 
 EARLIER_RULES: Final[tuple[dict[str, Any], ...]] = (
     {"fork": "prague"},
     {"fork": "prague", "transaction_gas_limit": 30_000_000},
 )
-"""How earlier versions of the included genesis files differ from today's, as fields of `Genesis`."""
+"""How earlier versions of the included genesis files differ from the current ones, as fields of `Genesis`."""
 
 ADDED_CONTRACTS: Final = frozenset(
     map(
@@ -42,11 +42,11 @@ ADDED_CONTRACTS: Final = frozenset(
         ("ba5ed099633d3b313e4d5f7bdc1305d3c28ba5ed", "1820a4b7618bde71dce8cdc73aab6c95905fad24"),
     )
 )
-"""The well-known contracts that all those versions lack: CreateX and the ERC-1820 registry."""
+"""The predeploys that the earlier versions of the included files lack: CreateX and the ERC-1820 registry."""
 
 
 def fields_of(text: bytes) -> dict[str, msgspec.Raw]:
-    """The fields of a JSON object, still encoded. Anything else has none, and its parser will say why."""
+    """Return the fields of a JSON object, still encoded, or {} if `text` isn't one. The parser reports that later."""
     try:
         return read_typed_json(text, dict[str, msgspec.Raw], genesis_limits(text))
     except MALFORMED:
@@ -63,7 +63,7 @@ class _OldGenesis(msgspec.Struct):
 
 
 def current_genesis(text: bytes) -> bytes:
-    """A genesis file with today's fields. Only one of format 2 changes. Raises InvalidInput."""
+    """Return `text` in the current format: translated if it has format 2, or else unchanged. Raises InvalidInput."""
     fields = fields_of(text)
     if "universal" not in fields or "well_known" in fields:
         return text
@@ -81,7 +81,7 @@ def current_genesis(text: bytes) -> bytes:
 
 
 def old_gas_limit(text: bytes) -> int:
-    """The gas limit as a genesis file of format 2 has it. Raises InvalidInput."""
+    """Return the gas limit in a genesis file of format 2, without the current cap. Raises InvalidInput."""
     try:
         return parse_quantity(
             read_typed_json(text, _OldGenesis, genesis_limits(text)).gas_limit, bits=63
@@ -91,6 +91,7 @@ def old_gas_limit(text: bytes) -> int:
 
 
 def _well_known(contract: dict[str, str]) -> dict[str, Any]:
+    """Return the JSON of a predeploy of format 2, with `has_storage` added."""
     try:
         is_stateless = keccak(parse_data(contract.get("code", ""))) in _STATELESS
     except InvalidInput:  # the parser will name the field

@@ -24,10 +24,10 @@ from quarkparsec.codec.text import plain_json
 from quarkparsec.errors import InvalidInput
 
 UNPACKED_BYTES_MAX: Final = 512 * 2**20
-"""A compressed file. This is enough for five million accounts."""
+"""The size of a compressed file after decompression. This is enough for five million accounts."""
 
 _GZIP_IN_HEX: Final = re.compile(rb'\s*"?0x(1f8b(?:[0-9a-f]{2})*+)"?\s*')
-"""What anvil_dumpState returns."""
+"""Matches gzip data in hexadecimal, as anvil_dumpState returns it."""
 
 _OURS: Final = frozenset({"chain_id", "shard_count", "well_known", "universal"})
 _OF_ETHEREUM: Final = frozenset({"config", "gaslimit", "difficulty"})
@@ -55,19 +55,20 @@ def import_genesis(
     as_before_0_7: bool = False,
     is_base: bool = False,
 ) -> Imported:
-    """Read a file of any format. What a foreign one doesn't say comes from the fields of `template`.
+    """Translate a genesis file or a state dump of any supported format into ours. Raises InvalidInput.
 
-    `shards` replaces the number of shards. `funded` accounts are added to a state dump that lacks them.
-    `as_before_0_4` and `as_before_0_7` read the file as older releases did. `is_base`: the result becomes a new
-    file, so it needn't have the hash that this one has always had. Raises InvalidInput.
+    `template` supplies the fields that a foreign file lacks. `shards` overrides the shard count. `read_file` reads
+    the files that a configuration of pyquarkchain names. The accounts in `funded` are added to a state dump that
+    lacks them. `as_before_0_4` and `as_before_0_7` read the file as older releases did. With `is_base`, the result
+    becomes a new file, so it needn't keep the hash that earlier releases gave `text`.
     """
-    text, names = _opened(text)
+    text, names = _plain_json_and_names(text)
     if "jsonrpc" in names:  # the whole answer to anvil_dumpState
-        text, names = _opened(
+        text, names = _plain_json_and_names(
             Fields(load_object(text)).get("result", read_text).encode(errors="replace")
         )
     if names & _OURS or not (names & _OF_OTHERS or any(map(_ADDRESS.fullmatch, names))):
-        return _of_ours(text, shards)
+        return _import_own_format(text, shards)
     file = Fields(load_object(text))
     draft = Translation(
         template, as_before_0_4=as_before_0_4, as_before_0_7=as_before_0_7, is_base=is_base
@@ -96,7 +97,8 @@ def import_genesis(
     return Imported(encode_file(draft.fields), draft.report(source), is_foreign=True)
 
 
-def _of_ours(text: bytes, shards: int | None) -> Imported:
+def _import_own_format(text: bytes, shards: int | None) -> Imported:
+    """Prepare a file in our own format for a new chain: set `shards`, and lower a gas limit that is too high."""
     changes: dict[str, object] = {} if shards is None else {"shard_count": shards}
     report = []
     with suppress(InvalidInput):  # the parser will name the field
@@ -106,19 +108,20 @@ def _of_ours(text: bytes, shards: int | None) -> Imported:
             gas_limit_max(file.get("fork", one_of(FORKS))),
         )
         if wanted > most:
-            for_one = min(most, file.get("transaction_gas_limit", read_number))
-            changes |= {"gas_limit": hex(most), "transaction_gas_limit": hex(for_one)}
+            per_transaction = min(most, file.get("transaction_gas_limit", read_number))
+            changes |= {"gas_limit": hex(most), "transaction_gas_limit": hex(per_transaction)}
             report.append(f"Note: {lowered_gas(wanted, most)}")
     return Imported(for_new_chain(with_fields(text, changes) if changes else text), report)
 
 
-def _opened(text: bytes) -> tuple[bytes, set[str]]:
-    """Plain JSON, and the names of its fields in lower case."""
+def _plain_json_and_names(text: bytes) -> tuple[bytes, set[str]]:
+    """Return `text` as decompressed JSON without comments, and the names of its fields in lower case."""
     text = plain_json(_unpacked(text))
     return text, {name.lower() for name in raw_fields(text)}
 
 
 def _unpacked(text: bytes) -> bytes:
+    """Return `text`, decompressed if it is gzip data, raw or in hexadecimal. Raises InvalidInput."""
     if found := _GZIP_IN_HEX.fullmatch(text):
         text = bytes.fromhex(found[1].decode())
     try:

@@ -27,7 +27,7 @@ from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.types import Recipient, ShardKey
 
 ReadFile = Callable[[str], bytes | None]
-"""The contents of a file that the configuration names; None if there is no such file."""
+"""Returns the contents of a file that the configuration names, or None if there is no such file."""
 
 _GRANT: Final = 10**24
 """What pyquarkchain gives each account in the files of GENESIS_DIR, in each of its shards."""
@@ -39,7 +39,7 @@ _NOTHING: Final = GenesisEntry(ShardKey(0), 0, 0, b"", {})
 
 
 def translate_config(file: Fields, draft: Translation, read_file: ReadFile) -> None:
-    """The file that pyquarkchain's `--cluster_config` takes."""
+    """Translate the file that pyquarkchain's `--cluster_config` takes into `draft`."""
     config = file.inner("QUARKCHAIN")
     section = "SHARD_LIST" if "SHARD_LIST" in config.entries else "CHAINS"
     listed = config.get(section, read_list)
@@ -64,7 +64,7 @@ def translate_config(file: Fields, draft: Translation, read_file: ReadFile) -> N
     for chain in chains:
         balances.read(chain.inner("GENESIS").inner("ALLOC"))
     if (folder := file.get("GENESIS_DIR", read_text, "")) not in _NO_FOLDER:
-        _grant(balances, folder, len(chains), shards, read_file)
+        _add_genesis_dir(balances, folder, len(chains), shards, read_file)
     for token in sorted(balances.other_tokens):
         draft.warn(
             f"the balances in {named(token)} are left out, because a chain has only one currency"
@@ -75,7 +75,7 @@ def translate_config(file: Fields, draft: Translation, read_file: ReadFile) -> N
 
 
 class _Balances:
-    """The accounts of all shards, joined by recipient."""
+    """The accounts of all of pyquarkchain's shards, merged by recipient."""
 
     def __init__(self, token: str) -> None:
         self.entries: Final[dict[Recipient, GenesisEntry]] = {}
@@ -99,17 +99,17 @@ class _Balances:
             self.add(recipient, entry._replace(balance=tokens.get(self._token, read_number, 0)))
 
     def add(self, recipient: Recipient, entry: GenesisEntry) -> None:
-        """Add one account."""
+        """Merge `entry` into the account of `recipient`: the balances are added, and existing code is kept."""
         known = self.entries.get(recipient, _NOTHING)
         self.is_joined |= recipient in self.entries
         kept = known if known.code else entry
         self.entries[recipient] = kept._replace(balance=known.balance + entry.balance)
 
 
-def _grant(
+def _add_genesis_dir(
     balances: _Balances, folder: str, chains: int, shards: int, read_file: ReadFile
 ) -> None:
-    """Add the accounts of GENESIS_DIR. Those for load tests are in every shard."""
+    """Add the accounts listed in `folder`, the GENESIS_DIR. Those for load tests get a grant for every shard."""
     grants = {f"{folder}/alloc/{number}.json": _GRANT for number in range(chains)}
     grants[f"{folder}/loadtest.json"] = shards * _GRANT
     texts = {path: text for path in grants if (text := read_file(path)) is not None}
@@ -125,6 +125,7 @@ def _grant(
 
 
 def _items(path: str, text: bytes) -> Iterator[Fields]:
+    """Parse `text`, the JSON list in the file at `path`, and return its objects."""
     try:
         items: list[Any] = read_list(read_exact_json(plain_json(text), genesis_limits(text)))
     except (ValueError, ArithmeticError, RecursionError, InvalidInput) as error:

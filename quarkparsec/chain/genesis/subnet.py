@@ -9,12 +9,17 @@ from contextlib import suppress
 from typing import Final
 
 from quarkparsec.chain.genesis.accounts import Entries
-from quarkparsec.chain.genesis.subnet_roles import CONTRACTS, is_left_off, is_on, take_contract
+from quarkparsec.chain.genesis.subnet_roles import (
+    CONTRACTS,
+    is_activated,
+    is_ignored,
+    take_contract,
+)
 from quarkparsec.chain.genesis.translation import Translation, in_lower_case
 from quarkparsec.chain.genesis.values import Fields, read_number
 from quarkparsec.errors import InvalidInput
 
-_LOST_PRICES: Final = (
+_UNSUPPORTED_FEE_FIELDS: Final = (
     (
         ("targetGas", "baseFeeChangeDenominator"),
         "the base fee rises while the cluster's blocks are over half full, at the pace of base_fee_doubling_s",
@@ -24,8 +29,9 @@ _LOST_PRICES: Final = (
         "a block costs no tips of its own, however soon it comes",
     ),
 )
+"""Groups of fields in `feeConfig` that have no equivalent, each with what this chain does instead."""
 
-_MARKS: Final = frozenset(
+_SUBNET_FIELDS: Final = frozenset(
     {
         "feeconfig",
         "warpconfig",
@@ -46,28 +52,28 @@ _USUAL_MIN_BASE_FEE: Final = 25 * 10**9
 
 
 def is_subnet(config: Fields, draft: Translation) -> bool:
-    """Whether a file is read as one of subnet-evm."""
-    return not draft.as_before_0_7 and not _MARKS.isdisjoint(config.entries)
+    """Return whether `config` is to be read as that of subnet-evm."""
+    return not draft.as_before_0_7 and not _SUBNET_FIELDS.isdisjoint(config.entries)
 
 
 def managed_gas_limit(config: Fields, gas_limit: int, draft: Translation) -> int:
-    """The gas limit of the blocks after block 0, which has `gas_limit`. The fee manager may set another."""
+    """Return the gas limit for the blocks after block 0: the fee manager's if it applies, or else `gas_limit`."""
     if not is_subnet(config, draft):
         return gas_limit
     manager = in_lower_case(config.inner("feemanagerconfig"))
     managed = 0
     with suppress(InvalidInput):  # releases have taken files with anything here
         managed = in_lower_case(manager.inner("initialfeeconfig")).get("gaslimit", read_number, 0)
-    differs = is_on(manager) and managed not in (0, gas_limit)
+    differs = is_activated(manager) and managed not in (0, gas_limit)
     theirs = f"initialFeeConfig sets a gas limit of {managed:,}"
     return managed if differs and draft.may_correct(theirs, "here it doesn't") else gas_limit
 
 
 def take_subnet(config: Fields, draft: Translation, alloc: Entries | None = None) -> set[str]:
-    """Take what subnet-evm adds to geth's `config`. Returns the names of the fields that are dealt with."""
+    """Translate what subnet-evm adds to geth's `config`. Returns the names of the fields that this has handled."""
     manager = in_lower_case(config.inner("feemanagerconfig"))
     fees = manager.inner("initialfeeconfig")
-    if not fees.entries or is_left_off(manager, "feeManagerConfig", draft):
+    if not fees.entries or is_ignored(manager, "feeManagerConfig", draft):
         fees = config.inner("feeconfig")
     _take_fees(in_lower_case(fees), draft)
     if (
@@ -86,6 +92,6 @@ def take_subnet(config: Fields, draft: Translation, alloc: Entries | None = None
 def _take_fees(fees: Fields, draft: Translation) -> None:
     if "minbasefee" in fees.entries:
         draft.take_price("min_base_fee", fees.get("minbasefee", read_number), "a lowest base fee")
-    for names, instead in _LOST_PRICES:
+    for names, instead in _UNSUPPORTED_FEE_FIELDS:
         if found := [name for name in names if fees.entries.get(name.lower())]:
             draft.warn(f"of feeConfig, the chain doesn't keep {', '.join(found)}: {instead}")

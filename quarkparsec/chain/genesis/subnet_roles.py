@@ -36,11 +36,13 @@ class SubnetContract(NamedTuple):
     name: str
     address: Recipient
     holder: str
+    """The noun for an account with a role, such as "sender". The names of our fields are made from it."""
     verb: str
+    """What a role allows, such as "send", for messages."""
 
     @property
     def without(self) -> str:
-        """What holds on a chain that lacks it."""
+        """The clause for a warning that says who may act on a chain without this contract."""
         return f"{'nobody' if self.address == MINTER else 'everybody'} may {self.verb}"
 
 
@@ -59,7 +61,7 @@ _ROLES: Final = {
 
 
 class _Activation(NamedTuple):
-    """A contract's configuration from some time on."""
+    """A contract's configuration from the timestamp `time` on."""
 
     time: int
     roles: Roles | None
@@ -67,14 +69,17 @@ class _Activation(NamedTuple):
     minted: dict[Recipient, int]
 
 
-def is_on(precompile: Fields) -> bool:
-    """Whether subnet-evm ever activates the contract that a field of `config` describes."""
+def is_activated(precompile: Fields) -> bool:
+    """Return whether subnet-evm ever activates the contract that the object `precompile` configures."""
     return precompile.entries.get("blocktimestamp") is not None
 
 
-def is_left_off(precompile: Fields, name: str, draft: Translation) -> bool:
-    """Whether a field of `config` is ignored, because it never takes effect in subnet-evm."""
-    if is_on(precompile):
+def is_ignored(precompile: Fields, name: str, draft: Translation) -> bool:
+    """Return whether to skip `precompile`, the field `name`, because subnet-evm never activates it; warn if so.
+
+    A file that must keep its hash gets a warning, too, but the field applies.
+    """
+    if is_activated(precompile):
         return False
     theirs = f"{name} has no blockTimestamp, so subnet-evm ignores it"
     if is_off := draft.may_correct(theirs, "here it holds"):
@@ -85,7 +90,7 @@ def is_left_off(precompile: Fields, name: str, draft: Translation) -> bool:
 def take_contract(
     contract: SubnetContract, config: Fields, alloc: Entries, draft: Translation
 ) -> None:
-    """Take a list or the minter from `config`, its upgrades, and the contract's storage in `alloc`."""
+    """Translate one allow-list or the minter, from `config`, its upgrades, and the contract's storage in `alloc`."""
     start = int(draft.fields["timestamp"], 16)
     activations = _first_activation(contract, config, draft) + _pop_upgrades(
         contract, config, draft
@@ -111,7 +116,9 @@ def take_contract(
                 f"alloc has roles at {data(contract.address)}, but without {contract.name}, {contract.without}"
             )
         return
-    is_wiped = any(activation.roles is None and activation.time > start for activation in activations)
+    is_wiped = any(
+        activation.roles is None and activation.time > start for activation in activations
+    )
     theirs = f"the storage in alloc changes the roles of {contract.name}"
     if stored and not is_wiped and draft.may_correct(theirs, "here it doesn't"):
         roles = stored | roles if time > start else roles | stored
@@ -123,6 +130,7 @@ def take_contract(
 def _first_activation(
     contract: SubnetContract, config: Fields, draft: Translation
 ) -> list[_Activation]:
+    """Return a list with the initial configuration of `contract` in `config`, or an empty list if none applies."""
     name, is_minter = contract.name, contract.address == MINTER
     given = config.entries.get(name.lower())
     if given is None or (is_minter and not given):
@@ -134,7 +142,7 @@ def _first_activation(
     if is_minter and not draft.may_correct(theirs, ours):
         return []
     listed = in_lower_case(config.inner(name.lower()))
-    if listed.entries.get("disable") is True or is_left_off(listed, name, draft):
+    if listed.entries.get("disable") is True or is_ignored(listed, name, draft):
         return []
     return [_read_activation(contract, listed)]
 
@@ -142,14 +150,18 @@ def _first_activation(
 def _pop_upgrades(
     contract: SubnetContract, config: Fields, draft: Translation
 ) -> list[_Activation]:
-    """Remove a contract's upgrades from `config`, and return those that count. `losses` warns of what stays there."""
+    """Remove the upgrades of `contract` from `config`, and return those that apply.
+
+    `ethereum` warns about the upgrades that remain in `config`.
+    """
     try:
         listed: list[object] = in_lower_case(config.inner("upgrades")).get(
             "precompileupgrades", read_list, []
         )
         own = [upgrade for upgrade in map(Fields, listed) if contract.name in upgrade.entries]
         found = [
-            _read_activation(contract, in_lower_case(upgrade.inner(contract.name))) for upgrade in own
+            _read_activation(contract, in_lower_case(upgrade.inner(contract.name)))
+            for upgrade in own
         ]
     except InvalidInput:  # releases have taken files with anything here
         return []
@@ -160,6 +172,7 @@ def _pop_upgrades(
 
 
 def _take_roles(contract: SubnetContract, roles: Roles, draft: Translation) -> None:
+    """Put the final `roles` of `contract` into `draft`: as a role contract, as a list in the rules, or both."""
     name, address, holder, verb = contract
     words = f"accounts that may {verb}: {len(roles):,}"
     if not roles and address != MINTER:
@@ -193,11 +206,14 @@ def _read_activation(contract: SubnetContract, listed: Fields) -> _Activation:
         for name, role in _ROLES.items()
         for account in listed.get(name, _read_accounts, list[Recipient]())
     }
-    gifts = listed.inner("initialmint") if contract.address == MINTER else Fields({})
+    mints = listed.inner("initialmint") if contract.address == MINTER else Fields({})
     return _Activation(
         time,
         roles,
-        {gifts.key(account, read_address): gifts.get(account, read_number) for account in gifts.entries},
+        {
+            mints.key(account, read_address): mints.get(account, read_number)
+            for account in mints.entries
+        },
     )
 
 

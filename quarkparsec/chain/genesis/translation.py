@@ -30,17 +30,20 @@ from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.types import SLOT_BYTES, Recipient, ShardKey, Slot
 
 _NAMES_MAX: Final = 20
-"""The most names that are listed of fields that don't apply."""
+"""The most ignored fields that the report lists by name."""
 
 _LOWERED_SUPPLY_MAX: Final = 1 << 255
-"""The sum of balances that had to be lowered. The other half is room for a faucet, and for hardhat_setBalance."""
+"""The highest sum of balances after they had to be lowered.
+
+The other half of the range is left for a faucet, and for hardhat_setBalance.
+"""
 
 _USUAL_TRANSACTION_GAS: Final = 30_000_000
 """The most gas of a transaction if a file has no usable gas limit. A block gets the template's."""
 
 
 class Translation:
-    """A genesis file in the making. It begins with the fields of a template, and takes what the other file says."""
+    """The draft of a translated genesis file. It starts as a template, and takes values from the foreign file."""
 
     def __init__(
         self,
@@ -51,17 +54,19 @@ class Translation:
         is_base: bool = False,
     ) -> None:
         self.is_base: Final = is_base
-        """Whether the result becomes a file of its own. Otherwise the other file names a chain, whose hash must be
-        the same in all releases."""
+        """Whether the result becomes a new genesis file.
+
+        Otherwise the foreign file itself defines a chain, whose hash must be the same in all releases.
+        """
         self.as_before_0_4: Final = as_before_0_4
-        """Whether to leave out what older releases didn't take, so that their chains keep their hashes."""
+        """Whether to ignore what releases before 0.4 ignored, so that their chains keep their hashes."""
         self.as_before_0_7: Final = as_before_0_4 or as_before_0_7
         """Whether to leave out fixed and lowest base fees and allow-lists, for the same reason."""
         self.fields: Final[dict[str, Any]] = {**template, "extra_data": "0x"}
         self.contracts: Final[dict[Recipient, GenesisEntry]] = {}
-        """Contracts that take the place of what the other node has built in."""
+        """Contracts that replace the other node's precompiled contracts."""
         self.minted: Final[dict[Recipient, int]] = {}
-        """What the other node adds to balances when the chain begins."""
+        """The wei that the other node adds to balances when the chain starts."""
         self.taken: Final[list[str]] = []
         self.chosen: Final[list[str]] = []
         self.changed: Final[list[str]] = []
@@ -69,31 +74,35 @@ class Translation:
         self._warnings: Final[list[str]] = []
 
     def take(self, name: str, value: object, words: str) -> None:
-        """Set a field to what the other file says."""
+        """Set the field `name` to a value from the foreign file, and list `words` as "taken" in the report."""
         self.fields[name] = value
         self.taken.append(words)
 
     def choose(self, name: str, value: object, words: str) -> None:
-        """Set a field that the other file says nothing about."""
+        """Set the field `name`, which the foreign file lacks, and list `words` as "chosen" in the report."""
         self.fields[name] = value
         self.chosen.append(words)
 
     def leave_out(self, names: Iterable[str]) -> None:
-        """Note fields that mean nothing here."""
+        """List `names` in the report as fields that don't apply."""
         self._left_out.extend(map(named, names))
 
     def warn(self, words: str) -> None:
-        """Note money, a permission or a price that the chain doesn't get. Each has a line of its own."""
+        """Add a warning to the report, on a line of its own: a balance, a permission or a price isn't carried
+        over."""
         self._warnings.append(f"Warning: {words}")
 
     def may_correct(self, theirs: str, ours: str) -> bool:
-        """Whether to read something as the other node does, although it changes the hash. If not, warn."""
+        """Return whether the translation may follow the other node in a way that changes the genesis hash.
+
+        If not, warn that the other node's behaviour, `theirs`, differs from `ours`.
+        """
         if not self.is_base:
             self.warn(f"{theirs}, but {ours}; `new-genesis --base FILE` carries that over")
         return self.is_base
 
     def take_price(self, name: str, wei: int, words: str) -> None:
-        """Take a lowest or a fixed base fee."""
+        """Set the lowest or the fixed base fee, the field `name`, to `wei`, capped at PRICE_MAX. 0 sets nothing."""
         if wei > PRICE_MAX:
             self.warn(
                 f"{words} of {wei:,} wei is lowered to {PRICE_MAX:,}, the most that is possible"
@@ -103,13 +112,16 @@ class Translation:
             self.take(name, hex(wei), f"{words} of {wei:,} wei")
 
     def take_timestamp(self, fields: Fields, name: str) -> None:
-        """Take the time of block 0 from a field of the other file."""
+        """Take the time of block 0 from the field `name` of `fields`. It defaults to 0."""
         seconds = fields.get(name, number_of(64), 0)
         note = self.take if name in fields.entries else self.choose
         note("timestamp", hex(seconds), f"the timestamp {seconds}")
 
     def take_gas_limit(self, wanted: int) -> None:
-        """Give each shard the gas limit of the other node's blocks. The fork must have been set."""
+        """Give each shard the gas limit `wanted`, as far as possible, and derive that of a transaction.
+
+        The fork must have been set. If `wanted` is 0 or too low for a payment, the template's limit stays.
+        """
         fork = self.fields["fork"]
         limit = min(wanted, gas_limit_max(fork))
         usual = min(read_number(self.fields["gas_limit"]), gas_limit_max(fork))
@@ -126,15 +138,17 @@ class Translation:
         else:
             self.taken.append(f"a gas limit of {limit:,} for each shard")
         self.fields["gas_limit"] = hex(limit)
-        for_one = min(limit, FEATURES[fork].transaction_gas_max)
+        per_transaction = min(limit, FEATURES[fork].transaction_gas_max)
         if wanted < TRANSACTION_GAS_MIN:
-            for_one = min(for_one, _USUAL_TRANSACTION_GAS)
+            per_transaction = min(per_transaction, _USUAL_TRANSACTION_GAS)
         self.choose(
-            "transaction_gas_limit", hex(for_one), f"a gas limit of {for_one:,} for a transaction"
+            "transaction_gas_limit",
+            hex(per_transaction),
+            f"a gas limit of {per_transaction:,} for a transaction",
         )
 
     def take_code_size_limit(self, wanted: int) -> None:
-        """Take the nearest limit that a chain can have."""
+        """Set the code size limit to `wanted`, or to the nearest value that a chain can have."""
         limit = self.fields["code_size_limit"] = max(
             CODE_BYTES_MAX, min(wanted, CODE_SIZE_LIMIT_MAX)
         )
@@ -146,7 +160,7 @@ class Translation:
             )
 
     def take_accounts(self, entries: dict[Recipient, GenesisEntry]) -> None:
-        """Take the accounts. At the address of a well-known contract, the file's code and state win."""
+        """Write `entries`, which this modifies, into `alloc`. At a predeploy's address, their code and state win."""
         contracts = sum(bool(entry.code) for entry in entries.values())
         self.taken.append(f"accounts: {len(entries):,}, of which {contracts:,} with code")
         self._add_built_in(entries)
@@ -171,6 +185,7 @@ class Translation:
         }
 
     def _add_built_in(self, entries: dict[Recipient, GenesisEntry]) -> None:
+        """Add the `minted` amounts and the replacement `contracts` to `entries`."""
         for recipient, wei in self.minted.items():
             entry = entries.get(recipient) or GenesisEntry(ShardKey(0), 0, 0, b"", {})
             entries[recipient] = entry._replace(balance=entry.balance + wei)
@@ -179,7 +194,7 @@ class Translation:
             entries[recipient] = entry._replace(balance=entry.balance + had)
 
     def _lower_balances(self, entries: dict[Recipient, GenesisEntry]) -> None:
-        """Cut the highest balances to one power of two if all add up to more than a word, which geth allows."""
+        """Cap the balances at a power of two if their sum exceeds 256 bits, which geth allows."""
         balances = [entry.balance for entry in entries.values()]
         if sum(balances) <= SUPPLY_MAX:
             return
@@ -198,6 +213,8 @@ class Translation:
         )
 
     def _take_system_contracts(self, entries: dict[Recipient, GenesisEntry]) -> None:
+        """Remove the history contract's code from `entries`, as it is built in, and report the other system
+        contracts."""
         found = [
             contract
             for contract in SYSTEM_CONTRACTS
@@ -213,9 +230,9 @@ class Translation:
             )
 
     def take_alloc(self, alloc: Fields, funded: Entries | None = None) -> None:
-        """Take an object of accounts as Ethereum's nodes write them. Private keys are left behind.
+        """Parse and take the accounts in `alloc`, as Ethereum's nodes write them. Private keys are dropped.
 
-        `funded`: accounts that are added unless the object has them.
+        The accounts in `funded` are added unless `alloc` has them.
         """
         entries = self.read_alloc(alloc, read_address)
         if added := {name: entry for name, entry in (funded or {}).items() if name not in entries}:
@@ -225,7 +242,10 @@ class Translation:
     def read_alloc(
         self, alloc: Fields, read_name: Callable[[str], Recipient]
     ) -> dict[Recipient, GenesisEntry]:
-        """Read an object of accounts. A contract of roles keeps its empty slots, because they take roles away."""
+        """Parse the accounts in `alloc`, with `read_name` for their addresses.
+
+        A role contract keeps its zero slots, because they revoke roles.
+        """
         entries: dict[Recipient, GenesisEntry] = {}
         others: dict[str, None] = {}
         for text in alloc.entries:
@@ -252,7 +272,7 @@ class Translation:
         return entries
 
     def report(self, source: str) -> list[str]:
-        """What the user should know, in a few lines."""
+        """Return the lines that tell the user what was taken from `source`, chosen, changed and ignored."""
         fields, rest = self.fields, len(self._left_out) - _NAMES_MAX
         chosen = [
             f"{fields['shard_count']} shards",
@@ -274,7 +294,7 @@ class Translation:
 
 
 def in_lower_case(fields: Fields) -> Fields:
-    """The fields with their names in lower case, because geth and Besu read them in any case. Raises InvalidInput."""
+    """Return `fields` with lower-case names, because geth and Besu ignore their case. Raises InvalidInput."""
     lowered = {}
     for name, value in fields.entries.items():
         if name.lower() in lowered:
@@ -284,10 +304,10 @@ def in_lower_case(fields: Fields) -> Fields:
 
 
 def gas_limit_max(fork: Fork) -> int:
-    """The most gas that a shard's block can have."""
+    """Return the highest gas limit of a shard's block under `fork`."""
     return FEATURES[fork].block_gas_max
 
 
 def lowered_gas(wanted: int, limit: int) -> str:
-    """The note that a gas limit is lowered."""
+    """Return the note for the user that the gas limit `wanted` was lowered to `limit`."""
     return f"the gas limit is lowered from {wanted:,} to {limit:,}, the most that a shard can have"

@@ -1,4 +1,4 @@
-"""The values of genesis files, as people and other nodes write them. All functions raise InvalidInput.
+"""Lenient parsers for genesis files, as people and other nodes write them. All functions raise InvalidInput.
 
 Unlike in JSON-RPC, a number may be decimal, have leading zeros or be a JSON number, and hexadecimal data needs no
 `0x`.
@@ -26,7 +26,7 @@ T = TypeVar("T")
 Word = TypeVar("Word", bound=str)
 
 COMMENT: Final = "comment"
-"""Any object with fields may have this one, too."""
+"""The name of a field that every object may have, and that is ignored."""
 
 _DIGITS_MAX: Final = 160
 """The most digits of a number, with its leading zeros. 2^256 has 78."""
@@ -59,16 +59,20 @@ def load_in_parts(text: bytes | mmap) -> dict[str, Any]:
 
 
 def _joined(large: LargeObject) -> dict[str, Any]:
-    return _without_repetition([field for part in large.parts() for field in _parsed(part).items()])
+    """Parse all fields of `large` into one dict. Values that are large themselves stay unparsed."""
+    return _without_repetition(
+        [field for part in large.parts() for field in _parsed(part).items()]
+    )
 
 
 def _parsed(part: Part) -> dict[str, Any]:
+    """Parse the fields in one part of a large object. A large value stays a `LargeObject`."""
     fields = load_object(part.alone())
     return fields if part.large is None else dict.fromkeys(fields, part.large)
 
 
 def _without_repetition(fields: list[tuple[str, object]]) -> dict[str, object]:
-    """JSON readers usually keep the last of two fields with one name, without a warning."""
+    """Return `fields` as a dict, and refuse a repeated name. Most JSON parsers silently keep the last value."""
     found = dict(fields)
     if len(found) < len(fields):
         seen = set()
@@ -80,7 +84,7 @@ def _without_repetition(fields: list[tuple[str, object]]) -> dict[str, object]:
 
 
 class Fields:
-    """The fields of an object. An error names the path of the bad one."""
+    """A JSON object with its path in the file, so that errors can name the bad field."""
 
     __slots__ = ("entries", "path")
 
@@ -100,7 +104,10 @@ class Fields:
         self.entries = entries
 
     def get(self, name: str, read: Callable[[Any], T], default: T = _REQUIRED) -> T:
-        """Read a field. Null counts as missing."""
+        """Parse the field `name` with `read`.
+
+        A missing or null field gives `default`, or an error if there is none.
+        """
         value = self.entries.get(name)
         if value is None:
             if default is _REQUIRED:
@@ -112,14 +119,14 @@ class Fields:
             raise self.error(name, error) from error
 
     def key(self, name: str, read: Callable[[Any], T]) -> T:
-        """Read the name of a field, such as an address."""
+        """Parse `name` itself with `read`, for an object whose names are data, such as addresses."""
         try:
             return read(name)
         except InvalidInput as error:
             raise self.error(name, error) from error
 
     def inner(self, name: str) -> Fields:
-        """A field that is an object. A missing one is empty."""
+        """Return the nested object in the field `name`, or an empty one if the field is missing."""
         value = self.entries.get(name)
         if isinstance(value, LargeObject):
             value = _joined(value)
@@ -128,9 +135,9 @@ class Fields:
     def names_in(
         self, name: str, stage: str = "", track: Track = untracked
     ) -> Iterator[tuple[Fields, str]]:
-        """The names in a field that is an object, each with the part of the object that has it.
+        """Yield each name in the nested object `name`, together with the parsed part of that object that has it.
 
-        In a large object, a name may come twice.
+        `track` reports the progress as `stage`. In a large object, a repeated name may be yielded twice.
         """
         value = self.entries.get(name)
         if not isinstance(value, LargeObject):
@@ -140,12 +147,12 @@ class Fields:
         megabytes = iter(track(f"{stage}, in MB", range(value.size_bytes // PART_BYTES)))
         for part in value.parts():
             next(megabytes, None)
-            some = Fields(_parsed(part), self._path_of(name))
-            yield from ((some, key) for key in some.entries)
+            parsed = Fields(_parsed(part), self._path_of(name))
+            yield from ((parsed, key) for key in parsed.entries)
         deque(megabytes, maxlen=0)  # the stage is over
 
     def only(self, names: Collection[str]) -> Fields:
-        """Refuse all other fields."""
+        """Return this object. Raise InvalidInput if it has a field other than `names` and a comment."""
         for name in self.entries:
             if name not in names and name != COMMENT:
                 close = get_close_matches(name[:_SHOWN_MAX].lower(), list(names), 1)
@@ -154,7 +161,7 @@ class Fields:
         return self
 
     def error(self, name: str, words: object) -> InvalidInput:
-        """The error for a field."""
+        """Return an InvalidInput with the path of the field `name`, and the message `words`."""
         return InvalidInput(f"genesis: {self._path_of(name)}: {words}")
 
     def _path_of(self, name: str) -> str:
@@ -162,7 +169,7 @@ class Fields:
 
 
 def read_number(value: object, bits: int = 256) -> int:
-    """A whole number below 2^bits."""
+    """Parse a whole number below 2^bits: a JSON number, or a decimal or hexadecimal string."""
     number = -1
     if isinstance(value, str):
         if len(value) <= _DIGITS_MAX and (found := _NUMBER.fullmatch(value.strip())):
@@ -183,12 +190,12 @@ def read_number(value: object, bits: int = 256) -> int:
 
 
 def number_of(bits: int) -> Callable[[object], int]:
-    """The reader of numbers below 2^bits."""
+    """Return a parser for whole numbers below 2^bits."""
     return lambda value: read_number(value, bits)
 
 
 def read_data(value: object) -> bytes:
-    """Bytes in hexadecimal."""
+    """Parse bytes in hexadecimal, with or without `0x`."""
     digits = _digits(value)
     if digits is None or len(digits) % 2:
         raise InvalidInput(f"expected an even number of hexadecimal digits, got {shown(value)}")
@@ -196,7 +203,7 @@ def read_data(value: object) -> bytes:
 
 
 def read_word(value: object) -> int:
-    """A slot or its value. A text is hexadecimal even without `0x`, as for geth."""
+    """Parse a storage slot or its value. A string is hexadecimal even without `0x`, as in geth."""
     if not isinstance(value, str):
         return read_number(value)
     digits = _digits(value)
@@ -206,7 +213,7 @@ def read_word(value: object) -> int:
 
 
 def read_address(value: object) -> Recipient:
-    """An address of 20 bytes, in any case."""
+    """Parse an address of 20 bytes, without verifying its checksum."""
     digits = _digits(value)
     if digits is None or len(digits) != 2 * RECIPIENT_BYTES:
         raise InvalidInput(f"expected an address of 40 hexadecimal digits, got {shown(value)}")
@@ -214,7 +221,7 @@ def read_address(value: object) -> Recipient:
 
 
 def read_checked_address(text: str) -> Recipient:
-    """An address that somebody has typed. In mixed case, it must have the right checksum (EIP-55)."""
+    """Parse an address that a person has typed. In mixed case, it must have the right checksum (EIP-55)."""
     recipient = read_address(text)
     if is_mistyped(text.strip()[-2 * RECIPIENT_BYTES :]):
         raise InvalidInput(f"{text} has a wrong checksum (EIP-55), so it is probably mistyped")
@@ -222,28 +229,28 @@ def read_checked_address(text: str) -> Recipient:
 
 
 def read_flag(value: object) -> bool:
-    """True or false."""
+    """Return `value`, which must be a JSON boolean."""
     if not isinstance(value, bool):
         raise InvalidInput(f"expected true or false, got {shown(value)}")
     return value
 
 
 def read_text(value: object) -> str:
-    """Any text."""
+    """Return `value`, which must be a JSON string."""
     if not isinstance(value, str):
         raise InvalidInput(f"expected a text, got {shown(value)}")
     return value
 
 
 def read_list(value: object) -> list[Any]:
-    """A list of anything."""
+    """Return `value`, which must be a JSON list."""
     if not isinstance(value, list):
         raise InvalidInput(f"expected a list, got {shown(value)}")
     return value
 
 
 def one_of(choices: Collection[Word]) -> Callable[[object], Word]:
-    """The reader of one of these words, in any case."""
+    """Return a parser that accepts one of the lower-case `choices`, written in any case."""
 
     def read(value: object) -> Word:
         for choice in choices:
@@ -255,7 +262,7 @@ def one_of(choices: Collection[Word]) -> Callable[[object], Word]:
 
 
 def shown(value: object) -> str:
-    """A value for an error: short, and without control characters."""
+    """Format `value` for an error message: short, and without control characters."""
     if isinstance(value, dict | LargeObject | list):
         return "a list" if isinstance(value, list) else "an object"
     text = str(value) if isinstance(value, Decimal) else json.dumps(value)
@@ -263,10 +270,11 @@ def shown(value: object) -> str:
 
 
 def named(name: str) -> str:
-    """The name of a field for an error: short, and without control characters."""
+    """Format the field name `name` for an error message: short, and without control characters."""
     return name if len(name) <= _SHOWN_MAX and name.isprintable() else shown(name)
 
 
 def _digits(value: object) -> str | None:
+    """Return the digits of a hexadecimal string, without `0x`, or None if `value` isn't one."""
     found = _HEXADECIMAL.fullmatch(value.strip()) if isinstance(value, str) else None
     return found[1] if found else None

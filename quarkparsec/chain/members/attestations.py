@@ -4,8 +4,8 @@ An attestation is a message of EIP-191:
 
     QuarkParsec chain 0x…, members of block 0: checked block 7, 0x…
 
-A block's hash covers all earlier blocks, so it vouches for them, too. "Members of block 0" names the block since
-which the chain has had the signer's quorum, so that a signature counts for no other one.
+A block's hash covers all earlier blocks, so it attests them, too. "Members of block 0" names the block since
+which the chain has had the signer's quorum, so that a signature counts for no other quorum.
 """
 
 from __future__ import annotations
@@ -27,12 +27,12 @@ class Statement(NamedTuple):
     """What members sign about a block."""
 
     since: Epoch
-    """The `since` of the block's quorum."""
+    """The first block of the quorum that signs (`Quorum.since`)."""
     number: Epoch
     block_hash: Hash32
 
     def text(self, genesis_hash: Hash32) -> str:
-        """The message that is signed."""
+        """Return the message that members sign."""
         return (
             f"QuarkParsec chain {data(genesis_hash)}, members of block {self.since}: "
             f"checked block {self.number}, {data(self.block_hash)}"
@@ -40,17 +40,17 @@ class Statement(NamedTuple):
 
 
 class Attestation(NamedTuple):
-    """One member's word that it has executed a block, and all before it."""
+    """One member's signed statement that it has executed a block, and all before it."""
 
     statement: Statement
     signature: bytes
 
     def signer(self, genesis_hash: Hash32) -> Recipient:
-        """Whose signature it is. Raises InvalidInput."""
+        """Recover the address that made the signature. Raises InvalidInput."""
         return _signer(self, genesis_hash)
 
     def encode(self) -> bytes:
-        """since (8 bytes) ‖ number (8 bytes) ‖ hash ‖ signature."""
+        """Return since (8 bytes) ‖ number (8 bytes) ‖ hash ‖ signature."""
         return _STATEMENT.pack(*self.statement) + self.signature
 
     @classmethod
@@ -58,7 +58,7 @@ class Attestation(NamedTuple):
         """Read what `encode` wrote. Raises InvalidInput."""
         statement, signatures = Certificate.decode(encoded)
         if len(signatures) != 1:
-            raise InvalidInput("an attestation has one signature")
+            raise InvalidInput("an attestation must have exactly one signature")
         return cls(statement, signatures[0])
 
 
@@ -67,7 +67,7 @@ class Certificate(NamedTuple):
 
     statement: Statement
     signatures: tuple[bytes, ...]
-    """In the order of their signers' addresses."""
+    """The signatures, in the order of their signers' addresses."""
 
     @property
     def number(self) -> Epoch:
@@ -78,18 +78,18 @@ class Certificate(NamedTuple):
         return [Attestation(self.statement, signature) for signature in self.signatures]
 
     def check(self, genesis_hash: Hash32, quorum: Quorum) -> None:
-        """Raise InvalidInput unless a threshold of these members has signed."""
+        """Raise InvalidInput unless the certificate is signed by a threshold of `quorum`, and by nobody else."""
         if self.statement.since != quorum.since or not quorum.members:
             raise InvalidInput(f"block {self.number} is certified by other members than are known")
         try:
-            quorum.attesting(self.statement.text(genesis_hash), self.signatures)
+            quorum.verify_attestations(self.statement.text(genesis_hash), self.signatures)
         except Rejected as error:
             raise InvalidInput(
                 f"the certificate of block {self.number} is wrong: {error}"
             ) from error
 
     def encode(self) -> bytes:
-        """Like an attestation, with all signatures in a row."""
+        """Return since (8 bytes) ‖ number (8 bytes) ‖ hash ‖ all signatures."""
         return _STATEMENT.pack(*self.statement) + b"".join(self.signatures)
 
     @classmethod
@@ -98,21 +98,24 @@ class Certificate(NamedTuple):
         signatures = split_signatures(encoded[_STATEMENT.size :])
         statement = Statement(*_STATEMENT.unpack(encoded[: _STATEMENT.size]))
         if max(statement.since, statement.number) >> 62:
-            raise InvalidInput("the numbers of blocks are below 2^62")
+            raise InvalidInput("the block numbers in a certificate must be below 2^62")
         return cls(statement, signatures)
 
 
 def split_signatures(joined: bytes) -> tuple[bytes, ...]:
-    """The signatures in a row of them. Raises InvalidInput."""
+    """Split `joined` into signatures of 65 bytes. Raises InvalidInput."""
     count, rest = divmod(len(joined), SIGNATURE_BYTES)
     if rest or not 0 < count <= MEMBERS_MAX:
         raise InvalidInput(f"expected 1 to {MEMBERS_MAX} signatures of {SIGNATURE_BYTES} bytes")
     return tuple(
-        [joined[at : at + SIGNATURE_BYTES] for at in range(0, len(joined), SIGNATURE_BYTES)]
+        [
+            joined[start : start + SIGNATURE_BYTES]
+            for start in range(0, len(joined), SIGNATURE_BYTES)
+        ]
     )
 
 
 @lru_cache(maxsize=16 * MEMBERS_MAX)
 def _signer(attestation: Attestation, genesis_hash: Hash32) -> Recipient:
-    """Cached, because clusters show each other the same attestations again and again."""
+    """Recover the signer of `attestation`. Cached, because clusters exchange the same attestations repeatedly."""
     return signer_of_text(attestation.statement.text(genesis_hash), attestation.signature)

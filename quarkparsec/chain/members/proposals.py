@@ -8,9 +8,9 @@
     - 0x… Bank A
     - 0x… Bank B (approver 0x…)
 
-The number counts the chain's approved proposals, so the signatures hold once. The block that records the change has
-the proposal and its signatures in the `approval` of a change for its next block. That raises the count, even if the
-new values hold only later. Followers make the block's upcoming changes again from that approval.
+The number counts the chain's approved proposals, so signatures can't be replayed. The block that records the change
+has the proposal and its signatures in the `approval` of a change for its next block. That raises the count, even if
+the new values take effect only later. Followers recompute the block's upcoming changes from that approval.
 """
 
 from __future__ import annotations
@@ -50,6 +50,7 @@ _EMPTY_LISTS: Final = {
     "role_admins": "nobody",
     "members": "nobody",
 }
+"""The rules that are lists → how a proposal writes an empty one."""
 _ACCOUNTS: Final = ("coinbase", "producer", "owner")
 _FLAGS: Final = (
     "spread_contracts",
@@ -62,7 +63,7 @@ _FLAGS: Final = (
 
 
 class Proposal(NamedTuple):
-    """A change of rules for one chain, once. Block 0 stands for the one after the block that records it."""
+    """A numbered change of rules for one chain. A `change.block` of 0 means the block after the recording one."""
 
     genesis_hash: Hash32
     number: int
@@ -70,7 +71,7 @@ class Proposal(NamedTuple):
 
     @classmethod
     def after(cls, genesis_hash: Hash32, rules: ChainRules, change: RuleChange) -> Proposal:
-        """The proposal that a block with these rules can record."""
+        """Return `change` as the next proposal of a chain with `rules`."""
         return cls(genesis_hash, rules.proposals + 1, change)
 
     def __str__(self) -> str:
@@ -78,14 +79,15 @@ class Proposal(NamedTuple):
         head = f"QuarkParsec chain {data(self.genesis_hash)}: proposal {self.number}"
         if self.change.expires is not None:
             head += f"\nExpires at {time_text(self.change.expires)}"
-        lines = (line for rule in self.change.values.items() for line in _lines(*rule))
+        lines = (line for rule in self.change.values.items() for line in _format_rule(*rule))
         return "\n".join((head, f"Change these rules from {block} on:", *lines))
 
     def summary(self, revision: int) -> str:
-        """What a member may sign in place of a long text, on a chain with this revision; "" if there is nothing.
+        """Return the short message that a member may sign in place of a long proposal.
 
-        It has the length of each list instead of its lines, and a hash of the text that `sha256sum` can check. If
-        nearly all rules change at once, even that can be too long. Then the hash alone stands for them.
+        Returns "" if the proposal is short enough, or if `revision` allows no summaries. A summary has the length of
+        each list instead of its lines, and a hash of the whole text that `sha256sum` can check. If nearly all rules
+        change at once, even that is too long, and only the heading and the hash remain.
         """
         text = str(self)
         if revision < SUMMARIES or len(text) <= SIGNABLE_BYTES:
@@ -104,7 +106,7 @@ class Proposal(NamedTuple):
 
     @classmethod
     def read(cls, text: str) -> Proposal:
-        """The proposal in a text, whatever its line ends are. Raises InvalidInput."""
+        """Parse the text of a proposal, with any line ends. Raises InvalidInput if it was edited in any other way."""
         text = "\n".join(line.rstrip() for line in text.strip().splitlines())
         if (head := _HEAD.match(text)) is None:
             raise InvalidInput(
@@ -114,7 +116,8 @@ class Proposal(NamedTuple):
             raise InvalidInput("this is only a summary: name the file with the whole proposal")
         try:
             values = {
-                name: _value(name, written.strip()) for name, written in _RULE.findall(text, head.end())
+                name: _parse_rule(name, written.strip())
+                for name, written in _RULE.findall(text, head.end())
             }
             expires = parse_time(head[3]) if head[3] else None
             change = RuleChange(Epoch(int(head[4] or 0)), expires=expires, **values)
@@ -133,7 +136,11 @@ def recorded(
     upcoming: tuple[RuleChange, ...],
     wanted: RuleChange,
 ) -> tuple[RuleChange, ...]:
-    """The upcoming changes of block `number`, which has these rules, if it records one more. Raises Rejected."""
+    """Return the upcoming changes of block `number` after it records the change `wanted`.
+
+    `rules` are the block's rules, and `upcoming` its schedule so far. On a chain with members, their signatures are
+    verified, and stored as the `approval` of a change for the next block. Raises Rejected.
+    """
     if wanted.approval or (wanted.signatures and not rules.members):
         raise Rejected("this chain has no members, so its changes need no signatures")
     timed = wanted._replace(block=wanted.block or Epoch(number + 1))
@@ -158,21 +165,24 @@ def recorded(
     return first._replace(approval=approval), *changes[is_next:]
 
 
-def expiry_fault(change: RuleChange, time_s: int) -> str:
-    """Why a block with this timestamp is too late to record a proposed change; "" if it isn't."""
+def expiry_fault(change: RuleChange, time_s: int) -> str | None:
+    """Return the error if the proposal `change` has expired at the timestamp `time_s`, or else None."""
     if change.expires is None or time_s < change.expires:
-        return ""
+        return None
     return f"the proposal expired at {time_text(change.expires)}; the members must sign a new one"
 
 
 def approved_in(upcoming: tuple[RuleChange, ...]) -> RuleChange | None:
-    """The change, with its signatures, that a block with these upcoming ones claims to record. Raises
-    InvalidInput."""
+    """Return the signed proposal that a block with the schedule `upcoming` claims to record, or None.
+
+    The signatures aren't verified. Raises InvalidInput.
+    """
     approval = upcoming[0].approval if upcoming else None
     return None if approval is None else RuleChange.from_item(rlp.decode(approval))
 
 
-def _lines(name: str, value: Any) -> Iterator[str]:
+def _format_rule(name: str, value: Any) -> Iterator[str]:
+    """Yield the lines of a proposal that set the rule `name` to `value`."""
     if name in _EMPTY_LISTS and value:
         yield f"{name}:"
         for item in sorted(value):
@@ -183,24 +193,30 @@ def _lines(name: str, value: Any) -> Iterator[str]:
         yield f"{name}: {data(value) if name in _ACCOUNTS else str(value).lower()}"
 
 
-def _value(name: str, text: str) -> object:
-    """Raises InvalidInput, ValueError."""
+def _parse_rule(name: str, text: str) -> object:
+    """Parse the value of the rule `name` from its `text` in a proposal. Raises InvalidInput, ValueError."""
     if name in _EMPTY_LISTS:
         lines = [] if text == _EMPTY_LISTS[name] else text.splitlines()
         items = [line.removeprefix("- ") for line in lines]
-        return tuple(map(_member, items)) if name == "members" else frozenset(map(_account, items))
+        return (
+            tuple(map(_parse_member, items))
+            if name == "members"
+            else frozenset(map(_parse_account, items))
+        )
     if name in _ACCOUNTS:
-        return _account(text)
+        return _parse_account(text)
     if name in _FLAGS:
         return text == "true"
     return text if name == "fork" else int(text)
 
 
-def _member(text: str) -> ChainMember:
+def _parse_member(text: str) -> ChainMember:
     named, _, approver = text.removesuffix(")").partition(" (approver ")
     address, _, label = named.partition(" ")
-    return ChainMember(_account(address), label, approver=_account(approver) if approver else None)
+    return ChainMember(
+        _parse_account(address), label, approver=_parse_account(approver) if approver else None
+    )
 
 
-def _account(text: str) -> Recipient:
+def _parse_account(text: str) -> Recipient:
     return Recipient(parse_data(text, size=RECIPIENT_BYTES))

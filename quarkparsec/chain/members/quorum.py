@@ -17,10 +17,10 @@ from quarkparsec.primitives.named_only import NamedOnly
 from quarkparsec.types import Epoch, Recipient
 
 MEMBERS_MAX: Final = 64
-"""The rules travel with every block, and each cluster checks the signatures of all members."""
+"""The most members of a chain. Every block carries the rules, and each cluster verifies all members' signatures."""
 
 _LABEL: Final = re.compile(r"[A-Za-z0-9]([A-Za-z0-9 ._-]{0,30}[A-Za-z0-9.])?")
-"""Labels stand in the text that members sign, where they must not be able to hide or imitate anything."""
+"""A valid label. Labels appear in signed texts, where they must not be able to hide or imitate anything."""
 
 
 class _MemberTuple(NamedTuple):
@@ -35,7 +35,7 @@ class ChainMember(NamedOnly, _MemberTuple):
     named_only = ("approver",)
 
     approver: Recipient | None = None
-    """The address whose key signs proposals and appointments instead, and can stay offline."""
+    """A separate address that signs the member's proposals and appointments. Its key can stay offline."""
 
     @property
     def addresses(self) -> tuple[Recipient, ...]:
@@ -44,7 +44,7 @@ class ChainMember(NamedOnly, _MemberTuple):
 
     @property
     def text(self) -> str:
-        """The member in a text that is signed. No label has parentheses."""
+        """The member as it is written in a signed text. That is unambiguous, because no label has parentheses."""
         approver = f" (approver {data(self.approver)})" if self.approver else ""
         return f"{data(self.address)} {self.label}{approver}"
 
@@ -53,23 +53,23 @@ class ChainMember(NamedOnly, _MemberTuple):
 
 
 Members = tuple[ChainMember, ...]
-"""In the order of their addresses."""
+"""The members of a chain, sorted by address."""
 
 
 class Quorum(NamedTuple):
-    """The members of some consecutive blocks."""
+    """The members and the threshold that are in force for a range of blocks."""
 
     members: Members = ()
     threshold: int = 0
     since: Epoch = Epoch(0)
-    """The first of those blocks; 0 for the members of the genesis file."""
+    """The first block of the range; 0 for the members of the genesis file."""
 
     def member(self, address: Recipient) -> ChainMember | None:
-        """The member that attests with this address."""
+        """Return the member that attests blocks with `address`, or None."""
         return next((member for member in self.members if member.address == address), None)
 
-    def fault(self, producer: Recipient | None = None) -> str:
-        """Why no chain with this producer can have these members; "" if one can."""
+    def find_error(self, producer: Recipient | None = None) -> str | None:
+        """Return why these members and this threshold are invalid on a chain with `producer`, or None if valid."""
         count, threshold = len(self.members), self.threshold
         if count > MEMBERS_MAX:
             return f"a chain may have at most {MEMBERS_MAX} members"
@@ -79,8 +79,8 @@ class Quorum(NamedTuple):
                     f"a member's label has 1 to 32 letters, digits, spaces, dots, dashes and underscores, "
                     f"and begins and ends with a letter or digit, but {member.label[:40]!r} doesn't"
                 )
-        if fault := self._fault_of_keys(producer):
-            return fault
+        if error := self._find_key_error(producer):
+            return error
         if len({member.label.lower() for member in self.members}) < count:
             return "two members have the same label"
         if threshold > count:
@@ -90,9 +90,9 @@ class Quorum(NamedTuple):
                 f"the threshold must be above half of the {counted(count, 'member')}, so at least {count // 2 + 1}, "
                 "or two groups of them could each certify a history"
             )
-        return ""
+        return None
 
-    def _fault_of_keys(self, producer: Recipient | None) -> str:
+    def _find_key_error(self, producer: Recipient | None) -> str | None:
         addresses = [address for member in self.members for address in member.addresses]
         if producer in addresses:
             return "the producer's key must not be a member's, or one stolen key would count twice"
@@ -104,22 +104,29 @@ class Quorum(NamedTuple):
             return (
                 "an approver must differ from every member's address, and from all other approvers"
             )
-        return ""
+        return None
 
     def approving(
         self, text: str, signatures: Iterable[bytes], summary: str = ""
     ) -> tuple[bytes, ...]:
-        """The signatures of a proposal or an appointment, in the order of the members. Raises Rejected unless they
-        are a threshold of the members', and nothing else. Each member may have signed the `summary` instead."""
-        return self._signing(text, signatures, summary, is_approval=True)
+        """Verify the `signatures` of a proposal or an appointment, and return them in the order of the members.
 
-    def attesting(self, text: str, signatures: Iterable[bytes]) -> tuple[bytes, ...]:
-        """Like `approving`, for a statement about a block, which no approver can sign."""
-        return self._signing(text, signatures, "", is_approval=False)
+        Each member may have signed `text` or its `summary`. Raises Rejected unless a threshold of the members has
+        signed, each once, and nobody else.
+        """
+        return self._verify(text, signatures, summary, is_approval=True)
 
-    def _signing(
+    def verify_attestations(self, text: str, signatures: Iterable[bytes]) -> tuple[bytes, ...]:
+        """Verify the `signatures` of a statement about a block, like `approving`. Approvers can't sign those."""
+        return self._verify(text, signatures, "", is_approval=False)
+
+    def _verify(
         self, text: str, signatures: Iterable[bytes], summary: str, *, is_approval: bool
     ) -> tuple[bytes, ...]:
+        """Verify `signatures`, and sort them by member.
+
+        With `is_approval`, a member's approver must sign if it has one.
+        """
         holders = {address: member for member in self.members for address in member.addresses}
         by_member: dict[ChainMember, bytes] = {}
         for position, signature in enumerate(signatures, 1):
@@ -133,12 +140,12 @@ class Quorum(NamedTuple):
                 raise Rejected(
                     f"signature {position} is no member's: it is by {data(first)}, or it is of another text"
                 )
-            due = member.approver if is_approval and member.approver else member.address
-            if signer != due:
+            expected = member.approver if is_approval and member.approver else member.address
+            if signer != expected:
                 used, needed = ("blocks", "approvals") if is_approval else ("approvals", "blocks")
                 raise Rejected(
                     f"signature {position} is by {member.label}'s key for {used}; "
-                    f"this needs its key for {needed}, that of {data(due)}"
+                    f"this needs its key for {needed}, that of {data(expected)}"
                 )
             if member in by_member:
                 raise Rejected(f"{member} has signed twice, which counts only once")
@@ -152,10 +159,10 @@ class Quorum(NamedTuple):
 
 
 def has_approvers(members: Members | None) -> bool:
-    """Whether any of these members has a separate address for approvals."""
+    """Return whether any of `members` has a separate address for approvals."""
     return any(member.approver for member in members or ())
 
 
 def usual_threshold(count: int) -> int:
-    """The smallest threshold that so many members can have."""
+    """Return the default threshold for `count` members: the smallest majority."""
     return count // 2 + 1

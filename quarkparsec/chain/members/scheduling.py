@@ -1,8 +1,8 @@
-"""Keeps scheduled changes from holding against the members' will.
+"""Withdraws scheduled changes that would take effect without the members' approval.
 
-Until a chain has members, its producer schedules what it likes. So nothing may stay scheduled beyond their first
-block. Producers of revision 4 didn't withdraw such changes, and their chains stay valid: there, the members decide
-when one is due (`root.members.attester`).
+Until a chain has members, its producer can schedule any change. So nothing may stay scheduled beyond the first block
+with members. Producers of revision 4 didn't withdraw such changes, and their chains stay valid: there, the members
+decide about such a change when it is due (`root.members.attester`).
 """
 
 from __future__ import annotations
@@ -16,13 +16,19 @@ Changes = tuple[RuleChange, ...]
 
 
 def scheduled(rules: ChainRules, upcoming: Changes, wanted: RuleChange) -> Changes:
-    """The upcoming changes of a block with these rules, with one more for a certain block. Raises Rejected."""
+    """Return the schedule `upcoming` with `wanted` merged in, and without the changes that `wanted` withdraws.
+
+    `rules` are those of the block that records the change. Raises Rejected.
+    """
     if rules.members:
         _check_revision(rules, wanted)
         if wanted.producer and rules.revision >= APPROVED_SCHEDULES:
             # A key that was to take over later may have been stolen with the one that is replaced.
             upcoming = tuple(
-                [change._replace(producer=None) if change.block > wanted.block else change for change in upcoming]
+                [
+                    change._replace(producer=None) if change.block > wanted.block else change
+                    for change in upcoming
+                ]
             )
         return with_change(rules, upcoming, wanted)
     if wanted.expires is not None:
@@ -31,24 +37,30 @@ def scheduled(rules: ChainRules, upcoming: Changes, wanted: RuleChange) -> Chang
     if upcoming and upcoming[-1].members and upcoming[-1].block < wanted.block:
         raise Rejected(
             f"the chain has members from block {upcoming[-1].block} on, who must approve a change for block "
-            f"{wanted.block}. Propose it once they have come, or choose a block up to theirs"
+            f"{wanted.block}. Propose it after that block, or schedule it no later than that block"
         )
     kept = [change for change in upcoming if change.block <= wanted.block or not wanted.members]
     return with_change(rules, kept, wanted)
 
 
 def until_members(rules: ChainRules, upcoming: Changes) -> Changes:
-    """The upcoming changes of a block with these rules, without those after the coming of the first members."""
+    """Return `upcoming` without the changes after the one that gives the chain its first members.
+
+    If `rules` already have members, nothing is dropped.
+    """
     ends = (count for count, change in enumerate(upcoming, 1) if change.members)
     return upcoming if rules.members else upcoming[: next(ends, None)]
 
 
-def inheritance_fault(number: int, rules: ChainRules, upcoming: Changes) -> str:
-    """Why the last block without members can't leave them its upcoming changes; "" if it can, or is another block."""
+def inheritance_fault(number: int, rules: ChainRules, upcoming: Changes) -> str | None:
+    """Return an error if block `number` is the last without members, and leaves later changes scheduled.
+
+    Returns None otherwise, and before the revision APPROVED_SCHEDULES.
+    """
     if rules.members or not (upcoming and upcoming[0].members and upcoming[0].block == number + 1):
-        return ""
+        return None
     if rules.revision < APPROVED_SCHEDULES or len(upcoming) == 1:
-        return ""
+        return None
     return (
         f"the chain has members from block {number + 1} on, but a change for block {upcoming[1].block} "
         "stays scheduled without the members' approval"
@@ -56,7 +68,10 @@ def inheritance_fault(number: int, rules: ChainRules, upcoming: Changes) -> str:
 
 
 def _check_revision(rules: ChainRules, wanted: RuleChange) -> None:
-    """A block has the whole proposal, which older releases must be able to read until the revision has risen."""
+    """Raise Rejected if the proposal `wanted` uses a feature of a later revision than `rules` have.
+
+    A block contains the whole proposal, and older releases must be able to read it until the revision is raised.
+    """
     needed = {
         name: RuleChange(wanted.block, **{name: value}).revision
         for name, value in wanted.values.items()

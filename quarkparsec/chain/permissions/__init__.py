@@ -14,14 +14,14 @@ AllowList = frozenset[Recipient]
 """The accounts that may do something. An empty list allows everybody, unless roles decide that."""
 
 NOBODY: Final = Recipient(bytes(RECIPIENT_BYTES))
-"""The sender of calls that name none. No transaction comes from it."""
+"""The zero address, which is the sender of an eth_call without `from`. No transaction comes from it."""
 
 HasRole = Callable[[Recipient, Recipient], bool]
-"""Whether a list contract gives an account a role."""
+"""Takes a list contract and an account, and returns whether the account has a role there."""
 
 
 def assume_role(_contract: Recipient, _account: Recipient) -> bool:
-    """For whoever has no state, and only wants to know what the rules alone forbid."""
+    """Return True: the `HasRole` for callers without state, which check only what the rules alone forbid."""
     return True
 
 
@@ -47,11 +47,11 @@ class Permissions(NamedOnly, _PermissionsTuple):
 
     @property
     def role_lists(self) -> tuple[Recipient, ...]:
-        """The contracts whose roles decide anything."""
+        """The addresses of the role contracts that are in force: for senders, for deployers, or both."""
         return (SENDER_LIST,) * self.sender_roles + (DEPLOYER_LIST,) * self.deployer_roles
 
     def may_send(self, account: Recipient, has_role: HasRole = assume_role) -> bool:
-        """Whether the lists let an account send transactions."""
+        """Return whether the lists and the roles let `account` send transactions."""
         if account in self.denied_senders:
             return False
         if not self.sender_roles:
@@ -59,20 +59,22 @@ class Permissions(NamedOnly, _PermissionsTuple):
         return not self.needs_role(account) or has_role(SENDER_LIST, account)
 
     def needs_role(self, sender: Recipient) -> bool:
-        """Whether it depends on an account's role if it may send."""
+        """Return whether `sender` may send only if it has a role."""
         return self.sender_roles and sender not in self.senders and sender not in self.role_admins
 
     def may_create(
         self, origin: Recipient, creator: Recipient, has_role: HasRole = assume_role
     ) -> bool:
-        """Whether `creator` may create a contract in a transaction or a call of `origin`."""
+        """Return whether `creator` may create a contract within a transaction or a call from `origin`."""
         allowed = self.deployers
         if origin in allowed or creator in allowed or origin == NOBODY:
             return True
         if not self.deployer_roles:
             return not allowed
-        return any(has_role(DEPLOYER_LIST, account) for account in dict.fromkeys((origin, creator)))
+        return any(
+            has_role(DEPLOYER_LIST, account) for account in dict.fromkeys((origin, creator))
+        )
 
 
 USUAL_PERMISSIONS: Final = Permissions()
-"""Ethereum's."""
+"""Ethereum's permissions: everybody may send and deploy, within the code size of EIP-170."""

@@ -1,6 +1,6 @@
 """Roles: subnet-evm's allow-lists for senders and deployers, and its minter, as ordinary contracts (Roles.sol).
 
-Transactions give and take the roles. The two lists are spread contracts that keep each role in its holder's home
+Transactions grant and revoke the roles. The two lists are spread contracts that keep each role in its holder's home
 shard (`state.spreading`). So a sender is checked with one read in its own shard, however many accounts have a role.
 
 A role holds from the next transaction on, in the order of the block. `runners.permits` reads them.
@@ -27,7 +27,7 @@ ROLE_CONTRACTS: Final[Mapping[Recipient, bytes]] = {
     MINTER: MINTER_CODE,
     SENDER_LIST: LIST_CODE,
 }
-"""The code of each."""
+"""The address of each role contract → its code."""
 
 RESERVE: Final = 10**48
 """The wei that the minter of a new chain can pay out. That leaves room for all other balances below 2^256."""
@@ -48,24 +48,24 @@ class ListRole(IntEnum):
     NONE = 0
     ENABLED = 1
     ADMIN = 2
-    """Gives and takes all roles."""
+    """Grants and revokes all roles."""
     MANAGER = 3
     """Only switches accounts between NONE and ENABLED."""
 
 
 def role_slot(account: Recipient) -> Slot:
-    """The slot that has an account's role."""
+    """Return the storage slot that holds the role of `account`."""
     return Slot(account.rjust(SLOT_BYTES, b"\0"))
 
 
 def role_place(contract: Recipient, account: Recipient) -> tuple[Recipient, Slot]:
-    """The part of a list that has an account's role, and the slot."""
+    """Return the storage partition of the list `contract`, and the slot, that hold the role of `account`."""
     slot = role_slot(account)
     return part_of(contract, slot), slot
 
 
 def roles_in(storage: Mapping[Slot, int]) -> dict[Recipient, ListRole]:
-    """The roles in a contract's storage. A number that is no role counts as NONE."""
+    """Return each account's role in the `storage` of a role contract. A number that is no role counts as NONE."""
     return {
         Recipient(slot[-RECIPIENT_BYTES:]): ListRole(word if word < len(ListRole) else 0)
         for slot, word in storage.items()
@@ -73,8 +73,13 @@ def roles_in(storage: Mapping[Slot, int]) -> dict[Recipient, ListRole]:
     }
 
 
-def refills_fault(genesis_supply: int, refills: int | None, revision: int, block: int) -> str:
-    """Why `block` can't record this value of `reserve_refills`; "" if it can. No balance may ever overflow."""
+def refills_fault(
+    genesis_supply: int, refills: int | None, revision: int, block: int
+) -> str | None:
+    """Return why `block` can't record `refills` as the value of `reserve_refills`, or None if it can.
+
+    The supply must stay below 2^256 after all refills, so that no balance can overflow.
+    """
     most = (SUPPLY_MAX - genesis_supply) // RESERVE
     if (refills or 0) > most:
         return f"reserve_refills must be at most {most} on this chain, or its supply could reach 2^256 wei"
@@ -84,11 +89,11 @@ def refills_fault(genesis_supply: int, refills: int | None, revision: int, block
         return (
             f"reserve_refills must be at most {most} in block {block}, under revision {revision}"
         )
-    return ""
+    return None
 
 
 def first_entry(contract: Recipient, roles: Mapping[Recipient, ListRole]) -> GenesisEntry:
-    """One of the three contracts in a genesis file."""
+    """Return the genesis account of the role contract at the address `contract`, with the initial `roles`."""
     storage: dict[Slot, int] = {role_slot(account): int(role) for account, role in roles.items()}
     if admins := sum(role is ListRole.ADMIN for role in roles.values()):
         storage[ADMIN_COUNT_SLOT] = admins

@@ -26,7 +26,7 @@ THREE = members_named("a", "b", "c")
     ],
 )
 def test_impossible_members_are_refused_with_the_reason(members, threshold, words):
-    assert words in Quorum(members, threshold).fault()
+    assert words in Quorum(members, threshold).find_error()
 
 
 @pytest.mark.parametrize(
