@@ -29,7 +29,7 @@ def withdrawn_by(changed: Collection[str]) -> list[str]:
     return [name for group in groups if set(group) & set(changed) for name in group]
 
 
-def rebase_later_lists(
+def carried(
     name: str,
     present: _Accounts,
     scheduled: Mapping[Epoch, _Accounts | None],

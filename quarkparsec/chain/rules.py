@@ -19,7 +19,7 @@ from functools import lru_cache
 from typing import Any, Final, NamedTuple
 
 from quarkparsec.chain.fork import FEATURES, FORKS, Fork
-from quarkparsec.chain.list_edits import LISTS, rebase_later_lists, withdrawn_by
+from quarkparsec.chain.list_edits import LISTS, carried, withdrawn_by
 from quarkparsec.chain.members.quorum import Members, Quorum, has_approvers
 from quarkparsec.chain.permissions import NOBODY
 from quarkparsec.chain.permissions import USUAL_PERMISSIONS as USUAL_PERMISSIONS
@@ -535,7 +535,7 @@ def with_change(
     for name in LISTS:
         if (new := getattr(wanted, name)) is not None:
             scheduled = {block: getattr(change, name) for block, change in by_block.items()}
-            later = rebase_later_lists(name, getattr(rules, name), scheduled, wanted.block, new)
+            later = carried(name, getattr(rules, name), scheduled, wanted.block, new)
             by_block |= {
                 block: by_block[block]._replace(**{name: accounts})
                 for block, accounts in later.items()

@@ -39,7 +39,7 @@ class TestAllowLists:
 
     @pytest.mark.parametrize("scheduled", [(), {B}])
     def test_a_revocation_is_refused_if_a_later_list_would_allow_everybody(self, name, scheduled):
-        with pytest.raises(Rejected, match=f"0x{B.hex()} would come back: .* for block 64"):
+        with pytest.raises(Rejected, match=f"0x{B.hex()} would be allowed again: .* for block 64"):
             lists_after(name, {A, B}, (64, scheduled), (5, {A}))
 
 
