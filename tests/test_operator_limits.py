@@ -14,7 +14,7 @@ from quarkparsec.operator_limits import (
     Written,
     read_limits,
 )
-from quarkparsec.primitives.cache import CACHES_BYTES, SHARDS_AT_EASE, share_of_room
+from quarkparsec.primitives.cache import CACHES_BYTES, FULL_CACHE_SHARDS, memory_share
 
 
 @pytest.mark.parametrize(
@@ -81,5 +81,5 @@ def test_the_waits_grow_with_the_timeouts_and_never_shrink() -> None:
 @pytest.mark.parametrize("megabytes", [70, 700, 1_400])
 def test_the_shards_of_a_slave_share_its_cache_size(shards, megabytes):
     limits = read_limits({"cache.size": f"{megabytes}MB"})
-    share = share_of_room(CACHES_BYTES // SHARDS_AT_EASE, limits.cache_sharers(shards))
-    assert share == megabytes * 10**6 // max(shards, SHARDS_AT_EASE)
+    share = memory_share(CACHES_BYTES // FULL_CACHE_SHARDS, limits.cache_sharers(shards))
+    assert share == megabytes * 10**6 // max(shards, FULL_CACHE_SHARDS)

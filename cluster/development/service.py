@@ -42,7 +42,7 @@ from quarkparsec.errors import (
     answer_of,
 )
 from quarkparsec.jsonrpc.gateway.filter_store import FilterStore
-from quarkparsec.limits import INDEX_LOOK_MS
+from quarkparsec.limits import INDEX_POLL_MS
 from quarkparsec.primitives.cache import Cache
 from quarkparsec.primitives.store import Store
 from quarkparsec.replication.txpools.crash_guard import (
@@ -457,7 +457,7 @@ class DevIndexing:
         self._trace: Final = trace
         self._is_enabled: Final = is_enabled
         self._indexers: dict[Store, Indexer] = {}
-        self._timer = asyncio.get_running_loop().call_later(INDEX_LOOK_MS / 1000, self._tick)
+        self._timer = asyncio.get_running_loop().call_later(INDEX_POLL_MS / 1000, self._tick)
 
     def close(self) -> None:
         self._timer.cancel()
@@ -470,7 +470,7 @@ class DevIndexing:
         has_worked = False
         with suppress(QuarkparsecError):  # the next block reports a full or damaged disk
             has_worked = any(self._index_batch(*entry) for entry in self._indexers.items())
-        pause_s = INDEX_PAUSE_S if has_worked else INDEX_LOOK_MS / 1000
+        pause_s = INDEX_PAUSE_S if has_worked else INDEX_POLL_MS / 1000
         self._timer = asyncio.get_running_loop().call_later(pause_s, self._tick)
 
     def _index_batch(self, store: Store, indexer: Indexer) -> bool:

@@ -16,7 +16,7 @@ from cluster.bus.identity import Identity
 from cluster.runtime.driver import Driver, now_ms
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.fees import is_outdated
-from quarkparsec.chain.members.proposals import expiry_fault
+from quarkparsec.chain.members.proposals import find_expiry_error
 from quarkparsec.chain.members.scheduling import until_members
 from quarkparsec.chain.rules import ChainRules, RuleChange
 from quarkparsec.codec import rlp
@@ -121,7 +121,7 @@ class RuleOrders:
         if not is_dry_run:
             self._driver.run(lambda: self._machine.change_rules(now_ms(), change))
             recording = await self._until(recorded_by)
-            if error := expiry_fault(change, recording.header.timestamp):
+            if error := find_expiry_error(change, recording.header.timestamp):
                 raise Rejected(error)
             # Wallets take their price from the latest block, so they can only pay once that has the new fee.
             if is_outdated(self.last.header.base_fee, self.last.next_rules):

@@ -15,7 +15,7 @@ from quarkparsec.chain.signed import SignedBlock
 from quarkparsec.codec.quantities import data, parse_data
 from quarkparsec.errors import InvalidInput, QuarkparsecError
 from quarkparsec.jsonrpc.rpc_error import METHOD_NOT_FOUND, PRUNED_HISTORY, RpcError
-from quarkparsec.limits import SUCCESSIONS_AT_ONCE
+from quarkparsec.limits import SIGNER_CHANGES_PER_ANSWER
 from quarkparsec.network.block_proof import after_succession
 from quarkparsec.network.sources import Answer, Request
 from quarkparsec.network.tenure_exchange import (
@@ -32,7 +32,7 @@ parts."""
 
 Quantity = Annotated[str, msgspec.Meta(pattern="^0x[0-9a-f]{1,15}$")]
 _Hash = Annotated[str, msgspec.Meta(pattern="^0x[0-9a-f]{64}$")]
-_Successions = Annotated[list[bytes], msgspec.Meta(max_length=SUCCESSIONS_AT_ONCE)]
+_Successions = Annotated[list[bytes], msgspec.Meta(max_length=SIGNER_CHANGES_PER_ANSWER)]
 
 
 class _Part(msgspec.Struct, rename="camel"):
@@ -134,7 +134,7 @@ async def learn_producers(
             if not authority.has_members:
                 taken.append(read_succession(authority.genesis, packed))
                 authority = after_succession(authority, taken[-1])
-        if len(some) < SUCCESSIONS_AT_ONCE:
+        if len(some) < SIGNER_CHANGES_PER_ANSWER:
             break
     return authority, taken
 

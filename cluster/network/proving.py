@@ -23,7 +23,7 @@ from quarkparsec.codec.quantities import data, parse_data, quantity
 from quarkparsec.crypto.signatures import SIGNATURE_BYTES
 from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected, Unavailable
 from quarkparsec.jsonrpc.rpc_error import PRUNED_HISTORY, RpcError
-from quarkparsec.limits import SUCCESSIONS_AT_ONCE
+from quarkparsec.limits import SIGNER_CHANGES_PER_ANSWER
 from quarkparsec.network.block_proof import (
     BlockProof,
     Proven,
@@ -333,14 +333,14 @@ async def _member_changes(client: SourceClient, authority: Authority) -> list[tu
     """Fetch and verify the member changes after the last block that `authority` knows. Returns each block with its
     certificate."""
     taken, known = [], authority.tenure.last
-    for seen in range(0, PAGES_MAX * SUCCESSIONS_AT_ONCE, SUCCESSIONS_AT_ONCE):
+    for seen in range(0, PAGES_MAX * SIGNER_CHANGES_PER_ANSWER, SIGNER_CHANGES_PER_ANSWER):
         page = await client.call(list[_Change], "qp_getMemberChanges", seen)
         for change in page:
             if (block := decode_verified_root(change.block)).number > known:
                 certificate = change.certificate.read().encode() if change.certificate else b""
                 authority = after_member_change(authority, block, certificate)
                 taken.append((change.block, certificate))
-        if len(page) < SUCCESSIONS_AT_ONCE:
+        if len(page) < SIGNER_CHANGES_PER_ANSWER:
             break
     return taken
 

@@ -20,7 +20,7 @@ from quarkparsec.chain.rules import RuleChange
 from quarkparsec.chain.signed import BlockSignature, SignedBlock
 from quarkparsec.codec import rlp
 from quarkparsec.errors import QuarkparsecError, Unavailable
-from quarkparsec.limits import SUCCESSIONS_AT_ONCE
+from quarkparsec.limits import SIGNER_CHANGES_PER_ANSWER
 from quarkparsec.network.root_download import certified_page, signed_page
 from quarkparsec.network.signed_chain import SignedChain
 from quarkparsec.network.sources import PAUSE_MS_MAX, PROBE_MS
@@ -221,7 +221,7 @@ class Signing:
     ) -> Result:
         """Run `read` on the signed chain: in the throttled thread, or on the event loop if `is_light`. Missing
         signatures are fetched from a remote signer."""
-        for _ in range(SUCCESSIONS_AT_ONCE + 1):
+        for _ in range(SIGNER_CHANGES_PER_ANSWER + 1):
             try:
                 return await self._read_once(read, is_light=is_light)
             except NotSignedYet as lacking:

@@ -24,7 +24,7 @@ from quarkparsec.chain.signed import (
 )
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import PrunedHistory, Unavailable
-from quarkparsec.limits import RANGE_BLOCKS_MAX, RANGE_UNSIGNED_MAX, SUCCESSIONS_AT_ONCE
+from quarkparsec.limits import RANGE_BLOCKS_MAX, RANGE_UNSIGNED_MAX, SIGNER_CHANGES_PER_ANSWER
 from quarkparsec.primitives.store import Reader
 from quarkparsec.root.directory import Directory
 from quarkparsec.root.signers.role import RESUME, Role
@@ -107,7 +107,7 @@ class SignedChain:
         """Return a page of the signer changes after block `after`, up to the first one with members. Raises
         Unavailable."""
         found = []
-        for number in islice(self._directory.successions(after), SUCCESSIONS_AT_ONCE):
+        for number in islice(self._directory.successions(after), SIGNER_CHANGES_PER_ANSWER):
             block = self.chain.require(number)
             if block.rules and block.rules.members:
                 # from there on, light clients need certificates
@@ -132,7 +132,7 @@ class SignedChain:
         proof = chain(own, ahead[max(0, start - len(numbers)) :])
         return list(
             islice(
-                (succession for succession in proof if succession.signature), SUCCESSIONS_AT_ONCE
+                (succession for succession in proof if succession.signature), SIGNER_CHANGES_PER_ANSWER
             )
         )
 

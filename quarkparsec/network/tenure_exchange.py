@@ -13,7 +13,7 @@ from typing import Final, Protocol
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.signed import SignedBlock, is_succession
 from quarkparsec.errors import InvalidInput
-from quarkparsec.limits import SUCCESSIONS_AT_ONCE
+from quarkparsec.limits import SIGNER_CHANGES_PER_ANSWER
 from quarkparsec.network.block_range import ROOT_BYTES_MAX, BlockRange, read_root, vouch
 from quarkparsec.root.signers.authority import Authority, Tenure
 from quarkparsec.root.signers.tenures import admitting
@@ -55,7 +55,7 @@ async def proof_of(peer: Peer, known: Hash32) -> AsyncIterator[SignedBlock]:
         page = await peer.proof_after(known)
         for succession in page:
             yield succession
-        if len(page) < SUCCESSIONS_AT_ONCE:
+        if len(page) < SIGNER_CHANGES_PER_ANSWER:
             return
         known = page[-1].root.hash
 

@@ -18,9 +18,9 @@ from typing import Any, Final, NamedTuple
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.chain.members.proposals import Proposal, expiry_fault, recorded
+from quarkparsec.chain.members.proposals import Proposal, find_expiry_error, recorded
 from quarkparsec.chain.members.scheduling import scheduled, until_members
-from quarkparsec.chain.permissions.roles import refills_fault
+from quarkparsec.chain.permissions.roles import find_refills_error
 from quarkparsec.chain.rules import LATEST_REVISION, ChainRules, RuleChange, revision_of
 from quarkparsec.errors import Rejected
 from quarkparsec.primitives.effects import Effects
@@ -138,10 +138,10 @@ class RuleChanges:
             raise Rejected(NOT_WITH_SAME_KEY)
         # An open epoch may have begun before the upgrade, so only the revision that `last` names is certain.
         recording = revision_of(last.next_rules), last.number + 1
-        if fault := refills_fault(self._genesis.supply, wanted.reserve_refills, *recording):
+        if fault := find_refills_error(self._genesis.supply, wanted.reserve_refills, *recording):
             raise Rejected(fault)
         outlook = outlook_of(last, rules, wanted)
-        if fault := expiry_fault(wanted, max(time_ms // 1_000, last.header.timestamp)):
+        if fault := find_expiry_error(wanted, max(time_ms // 1_000, last.header.timestamp)):
             raise Rejected(fault)
         if wanted.signatures:
             self._check_approval(last, wanted)
@@ -170,7 +170,7 @@ class RuleChanges:
         upcoming, wanted, self.wanted = still_upcoming(parent), self.wanted, None
         if (rules := plan.rules) is None:
             return upcoming
-        if wanted is None or expiry_fault(wanted, plan.timestamp):
+        if wanted is None or find_expiry_error(wanted, plan.timestamp):
             return until_members(rules, upcoming)  # release 0.9.0 may have scheduled more
         return recorded(self._genesis.hash, Epoch(parent.number + 1), rules, upcoming, wanted)
 

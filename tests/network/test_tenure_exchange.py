@@ -2,7 +2,7 @@
 
 from types import SimpleNamespace
 
-from quarkparsec.limits import SUCCESSIONS_AT_ONCE
+from quarkparsec.limits import SIGNER_CHANGES_PER_ANSWER
 from quarkparsec.network.tenure_exchange import PAGES_MAX, exchange
 from tests.cluster.steady_loop import run_steadily
 
@@ -14,7 +14,7 @@ class Peer:
         self.shown, self._count = [], count
 
     async def proof_after(self, known):
-        hashes = range(known + 1, self._count + 1)[:SUCCESSIONS_AT_ONCE]
+        hashes = range(known + 1, self._count + 1)[:SIGNER_CHANGES_PER_ANSWER]
         return [SimpleNamespace(root=SimpleNamespace(hash=each)) for each in hashes]
 
     async def show(self, succession):
@@ -22,7 +22,7 @@ class Peer:
 
 
 def test_the_peer_that_is_behind_gets_all_pages_in_order():
-    count = 2 * SUCCESSIONS_AT_ONCE + 3
+    count = 2 * SIGNER_CHANGES_PER_ANSWER + 3
     ahead, behind = Peer(count), Peer(1)
     run_steadily(exchange(ahead, count, behind, 1))
     assert (ahead.shown, behind.shown) == ([], list(range(2, count + 1)))
@@ -31,4 +31,4 @@ def test_the_peer_that_is_behind_gets_all_pages_in_order():
 def test_an_endless_proof_is_cut_off():
     ours = Peer(0)
     run_steadily(exchange(ours, 0, Peer(2**60), 2**60))
-    assert len(ours.shown) == PAGES_MAX * SUCCESSIONS_AT_ONCE
+    assert len(ours.shown) == PAGES_MAX * SIGNER_CHANGES_PER_ANSWER

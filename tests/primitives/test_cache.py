@@ -5,7 +5,7 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
-from quarkparsec.primitives.cache import SHARDS_AT_EASE, Cache, share_of_room
+from quarkparsec.primitives.cache import FULL_CACHE_SHARDS, Cache, memory_share
 
 KEYS = st.integers(0, 9)
 OPERATIONS = st.lists(st.tuples(st.sampled_from(["put", "get", "pop"]), KEYS), max_size=60)
@@ -59,10 +59,10 @@ def test_a_cache_shrinks_to_a_lower_limit_as_entries_are_added() -> None:
 
 @given(st.integers(1, 10**6), st.integers(1, 300))
 def test_the_total_size_of_all_shards_caches_is_limited(size: int, sharers: int) -> None:
-    share = share_of_room(size, sharers)
+    share = memory_share(size, sharers)
     assert share <= size
-    assert share * sharers <= size * SHARDS_AT_EASE
-    assert share == size or sharers > SHARDS_AT_EASE
+    assert share * sharers <= size * FULL_CACHE_SHARDS
+    assert share == size or sharers > FULL_CACHE_SHARDS
 
 
 def test_many_values_at_once_keep_the_bound_and_renew_those_that_are_found() -> None:

@@ -6,8 +6,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from quarkparsec.primitives.duty_cycle import (
-    REST_MS_MAX,
-    REST_MS_MIN,
+    DUTY_PAUSE_MS_MAX,
+    DUTY_PAUSE_MS_MIN,
     SAVED_MS_MAX,
     DutyCycle,
     rest_s,
@@ -41,7 +41,7 @@ def test_the_share_is_never_exceeded_by_more_than_the_saved_time(
         now_ms += piece_ms
         worked_ms += piece_ms
         now_ms += duty.rest_ms(piece_ms, now_ms)
-        too_short_a_rest_ms = REST_MS_MIN * SHARE
+        too_short_a_rest_ms = DUTY_PAUSE_MS_MIN * SHARE
         most_ms = now_ms * SHARE + SAVED_MS_MAX + too_short_a_rest_ms
         assert worked_ms <= most_ms + 1e-6
         now_ms += pause_ms
@@ -49,9 +49,9 @@ def test_the_share_is_never_exceeded_by_more_than_the_saved_time(
 
 def test_a_process_that_stood_still_in_its_work_owes_only_one_short_rest():
     duty = DutyCycle(0, PERCENT)
-    assert duty.rest_ms(60_000, 60_000) == REST_MS_MAX
-    assert duty.rest_ms(0, 60_000 + REST_MS_MAX) == 0
+    assert duty.rest_ms(60_000, 60_000) == DUTY_PAUSE_MS_MAX
+    assert duty.rest_ms(0, 60_000 + DUTY_PAUSE_MS_MAX) == 0
 
 
 def test_a_rest_is_a_multiple_of_the_work_up_to_a_limit():
-    assert (rest_s(0.25), rest_s(0.25, 2), rest_s(60)) == (0.25, 0.5, REST_MS_MAX / 1_000)
+    assert (rest_s(0.25), rest_s(0.25, 2), rest_s(60)) == (0.25, 0.5, DUTY_PAUSE_MS_MAX / 1_000)

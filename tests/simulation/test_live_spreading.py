@@ -20,7 +20,7 @@ from tests.simulation.world import Machines, World
 pytestmark = pytest.mark.slow
 
 CONTRACTS = ledger_of(0), relay_of(0), factory_of(0)
-ASKING_MS = 100
+REMOTE_QUERY_COST_MS = 100
 
 
 class SpreadingWorld(World):
@@ -41,7 +41,7 @@ class SpreadingWorld(World):
 
     def _ask(self):
         if self._left():
-            self.at(self.now_ms + ASKING_MS, self._ask)
+            self.at(self.now_ms + REMOTE_QUERY_COST_MS, self._ask)
             with suppress(Rejected):
                 self.master.do(self._spread)
 

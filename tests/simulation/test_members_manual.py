@@ -30,7 +30,7 @@ def test_the_table_of_thresholds_and_the_distance_of_checkpoints_are_right():
     for count, threshold, liars, lost in (map(int, row) for row in rows):
         members = members_named(*map(str, range(count)))
         groups = list(map(set, combinations(members, threshold)))
-        assert Quorum(members, threshold).fault() == ""
+        assert Quorum(members, threshold).find_error() is None
         assert min(len(groups[0] & each) for each in groups) == liars + 1
         assert count - lost == threshold
     assert f"every {CHECKPOINT_BLOCKS:,}th block" in PAGE

@@ -84,7 +84,7 @@ PLANTED = {
         "snap sync takes other signers",
     ),
     "a change from before the members needs no approval": (
-        [(successor, "inheritance_fault", lambda *_: "")],
+        [(successor, "find_inherited_schedule_error", lambda *_: "")],
         lambda: live.explore(2, late=5),
         "an unapproved rule holds",
     ),

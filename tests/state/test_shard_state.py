@@ -12,7 +12,7 @@ import pytest
 from cluster.disk.leveldb import LevelDBStore
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
 from quarkparsec.errors import Corrupt, Incompatible, InvariantBroken, PrunedHistory
-from quarkparsec.primitives.cache import SHARDS_AT_EASE
+from quarkparsec.primitives.cache import FULL_CACHE_SHARDS
 from quarkparsec.primitives.store import MemoryStore, Store
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.shard_state import (
@@ -360,7 +360,7 @@ def test_a_cached_word_does_not_outlive_a_split() -> None:
 
 def test_the_cached_words_are_limited() -> None:
     state = with_a_word(MemoryStore())
-    state.share_memory(WORD_CACHE_MAX * SHARDS_AT_EASE // 10)
+    state.share_memory(WORD_CACHE_MAX * FULL_CACHE_SHARDS // 10)
     for number in range(100):
         state.storage(ALICE, slot(number))
     assert 0 < len(state._words) <= 10

@@ -15,7 +15,7 @@ import click
 from cluster.command_line.options import ValueType
 from cluster.disk import bounded
 from cluster.disk.durable import write_file
-from quarkparsec.chain.members.proposals import SIGNABLE_BYTES, Proposal, expiry_fault
+from quarkparsec.chain.members.proposals import SIGNABLE_BYTES, Proposal, find_expiry_error
 from quarkparsec.chain.revisions import SUMMARIES
 from quarkparsec.codec.durations import parse_duration_ms
 from quarkparsec.codec.plurals import counted
@@ -134,7 +134,7 @@ def read_proposal(path: Path, status: ClusterState) -> Proposal:
         raise Rejected(
             f"{path} is proposal {proposal.number}, but this cluster's next one is {expected}"
         )
-    if reason := expiry_fault(proposal.change, int(time.time())):
+    if reason := find_expiry_error(proposal.change, int(time.time())):
         raise Rejected(f"{path}: {reason}")
     return proposal
 

@@ -22,7 +22,7 @@ from cluster.slave.searching.time_slices import TimeSlices
 from cluster.slave.shard_copy import SendRequest
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.errors import Corrupt, PrunedHistory, Rejected, Unavailable, answer_of
-from quarkparsec.limits import INDEX_LOOK_MS
+from quarkparsec.limits import INDEX_POLL_MS
 from quarkparsec.primitives.store import Reader, WriteBatch
 from quarkparsec.shard.blocks.building import Callees
 from quarkparsec.shard.index.indexer import Indexer
@@ -65,7 +65,7 @@ class Indexing:
                 for shard in self._shards()
             }
             if not (await self._in_turn(self._index) or await self._in_turn(self._trace)):
-                await asyncio.sleep(INDEX_LOOK_MS / 1000)
+                await asyncio.sleep(INDEX_POLL_MS / 1000)
 
     async def _in_turn(self, work: Callable[[OpenShard, Indexer], Awaitable[bool]]) -> bool:
         """Do a piece of work for each shard. Returns whether there may be more at once."""

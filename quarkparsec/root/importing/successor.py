@@ -22,10 +22,10 @@ from quarkparsec.chain.fees import base_fee_after
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.header import differences
 from quarkparsec.chain.load import record_of
-from quarkparsec.chain.members.proposals import approved_in, expiry_fault, recorded
+from quarkparsec.chain.members.proposals import approved_in, find_expiry_error, recorded
 from quarkparsec.chain.members.quorum import has_approvers
-from quarkparsec.chain.members.scheduling import inheritance_fault
-from quarkparsec.chain.permissions.roles import RESERVE, refills_fault
+from quarkparsec.chain.members.scheduling import find_inherited_schedule_error
+from quarkparsec.chain.permissions.roles import RESERVE, find_refills_error
 from quarkparsec.chain.revisions import APPROVERS
 from quarkparsec.chain.rules import MEMBERS_AND_ROLES, ChainRules, check_change
 from quarkparsec.chain.signed import is_appointed
@@ -191,12 +191,12 @@ def _find_approval_error(
             for change in block.upcoming
         ):
             return "a chain without members records an approval"
-        return inheritance_fault(block.number, rules, block.upcoming) or None
+        return find_inherited_schedule_error(block.number, rules, block.upcoming)
     due = () if is_appointed(block) else still_upcoming(parent)
     try:
         if (wanted := approved_in(block.upcoming)) is not None:
             due = recorded(genesis.hash, block.number, rules, due, wanted)
-            if fault := expiry_fault(wanted, block.header.timestamp):
+            if fault := find_expiry_error(wanted, block.header.timestamp):
                 return f"the block records a change of rules too late: {fault}"
     except (InvalidInput, Rejected) as error:
         return f"the members haven't approved the change of rules that the block records: {error}"
@@ -238,7 +238,7 @@ def _check_money(
     if not genesis.development and sum(summary.minted for summary in block.summaries) > most:
         report("money was minted, as only a development chain or a refill of the reserve may")
     for change in block.upcoming:
-        if fault := refills_fault(
+        if fault := find_refills_error(
             genesis.supply, change.reserve_refills, block.revision, block.number
         ):
             report(fault)

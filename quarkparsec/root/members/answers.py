@@ -7,7 +7,7 @@ from itertools import islice
 
 from msgspec.structs import replace
 
-from quarkparsec.limits import SUCCESSIONS_AT_ONCE
+from quarkparsec.limits import SIGNER_CHANGES_PER_ANSWER
 from quarkparsec.root.members.attester import Attester
 from quarkparsec.root.members.certificates import Certificates
 from quarkparsec.root.members.certifier import Certifier
@@ -68,7 +68,7 @@ def quorum_changes(certificates: Certificates, chain: RootStore, skipped: int) -
     Raises Corrupt."""
     changes = certificates.authority.changes[1 if certificates.authority.introduction else 0 :]
     found = []
-    for number, _, is_boundary, _ in islice(changes, skipped, skipped + SUCCESSIONS_AT_ONCE):
+    for number, _, is_boundary, _ in islice(changes, skipped, skipped + SIGNER_CHANGES_PER_ANSWER):
         certificate = certificates.of_boundary(number) if is_boundary else None
         if is_boundary and certificate is None:
             break

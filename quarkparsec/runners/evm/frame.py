@@ -9,7 +9,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from quarkparsec.limits import UNWATCHED_GAS_MAX
+from quarkparsec.limits import GAS_PER_DEADLINE_CHECK
 from quarkparsec.runners.evm.call_data import CallData
 from quarkparsec.runners.evm.faults import OutOfGas
 from quarkparsec.runners.evm.world import World
@@ -62,7 +62,7 @@ class Frame:
         self.floor = 0
         """The gas below which a loop checks the time; 0 if there is no time limit."""
         if world.out_of_time is not None:
-            self.floor = max(gas - UNWATCHED_GAS_MAX, 0)
+            self.floor = max(gas - GAS_PER_DEADLINE_CHECK, 0)
         self.return_data = b""
         """What the last call or creation by this frame returned."""
         self.output = b""
@@ -79,7 +79,7 @@ class Frame:
     def check_time(self) -> None:
         """Check the time, and set how much gas may be used until the next check. Raises OutOfTime."""
         self.state.check_time()
-        self.floor = max(self.gas - UNWATCHED_GAS_MAX, 0)
+        self.floor = max(self.gas - GAS_PER_DEADLINE_CHECK, 0)
 
     # --- memory
 

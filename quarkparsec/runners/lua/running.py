@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from quarkparsec.limits import UNWATCHED_GAS_MAX
+from quarkparsec.limits import GAS_PER_DEADLINE_CHECK
 from quarkparsec.runners.host import Host
 from quarkparsec.runners.lua.failures import ProgramError
 from quarkparsec.runners.lua.interface import Interface
@@ -55,5 +55,5 @@ class Running:
     def allow(self) -> int:
         """Set and return the gas that the program may use before its next call to the host."""
         gas = self.host.gas
-        self.allowance = gas if gas < UNWATCHED_GAS_MAX else UNWATCHED_GAS_MAX
+        self.allowance = gas if gas < GAS_PER_DEADLINE_CHECK else GAS_PER_DEADLINE_CHECK
         return self.allowance

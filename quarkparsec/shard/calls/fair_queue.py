@@ -34,7 +34,7 @@ from dataclasses import dataclass
 from typing import Final, Generic, NamedTuple, TypeVar
 
 from quarkparsec.limits import (
-    CALL_USE_HALVES_MS,
+    CALL_USE_HALF_LIFE_MS,
     CALLERS_KNOWN_MAX,
     CALLS_WAITING_MAX,
     LIGHT_USE_MS_MAX,
@@ -65,7 +65,7 @@ class RecentUse:
         use = self._uses.get(client)
         if use is None:
             return 0
-        return use.used_ms * math.exp2((use.at_ms - now_ms) / CALL_USE_HALVES_MS)
+        return use.used_ms * math.exp2((use.at_ms - now_ms) / CALL_USE_HALF_LIFE_MS)
 
     def add(self, client: str, used_ms: float, now_ms: float) -> None:
         """Add `used_ms` to the use of `client`. Evict the client with the least use if too many are tracked."""

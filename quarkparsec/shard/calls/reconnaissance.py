@@ -19,9 +19,9 @@ from msgspec.structs import replace
 
 from quarkparsec.errors import QuarkparsecError
 from quarkparsec.limits import (
-    SCOUTED_ENTRIES_MAX,
-    SCOUTING_MS,
-    SCOUTING_PASSES_MAX,
+    PREFETCHED_ENTRIES_MAX,
+    RECONNAISSANCE_MS,
+    RECONNAISSANCE_RUNS_MAX,
     SINGLE_QUERIES_MAX,
 )
 from quarkparsec.runners.call_message import decode_call
@@ -67,7 +67,7 @@ def _run_with_reconnaissance(
 ) -> SandboxResponse:
     """Return the result of the reconnaissance passes, or else of a final run with the full time limit."""
     time_ms = time_ms_of(query, chain.limits)
-    reconnaissance = _Reconnaissance(chain, reader, query, start_timer(min(SCOUTING_MS, time_ms)))
+    reconnaissance = _Reconnaissance(chain, reader, query, start_timer(min(RECONNAISSANCE_MS, time_ms)))
     if (answer := reconnaissance.run_passes(start_timer(time_ms))) is not None:
         return answer
     return run_query(chain, reader, query, start_timer(time_ms))
@@ -118,8 +118,8 @@ class _Reconnaissance:
             if answer is not None:
                 return answer
         plain, rows_before = _as_plain_call(query, self._chain.limits.call_gas), -1
-        for _ in range(SCOUTING_PASSES_MAX):
-            if not rows_before < len(rows) < SCOUTED_ENTRIES_MAX or self._is_over():
+        for _ in range(RECONNAISSANCE_RUNS_MAX):
+            if not rows_before < len(rows) < PREFETCHED_ENTRIES_MAX or self._is_over():
                 break
             rows_before = len(rows)
             try:
@@ -153,7 +153,7 @@ class _Reconnaissance:
         if self._single_queries_left >= 0 or (self._is_exact and self._is_over()):
             return False
         self._is_exact = False
-        is_full = len(reader.rows) + len(reader.missing) >= SCOUTED_ENTRIES_MAX
+        is_full = len(reader.rows) + len(reader.missing) >= PREFETCHED_ENTRIES_MAX
         if is_full or not isinstance(running, ReadOnlyCall | Simulate):
             raise _AbortRun
         return True

@@ -15,8 +15,8 @@ from typing import Any, Final
 from quarkparsec.errors import InvariantBroken, PrunedHistory, answer_of
 from quarkparsec.limits import (
     ANSWERED_BYTES_PER_MS,
-    ASKED_BYTES_PER_MS,
-    ASKING_MS,
+    QUERY_BYTES_PER_MS,
+    REMOTE_QUERY_COST_MS,
     SCANNED_ROWS_MAX,
     SCANNED_ROWS_MIN,
 )
@@ -142,5 +142,5 @@ def forwarding_cost_ms(query: ForwardedQuery, answer: object) -> float:
     asked_bytes = len(query.query) if isinstance(query, QueryRequest) else 0
     answered_bytes = len(answer.value) if isinstance(answer, Response) else 0
     return max(
-        ASKING_MS, asked_bytes / ASKED_BYTES_PER_MS + answered_bytes / ANSWERED_BYTES_PER_MS
+        REMOTE_QUERY_COST_MS, asked_bytes / QUERY_BYTES_PER_MS + answered_bytes / ANSWERED_BYTES_PER_MS
     )

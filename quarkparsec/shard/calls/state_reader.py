@@ -19,7 +19,7 @@ from typing import Any, Final, Protocol
 
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT, keccak
 from quarkparsec.errors import Elsewhere, QuarkparsecError, Unavailable
-from quarkparsec.limits import ASKED_AT_ONCE_MAX, LENT_AT_ONCE_MAX, SCOUTED_CODE_BYTES_MAX
+from quarkparsec.limits import QUERIES_IN_FLIGHT_MAX, LENT_AT_ONCE_MAX, PREFETCHED_CODE_BYTES_MAX
 from quarkparsec.primitives.store import Reader
 from quarkparsec.shard.calls.row_cache import Row, RowCache
 from quarkparsec.shard.queries.accounts import (
@@ -165,8 +165,8 @@ class StateReader:
     def fetch_spread_words(self, keys: Iterable[bytes]) -> None:
         """Prefetch the words `keys` (contract ‖ slot) of spread contracts, from their shards in parallel."""
         queries = self.spread_queries(keys)
-        for start in range(0, len(queries), ASKED_AT_ONCE_MAX):
-            group = queries[start : start + ASKED_AT_ONCE_MAX]
+        for start in range(0, len(queries), QUERIES_IN_FLIGHT_MAX):
+            group = queries[start : start + QUERIES_IN_FLIGHT_MAX]
             for query, words in zip(group, self._ask_words(group), strict=False):
                 self.store_words(query, words)
 
@@ -257,7 +257,7 @@ class StateReader:
 
     def _fetch_from(self, shard_id: ShardId, lends: list[Lend]) -> None:
         """Send `lends` to `shard_id` and cache the copies, until all are answered or too much code was fetched."""
-        while lends and self._code_bytes < SCOUTED_CODE_BYTES_MAX:
+        while lends and self._code_bytes < PREFETCHED_CODE_BYTES_MAX:
             copies = self.ask(LendMany(shard_id, lends))
             for copy in copies:
                 self._store_copy(shard_id, copy)
@@ -314,7 +314,7 @@ class StateReader:
 
     def _store_code(self, code_hash: Hash32, code: bytes) -> None:
         self.cache.codes.put(code_hash, code)
-        if code_hash not in self._codes and self._code_bytes < SCOUTED_CODE_BYTES_MAX:
+        if code_hash not in self._codes and self._code_bytes < PREFETCHED_CODE_BYTES_MAX:
             self._codes[code_hash] = code
             self._code_bytes += len(code)
 

@@ -153,7 +153,7 @@ def test_another_release_or_limit_gets_machine_code_of_its_own(compiler, monkeyp
     targets = {compiler.target()}
     monkeypatch.setattr(compiler, "RELEASE", "99.0.0")
     targets.add(compiler.target())
-    for name in ("STACK_WORDS_MAX", "BLOCK_HASH_WINDOW", "UNWATCHED_GAS_MAX"):
+    for name in ("STACK_WORDS_MAX", "BLOCK_HASH_WINDOW", "GAS_PER_DEADLINE_CHECK"):
         monkeypatch.setattr(limits, name, 7)
         targets.add(compiler.target())
     assert len(targets) == 5

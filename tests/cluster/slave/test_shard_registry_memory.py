@@ -2,7 +2,7 @@
 
 from cluster.disk import leveldb
 from cluster.slave.process import Slave
-from quarkparsec.primitives.cache import SHARDS_AT_EASE
+from quarkparsec.primitives.cache import FULL_CACHE_SHARDS
 from quarkparsec.root.topology import first_topology
 from quarkparsec.shard.lanes.caches import DEALT_MAX
 from quarkparsec.state.missing import STALE_WORDS_MAX
@@ -14,7 +14,7 @@ from tests.cluster.steady_loop import run_steadily
 
 def test_twice_as_many_shards_each_remember_half_as_much_of_the_others(tmp_path):
     async def scene():
-        slave = open_slave(make_identity(tmp_path, slave_count=1, shard_count=2 * SHARDS_AT_EASE))
+        slave = open_slave(make_identity(tmp_path, slave_count=1, shard_count=2 * FULL_CACHE_SHARDS))
         caches = slave.registry.led[0].machine.caches
         slave.close()
         return caches

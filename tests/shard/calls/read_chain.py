@@ -73,8 +73,8 @@ LIMITS = {
     (row_cache, "KNOWN_ROWS_MAX"): (2, 16),
     (row_cache, "CODE_CACHE_MAX"): (2,),
     (state_reader, "LENT_AT_ONCE_MAX"): (1, 3),
-    (state_reader, "SCOUTED_CODE_BYTES_MAX"): (1,),
-    (reconnaissance, "SCOUTED_ENTRIES_MAX"): (5,),
+    (state_reader, "PREFETCHED_CODE_BYTES_MAX"): (1,),
+    (reconnaissance, "PREFETCHED_ENTRIES_MAX"): (5,),
     (shard, "CHANGED_BLOCKS_MAX"): (0, 1),
     (read_cache, "KNOWN_RESPONSES_MAX"): (2,),
 }

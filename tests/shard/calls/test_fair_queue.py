@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from cluster.limits import LONG_CALL_MS
-from quarkparsec.limits import CALL_USE_HALVES_MS
+from quarkparsec.limits import CALL_USE_HALF_LIFE_MS
 from quarkparsec.shard.calls import fair_queue
 from quarkparsec.shard.calls.fair_queue import FairQueue
 
@@ -173,7 +173,7 @@ def test_a_client_with_a_stopped_call_gets_no_quick_places_for_a_while() -> None
     some.withdraw("e1")
     some.enter("d", "d2")
     assert begun(some) == []
-    assert begun(some, 10 * CALL_USE_HALVES_MS) == ["d2"]
+    assert begun(some, 10 * CALL_USE_HALF_LIFE_MS) == ["d2"]
 
 
 def test_one_client_leaves_a_place_for_long_calls_to_the_others() -> None:

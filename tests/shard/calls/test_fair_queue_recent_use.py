@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from quarkparsec.limits import CALL_USE_HALVES_MS
+from quarkparsec.limits import CALL_USE_HALF_LIFE_MS
 from quarkparsec.shard.calls import fair_queue
 from quarkparsec.shard.calls.fair_queue import RecentUse
 
@@ -13,9 +13,9 @@ def test_use_adds_up_and_decays_by_halves() -> None:
     use = RecentUse()
     assert use.of("a", 0) == 0
     use.add("a", 100, 0)
-    assert use.of("a", CALL_USE_HALVES_MS) == 50
-    use.add("a", 30, CALL_USE_HALVES_MS)
-    assert use.of("a", 2 * CALL_USE_HALVES_MS) == 40
+    assert use.of("a", CALL_USE_HALF_LIFE_MS) == 50
+    use.add("a", 30, CALL_USE_HALF_LIFE_MS)
+    assert use.of("a", 2 * CALL_USE_HALF_LIFE_MS) == 40
     assert use.of("b", 0) == 0
 
 

@@ -11,7 +11,7 @@ import pytest
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
 from quarkparsec.limits import (
     LENT_AT_ONCE_MAX,
-    SCOUTING_PASSES_MAX,
+    RECONNAISSANCE_RUNS_MAX,
     SHARED_CALLS_MS,
     SINGLE_QUERIES_MAX,
 )
@@ -138,7 +138,7 @@ def test_calls_that_share_a_message_get_one_short_time() -> None:
 def test_a_chain_of_reads_takes_a_fixed_number_of_runs(monkeypatch: pytest.MonkeyPatch) -> None:
     runs, cluster = spy(monkeypatch, dispatch, "run_calls"), Cluster(chain(WORDS))
     assert cluster.number() == WORDS + 1
-    assert len(runs) == SCOUTING_PASSES_MAX + 2
+    assert len(runs) == RECONNAISSANCE_RUNS_MAX + 2
     assert cluster.asked <= WORDS + 1
 
 
@@ -197,8 +197,8 @@ def test_a_shard_that_is_away_matters_only_if_the_call_really_needs_it() -> None
     ("module", "limit", "asked"),
     [
         (accounts, "LENT_CODE_BYTES_MAX", range(30, 60)),
-        (state_reader, "SCOUTED_CODE_BYTES_MAX", range(200, 302)),
-        (reconnaissance, "SCOUTED_ENTRIES_MAX", range(200, 302)),
+        (state_reader, "PREFETCHED_CODE_BYTES_MAX", range(200, 302)),
+        (reconnaissance, "PREFETCHED_ENTRIES_MAX", range(200, 302)),
     ],
 )
 def test_limits_only_cost_queries(

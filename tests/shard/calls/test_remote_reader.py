@@ -7,7 +7,7 @@ from itertools import islice
 import pytest
 
 from quarkparsec.errors import InvalidInput
-from quarkparsec.limits import ASKING_MS, SCANNED_ROWS_MAX
+from quarkparsec.limits import REMOTE_QUERY_COST_MS, SCANNED_ROWS_MAX
 from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.shard.calls.messages import Get, SandboxRead, SandboxTask, Scan, Scanned, Value
 from quarkparsec.shard.calls.remote_reader import RemoteReader, forwarding_cost_ms
@@ -86,9 +86,9 @@ def test_an_answer_to_another_query_is_refused() -> None:
 
 def test_a_large_query_or_answer_costs_the_call_more_than_a_small_one() -> None:
     small, large = QueryRequest(0, 1, bytes(80)), QueryRequest(0, 1, bytes(2**14))
-    assert forwarding_cost_ms(small, Response(bytes(80))) == ASKING_MS
+    assert forwarding_cost_ms(small, Response(bytes(80))) == REMOTE_QUERY_COST_MS
     assert (
         forwarding_cost_ms(large, Response(b""))
-        > 10 * ASKING_MS
+        > 10 * REMOTE_QUERY_COST_MS
         < forwarding_cost_ms(small, Response(bytes(2**20)))
     )

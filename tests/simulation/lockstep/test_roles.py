@@ -383,7 +383,7 @@ def test_no_refill_is_allowed_that_could_overflow_a_balance(monkeypatch):
     chain.follow()
     with pytest.raises(Rejected, match="must be at most 1 "):
         chain.record(reserve_refills=2)
-    monkeypatch.setattr(rule_changes, "refills_fault", lambda *_: "")
+    monkeypatch.setattr(rule_changes, "find_refills_error", lambda *_: "")
     chain.record(reserve_refills=2)
     assert "must be at most 1 " in chain.refutation()
 
