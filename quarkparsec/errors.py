@@ -129,7 +129,7 @@ def answer_of(
 ) -> _Answer:
     """Return `answer`, which the process `source` has sent. Raise `error` unless it is an instance of `kind`."""
     if not isinstance(answer, kind):
-        raise error(f"{source} answered with {type(answer).__name__}")
+        raise error(f"{source} answered with {type(answer).__name__} instead of {kind.__name__}")
     return answer
 
 

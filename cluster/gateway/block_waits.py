@@ -97,7 +97,10 @@ class BlockWaits:
             await self._router.head_changed.wait()
 
     async def _poll_until_committed(self, transaction_hash: Hash32) -> FoundTransaction | None:
-        """Search for a transaction after every block until it is committed. Return None once no txpool has it."""
+        """Search for a transaction after every block until it is committed. Return None once no txpool has it.
+
+        A follower has no txpools, so it asks its source now and then whether the transaction still waits there.
+        """
         asked_ms, root = now_ms(), self._router.root
         if root.head().number < self._admission.first_epoch(transaction_hash):
             root.hurry()

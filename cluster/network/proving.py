@@ -217,7 +217,7 @@ class Prover:
             if reason:
                 return reason
         try:
-            return proven.contradiction((await self.prove_alone(other, ours))[1]) or None
+            return proven.contradiction((await self.prove_alone(other, ours))[1])
         except RpcError as error:
             retired = latest.authority.end_of_signers(ours)
             if error.code != PRUNED_HISTORY or retired is None:

@@ -204,8 +204,8 @@ def appointment_fault(
     quorum: Quorum,
     *,
     after_boundary: bool = False,
-) -> str:
-    """Return why `rules` don't begin with a valid appointment, or "" if they do.
+) -> str | None:
+    """Return why `rules` don't begin with a valid appointment, or None if they do.
 
     A threshold of `quorum` must have signed it, or `owner` if there are no members. The signed text usually names
     members only if they differ from `quorum`. With `after_boundary`, the members have changed meanwhile, so the text
@@ -213,7 +213,7 @@ def appointment_fault(
     """
     if not quorum.members:
         is_signed = owner is not None and appointer(genesis, rules, parent_hash) == owner
-        return "" if is_signed else "the owner hasn't appointed the block's producer"
+        return None if is_signed else "the owner hasn't appointed the block's producer"
     others = rules.quorum if (rules.quorum[:2] == quorum[:2]) == after_boundary else None
     try:
         text = _text_of(genesis, rules, parent_hash, others)

@@ -230,7 +230,9 @@ def _completed(declared: object, kind: Any) -> Field:
     elif not declared.count and (kind is memoryview or is_record(kind)):
         field = declared
         if field.size is not None and field.size < getattr(kind, "SIZE", 0):
-            raise TypeError(f"{field.size} bytes are too few for a {kind.__name__}")
+            raise TypeError(
+                f"a field of {field.size} bytes is too small for its type {kind.__name__}"
+            )
     else:
         raise TypeError(f"a record can't have a field of type {kind} with this declaration")
     field.kind = kind

@@ -66,8 +66,8 @@ class Proven(NamedTuple):
         if named_by != block_hash:
             raise InvalidInput(f"its members come from another block, {data(named_by)}")
 
-    def contradiction(self, other: Proven) -> str:
-        """Return why this block and `other` can't belong to one history, or "" if they can."""
+    def contradiction(self, other: Proven) -> str | None:
+        """Return why this block and `other` can't belong to one history, or None if they can."""
         ours, theirs = self.block, other.block
         if ours.number == theirs.number and ours.hash != theirs.hash:
             return (
@@ -78,7 +78,7 @@ class Proven(NamedTuple):
             for change in counterpart.authority.changes:
                 if change.quorum.since <= last and change not in proven.authority.changes:
                     return f"they disagree on the change of the members in block {change.number}"
-        return ""
+        return None
 
 
 class BlockProof(msgspec.Struct, frozen=True, omit_defaults=True):

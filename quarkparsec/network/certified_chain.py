@@ -80,7 +80,9 @@ def check_approvals(genesis: Genesis, chain: RootStore) -> None:
     """Check that the members have approved all changes of rules up to the oldest kept block."""
     before, oldest = chain.require(0), chain.oldest()
     if before.rules or before.upcoming:
-        raise InvalidInput("block 0 has rules of its own")
+        raise InvalidInput(
+            "block 0 must not name rules or schedule changes: the genesis file gives its rules"
+        )
     rows = chain.rows(1, oldest + 1)
     for block in (chain.require(at) for at, row in rows if at == oldest or is_landmark(row)):
         if rules_after(genesis, before).members or (block.rules and block.rules.members):

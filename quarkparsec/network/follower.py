@@ -320,7 +320,7 @@ class Follower:
             signed = SignedChain(self._genesis, self._reader, role)
             return NetworkStatus(
                 candidate=role.candidate,
-                trouble=signed.obstacle(last.number + 1) if has_producer else "",
+                trouble=(signed.obstacle(last.number + 1) or "") if has_producer else "",
                 tenure=tenure,
             )
         is_syncing = sources.is_syncing(now_ms, head.number)

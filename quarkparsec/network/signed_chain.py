@@ -132,7 +132,8 @@ class SignedChain:
         proof = chain(own, ahead[max(0, start - len(numbers)) :])
         return list(
             islice(
-                (succession for succession in proof if succession.signature), SIGNER_CHANGES_PER_ANSWER
+                (succession for succession in proof if succession.signature),
+                SIGNER_CHANGES_PER_ANSWER,
             )
         )
 
@@ -159,8 +160,8 @@ class SignedChain:
         producer = self._authority.producer_of(number)
         return None if producer is None or self._signing_refusal else self._keys.get(producer)
 
-    def obstacle(self, number: int) -> str:
-        """Return why this cluster can't sign block `number`, or "" if it can."""
+    def obstacle(self, number: int) -> str | None:
+        """Return why this cluster can't sign block `number`, or None if it can."""
         producer = self._authority.producer_of(number)
         if producer is None:
             return (
@@ -170,7 +171,7 @@ class SignedChain:
             return f"this cluster lacks the key of the producer, {data(producer)}"
         if self._signing_refusal:
             return f"this cluster signs nothing, because {self._signing_refusal}; {RESUME} overrides this"
-        return ""
+        return None
 
     def _check_is_kept(self, first: int) -> None:
         if first < max(self.chain.first_kept(), self.genesis.first_block + 1):

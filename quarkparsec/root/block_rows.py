@@ -1,9 +1,9 @@
 """Storage encoding of root blocks. A block in execution order (data format 6 and later, a "true" block below) is
 compressed, and refers to earlier rows for what it only repeats.
 
-    0xc0 …      the block's own encoding: block 0, and those before the first true block
+    0xc0 …      the block's own encoding: block 0, and those of data format 5 or earlier
     0 ‖ body    an empty block; in place of its summaries, the number of its *base*, the last block of any shard
-    1 ‖ body    any other true block
+    1 ‖ body    any other block
     2 ‖ body    a *landmark*, which pruning keeps
 
 A body is the block's encoding, deflated. So an empty block has the same size at any number of shards. Unless the

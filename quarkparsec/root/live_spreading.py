@@ -159,7 +159,11 @@ class Spreader:
 
 
 def shards_of_step(step: Spreading | None, shard_count: int) -> list[ShardId]:
-    """Return the shards that a producer lets take part for a step."""
+    """Return the shards that must take part in the epoch that makes the spreading `step`.
+
+    While slots are being copied, any shard may receive some. A paused step, and one that only clears the old storage,
+    concern only the contract's own shard.
+    """
     if step is None:
         return []
     needs_all = step.is_plain and step.quota

@@ -18,7 +18,7 @@ from typing import Any, Final, NamedTuple
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.chain.members.proposals import Proposal, find_expiry_error, recorded
+from quarkparsec.chain.members.proposals import Proposal, find_expiry_error, record_change
 from quarkparsec.chain.members.scheduling import scheduled, until_members
 from quarkparsec.chain.permissions.roles import find_refills_error
 from quarkparsec.chain.rules import LATEST_REVISION, ChainRules, RuleChange, revision_of
@@ -120,7 +120,8 @@ class RuleChanges:
     def check(self, last: RootBlock, wanted: RuleChange, time_ms: int, *, is_old: bool) -> Outlook:
         """Return what a change does if a block after `last` records it. Raises Rejected.
 
-        `time_ms`: the chain's time. `is_old`: whether the epoch after `last` has begun, and makes no true block.
+        `time_ms`: the chain's time. `is_old`: whether the epoch after `last` has begun, and makes a block of data
+        format 5.
         """
         self._role.check_produces()
         rules = self.rules_after(last)
@@ -154,8 +155,10 @@ class RuleChanges:
         self.wanted = change
 
     def _check_approval(self, last: RootBlock, wanted: RuleChange) -> None:
+        """Raise Rejected if the block after `last` couldn't record `wanted`, as when the members' signatures are
+        missing."""
         if (rules := self.rules_after(last)) is not None:
-            recorded(
+            record_change(
                 self._genesis.hash, Epoch(last.number + 1), rules, still_upcoming(last), wanted
             )
 
@@ -172,7 +175,7 @@ class RuleChanges:
             return upcoming
         if wanted is None or find_expiry_error(wanted, plan.timestamp):
             return until_members(rules, upcoming)  # release 0.9.0 may have scheduled more
-        return recorded(self._genesis.hash, Epoch(parent.number + 1), rules, upcoming, wanted)
+        return record_change(self._genesis.hash, Epoch(parent.number + 1), rules, upcoming, wanted)
 
 
 def outlook_of(last: RootBlock, rules: ChainRules, wanted: RuleChange) -> Outlook:

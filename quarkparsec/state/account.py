@@ -89,12 +89,12 @@ class Account(NamedTuple):
         if len(fields) == 6 and fields[5] in (b"\1", b"\2"):
             fields, spread = fields[:5], Spread(rlp.scalar(fields[5]))
         if len(fields) != 5:
-            raise InvalidInput("an account has five fields, and an optional spread mode")
+            raise InvalidInput("an account must have five fields, and may have a spread mode")
         nonce, balance, storage_root, code_hash, shard_key = fields
         if not (isinstance(storage_root, bytes) and isinstance(code_hash, bytes)):
             raise InvalidInput("an account's hashes are byte strings")
         if len(storage_root) != 32 or len(code_hash) != 32:
-            raise InvalidInput("an account's hashes have 32 bytes")
+            raise InvalidInput("an account's hashes must have 32 bytes")
         return cls(
             Nonce(rlp.scalar(nonce, bits=64)),
             Wei(rlp.scalar(balance)),

@@ -85,5 +85,5 @@ def _visit(path: bytes, encoded: bytes, expected: dict[bytes, Reference]) -> int
 
 def _leaf(path: bytes, value: bytes) -> int:
     if len(path) != 64:
-        raise InvalidInput("trie: a key has 32 bytes")
+        raise InvalidInput("trie: a key must have 32 bytes")
     return hash(path + value)

@@ -166,7 +166,7 @@ def decode(encoded: bytes) -> Node:
                 _check_inline(item)
         return _branch(items)
     if len(items) != 2:
-        raise InvalidInput("trie: a node has 2 or 17 items")
+        raise InvalidInput("trie: a node must have 2 or 17 items")
     path, is_leaf = unpack(_string(items[0]))
     if is_leaf:
         return Leaf(path, _value(items[1]))
@@ -189,15 +189,15 @@ def around_child(encoded: bytes, nibble: int) -> tuple[bytes, ...] | None:
 
 def _branch(items: list[bytes]) -> Branch:
     if items[-1] != EMPTY:
-        raise InvalidInput("trie: a branch has no value")
+        raise InvalidInput("trie: a branch must not have a value")
     if items.count(EMPTY) > BRANCH_WIDTH - 2:
-        raise InvalidInput("trie: a branch has at least two children")
+        raise InvalidInput("trie: a branch must have at least two children")
     return items
 
 
 def _extension(path: bytes, child: bytes) -> Extension:
     if not path:
-        raise InvalidInput("trie: an extension has a path")
+        raise InvalidInput("trie: an extension must have a path")
     if not is_hash_reference(child):
         _check_inline(child)
     return Extension(path, child)
@@ -205,13 +205,13 @@ def _extension(path: bytes, child: bytes) -> Extension:
 
 def _check_inline(item: bytes) -> None:
     if len(item) > INLINE_BYTES_MAX or item[0] < _LIST_PREFIX_MIN:
-        raise InvalidInput("trie: a child is a hash or a short node")
+        raise InvalidInput("trie: a child must be a hash or a short node")
 
 
 def _value(item: bytes) -> bytes:
     value = _string(item)
     if not value:
-        raise InvalidInput("trie: a leaf has a value")
+        raise InvalidInput("trie: a leaf must have a value")
     return value
 
 

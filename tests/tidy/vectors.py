@@ -5,7 +5,7 @@ from unittest.mock import Mock
 
 from quarkparsec.chain.block import encode_schedule, encode_summaries
 from quarkparsec.chain.members.attestations import Statement
-from quarkparsec.chain.members.proposals import Proposal, recorded
+from quarkparsec.chain.members.proposals import Proposal, record_change
 from quarkparsec.chain.members.quorum import Quorum
 from quarkparsec.chain.rows import row_of
 from quarkparsec.chain.rules import RuleChange
@@ -62,7 +62,7 @@ def _example_chain():
     plain = IdleChain(1, revision=4, **fields)
     chain, rules = plain.genesis.hash, plain.blocks[1].rules
     signed = CHANGE._replace(signatures=_by_members(str(Proposal.after(chain, rules, CHANGE))))
-    (change,) = recorded(chain, 1, rules, (), signed)
+    (change,) = record_change(chain, 1, rules, (), signed)
     made = IdleChain(2, [(2, change.values | {"approval": change.approval})], revision=4, **fields)
     assert not any(
         find_root_block_error(made.genesis, made.blocks[n], made.blocks[n - 1]) for n in (1, 2)

@@ -117,6 +117,10 @@ def _complete_replica(databases: Databases, shard_id: ShardId) -> Store:
 
 @contextmanager
 def _from_bus(identity: Identity, folder: Path, track: Track) -> Iterator[Fetched]:
+    """Copy a running cluster's databases into a temporary folder below `folder`, and bring them to one root block.
+
+    The rows come over the bus, the connections between the cluster's own processes.
+    """
     with (
         closing(BusClient(identity)) as client,
         TemporaryDirectory(dir=folder) as copies,

@@ -107,7 +107,9 @@ async def watch_change(
     try:
         await watch(admin, Progress(click.echo), is_complete)
     except Rejected as error:
-        raise Rejected(f"{error}. The cluster continues when it can. {advice}") from error
+        raise Rejected(
+            f"{error}. The request stays recorded, and the autopilot carries it out when it can. {advice}"
+        ) from error
     except asyncio.CancelledError:
         click.echo(f"\nThe cluster continues with the change. {advice}.", err=True)
         raise

@@ -264,7 +264,9 @@ class LogStore:
             return
         last = read_position(self._database)
         if last is None:
-            raise Deposed("this master isn't in the root log")
+            raise Deposed(
+                "this master's database has no position in etcd's log, so it can't write"
+            )
         entry = append(last, self._database, batch)
         self._log.append(self._claim, last, entry)
         must_sync = entry.drops_below is not None

@@ -129,7 +129,7 @@ class Proposal(NamedTuple):
         raise InvalidInput("the proposal has been edited; let `change-rules` write another one")
 
 
-def recorded(
+def record_change(
     genesis_hash: Hash32,
     number: Epoch,
     rules: ChainRules,

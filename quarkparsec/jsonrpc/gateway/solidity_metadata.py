@@ -73,7 +73,7 @@ def find_sources(wanted: bytes, texts: Sequence[str]) -> NamedSources:
         files[path] = by_hash[entry.keccak256]
         size_bytes += len(msgspec.json.encode(files[path]))
         if size_bytes > SOURCE_BYTES_MAX:
-            raise Rejected(f"the sources are larger than {SOURCE_BYTES_MAX} bytes")
+            raise Rejected(f"the contract's source files are larger than {SOURCE_BYTES_MAX} bytes")
     return NamedSources(metadata.compiler.version, files, text)
 
 

@@ -123,6 +123,7 @@ def _align_shard(genesis: Genesis, chain: RootStore, shard_id: ShardId, store: S
     """Roll the shard in `store` forward or back to the head of `chain`. Raises Rejected, Corrupt."""
     head = chain.head()
     refusal = f"this host has all blocks only up to {head.number}, but shard {shard_id} can't be rewound to it"
+    # Until the garbage of a split is collected, later blocks delete rows that no rewind brings back.
     is_ahead = read_head(store).epoch > head.number
     if read_place(store).shard_count > head.shard_count or (is_ahead and not is_swept(head)):
         raise Rejected(f"{refusal}: it has been split or swept since")

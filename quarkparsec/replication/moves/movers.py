@@ -100,7 +100,10 @@ class Movers:
         return Moves([status.view() for status in self.statuses], self._movers[0].view().drain)
 
     def begin(self, now_ms: int, move: Move, *, is_alone: bool = True) -> list[Effect]:
-        """Move a shard. Unless `is_alone`, other shards may be moving to other slaves. Raises Rejected."""
+        """Start `move`. Raises Rejected if the move can't run beside those under way.
+
+        With `is_alone`, any other move is a conflict. Otherwise only one of the same shard or to the same slave is.
+        """
         busy = self.moves.values()
         has_clash = any(
             other.shard_id == move.shard_id or other.target == move.slave for other in busy

@@ -96,7 +96,7 @@ class SpreadingPolicy:
         }
 
     def _overloaded_slaves(self, topology: Topology, use_min: float) -> list[str]:
-        """Return the slaves that meet condition 2, and use at least `use_min` of a core."""
+        """Return the slaves that use at least `use_min` of a core, while other leading slaves have time to spare."""
         cores = self._minute.cores
         if (
             cores.sample.total < CORES_MIN
@@ -116,7 +116,11 @@ class SpreadingPolicy:
 def _hot_contracts(
     slave: str, load: Period, topology: Topology, exempt: Container[Recipient]
 ) -> list[Address]:
-    """Return the contracts on `slave` that meet conditions 3 and 4, the busiest first."""
+    """Return the contracts on `slave` that are worth spreading, the busiest first.
+
+    There are none unless the slave changes far more state than the other slaves do, and contracts that each change
+    many slots account for at least half of that.
+    """
     holders, changes = topology.holders, Counter[str]()
     for shard_id, count in load.changes.items():
         changes[holders[shard_id]] += count

@@ -229,14 +229,14 @@ class Importer:
                 self._range_count -= 1
 
 
-def find_root_block_error(genesis: Genesis, block: RootBlock, parent: RootBlock) -> str:
-    """Return why the root `block` is invalid regardless of its shards' execution, or "" if it is valid."""
+def find_root_block_error(genesis: Genesis, block: RootBlock, parent: RootBlock) -> str | None:
+    """Return why the root `block` is invalid regardless of its shards' execution, or None if it is valid."""
     found: list[str] = []
     try:
         check_successor(block, parent, genesis, found.append)
     except InvalidInput as error:
         found.append(str(error))
-    return found[0] if found else ""
+    return found[0] if found else None
 
 
 def given_plan(

@@ -22,7 +22,7 @@ from quarkparsec.chain.fees import base_fee_after
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.header import differences
 from quarkparsec.chain.load import record_of
-from quarkparsec.chain.members.proposals import approved_in, find_expiry_error, recorded
+from quarkparsec.chain.members.proposals import approved_in, find_expiry_error, record_change
 from quarkparsec.chain.members.quorum import has_approvers
 from quarkparsec.chain.members.scheduling import find_inherited_schedule_error
 from quarkparsec.chain.permissions.roles import RESERVE, find_refills_error
@@ -195,7 +195,7 @@ def _find_approval_error(
     due = () if is_appointed(block) else still_upcoming(parent)
     try:
         if (wanted := approved_in(block.upcoming)) is not None:
-            due = recorded(genesis.hash, block.number, rules, due, wanted)
+            due = record_change(genesis.hash, block.number, rules, due, wanted)
             if fault := find_expiry_error(wanted, block.header.timestamp):
                 return f"the block records a change of rules too late: {fault}"
     except (InvalidInput, Rejected) as error:

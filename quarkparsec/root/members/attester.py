@@ -86,13 +86,13 @@ class Attester:
         """Return, for each key that has signed here, the highest block."""
         return {address: last for address, last in self._signed.items() if last is not None}
 
-    def obstacle(self, address: Recipient) -> str:
-        """Return why the key `address` may not sign the head, or "" if it may."""
+    def obstacle(self, address: Recipient) -> str | None:
+        """Return why the key `address` may not sign the head, or None if it may."""
         return self._refusal_of_all_blocks(address) or self.inherited.obstacle(
             self._highest(address)
         )
 
-    def _refusal_of_all_blocks(self, address: Recipient) -> str:
+    def _refusal_of_all_blocks(self, address: Recipient) -> str | None:
         """Return why a key signs no block at all, not even those before an inherited change."""
         signed = self._highest(address)
         return (
@@ -104,8 +104,8 @@ class Attester:
     def _highest(self, address: Recipient) -> int:
         return last.number if (last := self._signed.get(address)) else 0
 
-    def _state_refusal(self, signed: int) -> str:
-        """Return why a key that has signed up to block `signed` can't trust the initial state, or "". Only
+    def _state_refusal(self, signed: int) -> str | None:
+        """Return why a key that has signed up to block `signed` can't trust the initial state, or None. Only
         certified blocks are pruned, so a chain that starts later has its state from somebody's backup."""
         stored = self._certifier.certificates
         if (
@@ -113,14 +113,14 @@ class Attester:
             or stored.missed
             or max(signed, stored.certified) >= self._first_state
         ):
-            return ""
+            return None
         return (
             "no certificate covers this cluster's initial state, so its backup may be forged. "
             f"Follow a cluster that has one; or, if you trust the backup's maker, run {accepting(self._first_state)}"
         )
 
-    def _key_refusal(self, address: Recipient) -> str:
-        """Return why the key `address` is missing, not enabled or in conflict with this chain, or ""."""
+    def _key_refusal(self, address: Recipient) -> str | None:
+        """Return why the key `address` is missing, not enabled or in conflict with this chain, or None."""
         if address not in self.keys:
             return f"the key of {data(address)} is missing; restore it with `quarkparsec add-key member`"
         if address in self._held:
@@ -260,8 +260,8 @@ class Attester:
         )
         return min(certifier.due, max(signed, default=0))
 
-    def _conflict(self, address: Recipient) -> str:
-        """Return why an earlier signature of the key `address` keeps it from signing on this chain, or ""."""
+    def _conflict(self, address: Recipient) -> str | None:
+        """Return why an earlier signature of the key `address` keeps it from signing on this chain, or None."""
         certifier = self._certifier
         known = (
             self._signed.get(address),
@@ -279,7 +279,7 @@ class Attester:
                 )
             if statement.number > certifier.head:
                 return f"{data(address)} waits for block {statement.number}, which it has signed before"
-        return ""
+        return None
 
     def _store_held(self) -> None:
         row = msgspec.msgpack.encode((self._held_term, self._held))
@@ -307,9 +307,9 @@ class InheritedChanges:
         self._certificates: Final = certificates
         self._changes: dict[Epoch, RuleChange] | None = None
 
-    def obstacle(self, signed: int) -> str:
-        """Return why a key that has signed up to block `signed` may sign no further, or "" if it may."""
-        return next((self.objection(block) for block in self.due() if block.number > signed), "")
+    def obstacle(self, signed: int) -> str | None:
+        """Return why a key that has signed up to block `signed` may sign no further, or None if it may."""
+        return next((self.objection(block) for block in self.due() if block.number > signed), None)
 
     def objection(self, block: RootBlock) -> str:
         """Return the message for the operator about `block`, the last block before an inherited change."""
@@ -384,8 +384,8 @@ class Expiries:
         self._expiries: Final[dict[int, int]] = {}
         """By block number, the expiry time of the proposal that the block records. Accepted blocks are removed."""
 
-    def obstacle(self, signed: int) -> str:
-        """Return why a key that has signed up to block `signed` may sign no further, or "" if it may."""
+    def obstacle(self, signed: int) -> str | None:
+        """Return why a key that has signed up to block `signed` may sign no further, or None if it may."""
         for number in self._late():
             if number > signed:
                 return (
@@ -393,7 +393,7 @@ class Expiries:
                     "this member could sign it, so the block may be backdated. If the change is still wanted, run "
                     f"{accepting(number)}; if not, appoint another producer before that block"
                 )
-        return ""
+        return None
 
     def accept(self, number: int) -> bool:
         """Record that the operator accepts block `number`. Return whether its proposal had expired."""

@@ -297,8 +297,11 @@ class Certifier:
             )
 
     def progress(self, now_ms: int, accused: Collection[Recipient] = ()) -> list[MemberProgress]:
-        """Return how far each member has signed. Call this a few times a second. `accused`: the members against
-        whom there is evidence."""
+        """Return how far each member has signed. Call this a few times a second.
+
+        A member *is missing* if it hasn't signed the block that was due MISSING_AFTER_MS ago, and *is astray* if it
+        has signed a block that isn't in this chain. `accused` are the members against whom there is evidence.
+        """
         due = self._due
         if not due or due[-1][1] != self.due:
             due.append((now_ms, self.due))

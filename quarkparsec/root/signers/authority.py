@@ -237,8 +237,8 @@ class Authority:
 
     def appointment_fault(
         self, rules: ChainRules, parent_hash: Hash32, *, after_boundary: bool = False
-    ) -> str:
-        """Return why `rules` don't start with a valid appointment, or "" if they do.
+    ) -> str | None:
+        """Return why `rules` don't start with a valid appointment, or None if they do.
 
         An appointment may go back before known signer changes. It must then be signed by the members in office at
         its own block or, without members, by the latest owner.

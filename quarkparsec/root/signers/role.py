@@ -183,8 +183,8 @@ class Role:
         return tuple(dict.fromkeys((*self._stored.sources, *self._configured)))
 
     @property
-    def signing_refusal(self) -> str:
-        """Why this cluster signs nothing; "" if it may."""
+    def signing_refusal(self) -> str | None:
+        """Why this cluster signs nothing; None if it may."""
         return self._stored.signing_refusal
 
     @property

@@ -58,7 +58,7 @@ class SealedRecord(NamedTuple):
         fields = rlp.decode_list(encoded)
         list_parts = fields.pop() if len(fields) == 4 else b""
         if len(fields) != 3 or not isinstance(list_parts, bytes):
-            raise InvalidInput("a sealed record has three fields, and perhaps list parts")
+            raise InvalidInput("a sealed record must have three fields, and may have list parts")
         numbers, block, summary = fields
         if not isinstance(block, bytes) or not isinstance(summary, bytes):
             raise InvalidInput("block and summary are byte strings")
@@ -75,7 +75,9 @@ class SealedRecord(NamedTuple):
 
 
 def round_of(encoded: bytes) -> wire.Round:
-    """Return the round of a stored record, without decoding its block. Raises Corrupt."""
+    """Return the round (the attempt at an epoch) in which the `encoded` record was sealed, without decoding its
+    block. Raises Corrupt.
+    """
     try:
         return _round(next(iter(rlp.decode_list(encoded)), b""))
     except InvalidInput as error:
@@ -84,6 +86,6 @@ def round_of(encoded: bytes) -> wire.Round:
 
 def _round(numbers: rlp.Item) -> wire.Round:
     if not isinstance(numbers, list) or len(numbers) != 3:
-        raise InvalidInput("a round has three numbers")
+        raise InvalidInput("the round must consist of an epoch, a term and an attempt")
     epoch, term, attempt = (rlp.scalar(number, bits=64) for number in numbers)
     return wire.Round(Epoch(epoch), term, attempt)

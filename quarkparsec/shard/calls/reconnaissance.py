@@ -67,7 +67,9 @@ def _run_with_reconnaissance(
 ) -> SandboxResponse:
     """Return the result of the reconnaissance passes, or else of a final run with the full time limit."""
     time_ms = time_ms_of(query, chain.limits)
-    reconnaissance = _Reconnaissance(chain, reader, query, start_timer(min(RECONNAISSANCE_MS, time_ms)))
+    reconnaissance = _Reconnaissance(
+        chain, reader, query, start_timer(min(RECONNAISSANCE_MS, time_ms))
+    )
     if (answer := reconnaissance.run_passes(start_timer(time_ms))) is not None:
         return answer
     return run_query(chain, reader, query, start_timer(time_ms))

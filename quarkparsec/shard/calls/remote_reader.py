@@ -142,5 +142,6 @@ def forwarding_cost_ms(query: ForwardedQuery, answer: object) -> float:
     asked_bytes = len(query.query) if isinstance(query, QueryRequest) else 0
     answered_bytes = len(answer.value) if isinstance(answer, Response) else 0
     return max(
-        REMOTE_QUERY_COST_MS, asked_bytes / QUERY_BYTES_PER_MS + answered_bytes / ANSWERED_BYTES_PER_MS
+        REMOTE_QUERY_COST_MS,
+        asked_bytes / QUERY_BYTES_PER_MS + answered_bytes / ANSWERED_BYTES_PER_MS,
     )

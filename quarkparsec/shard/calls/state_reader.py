@@ -19,7 +19,7 @@ from typing import Any, Final, Protocol
 
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT, keccak
 from quarkparsec.errors import Elsewhere, QuarkparsecError, Unavailable
-from quarkparsec.limits import QUERIES_IN_FLIGHT_MAX, LENT_AT_ONCE_MAX, PREFETCHED_CODE_BYTES_MAX
+from quarkparsec.limits import LENT_AT_ONCE_MAX, PREFETCHED_CODE_BYTES_MAX, QUERIES_IN_FLIGHT_MAX
 from quarkparsec.primitives.store import Reader
 from quarkparsec.shard.calls.row_cache import Row, RowCache
 from quarkparsec.shard.queries.accounts import (

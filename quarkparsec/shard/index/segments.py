@@ -124,9 +124,12 @@ class SegmentBlocks:
         earlier = self.numbers.rank(epoch - self.first - 1) if epoch > self.first else 0
         return self.starts[earlier] if earlier < len(self.starts) else TRANSACTIONS_MAX
 
-    def places(self, numbers: BitMap, *, is_reversed: bool) -> Iterator[tuple[int, list[int]]]:
-        """Group the transaction `numbers` by block, and yield each block with their positions in it."""
-        ordered = numbers.to_array()[:: -1 if is_reversed else 1]
+    def places(
+        self, transactions: BitMap, *, is_reversed: bool
+    ) -> Iterator[tuple[int, list[int]]]:
+        """Group `transactions`, which are numbered within the segment, by block, and yield each block with their
+        positions in it."""
+        ordered = transactions.to_array()[:: -1 if is_reversed else 1]
         for count, members in groupby(ordered, key=self.starts.rank):
             start = self.starts[count - 1]
             yield (

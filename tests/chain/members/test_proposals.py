@@ -5,7 +5,7 @@ from hashlib import sha256
 import pytest
 
 from cluster.commands.members.approving import write_proposal
-from quarkparsec.chain.members.proposals import Proposal, approved_in, recorded
+from quarkparsec.chain.members.proposals import Proposal, approved_in, record_change
 from quarkparsec.chain.rules import ChainRules, RuleChange
 from quarkparsec.errors import InvalidInput, Rejected
 from tests.simulation.clusters.consortium import members_named, signed_by, with_approvers
@@ -96,7 +96,7 @@ LONG = denying(20)
 def record(change, revision=5):
     members = {"members": members_named("A", "B"), "threshold": 2, "producer": ACCOUNT}
     rules = ChainRules(1, "prague", 10**7, 10**7, ACCOUNT, revision=revision, **members)
-    return recorded(WHOLE.genesis_hash, 7, rules, (), change)
+    return record_change(WHOLE.genesis_hash, 7, rules, (), change)
 
 
 def signed(text, by="B"):

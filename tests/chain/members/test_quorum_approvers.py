@@ -79,7 +79,7 @@ def fault_of(quorum, text, revision=5):
 
 
 def test_an_appointment_names_approvers_from_revision_5_on():
-    assert fault_of(MIXED, text_of(MIXED)) == ""
+    assert fault_of(MIXED, text_of(MIXED)) is None
     assert "need revision 5" in fault_of(MIXED, text_of(MIXED), 4)
 
 
@@ -93,6 +93,7 @@ def test_a_long_appointment_has_a_summary_that_holds_only_for_its_members():
     many, others = (Quorum(members_named(*map(str, range(at, at + 64))), 33) for at in (0, 1))
     summary = appointment_summary(text_of(many), 5)
     assert ("and 33 of 64 members sign" in summary, len(summary) <= 1_024) == (True, True)
-    assert fault_of(many, summary) == appointment_summary(text_of(MIXED), 5) == ""
+    assert fault_of(many, summary) is None
+    assert appointment_summary(text_of(MIXED), 5) == ""
     assert "is no member's" in fault_of(others, summary)
     assert "is no member's" in fault_of(many, summary, 4)

@@ -98,7 +98,7 @@ def defer(patch, owner, name, applies=lambda _: True):
 
 
 def the_master_sends_a_change_late(patch):
-    defer(patch, Master, "_tell_topology")
+    defer(patch, Master, "_publish_topology")
 
 
 def the_master_sends_every_topology_late(patch):

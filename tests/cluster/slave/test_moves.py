@@ -11,7 +11,6 @@ import pytest
 from cluster.bus.identity import Identity
 from cluster.disk.leveldb import LevelDBStore
 from cluster.slave import shard_copy
-from cluster.slave.leader_shard import LeaderShard
 from cluster.slave.snapshots import Snapshots
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import Corrupt, Rejected, Unavailable
@@ -147,7 +146,7 @@ def test_the_transactions_in_the_pool_move_with_their_shard(tmp_path: Path) -> N
     ("step", "words"),
     [
         ("_rows", "the snapshot is gone"),
-        ("shut", "isn't idle at the expected block"),
+        ("complete", "the snapshot is gone"),
     ],
 )
 def test_a_move_that_fails_leaves_everything_as_it_was(
@@ -159,7 +158,7 @@ def test_a_move_that_fails_leaves_everything_as_it_was(
     if step == "_rows":
         monkeypatch.setattr(Snapshots, "_rows", no_rows)
     else:
-        monkeypatch.setattr(LeaderShard, "shut", lambda *_: False)
+        monkeypatch.setattr(shard_copy.ShardCopy, "complete", no_rows)
 
     async def scene() -> None:
         async with running(identity(tmp_path)) as cluster:

@@ -14,7 +14,9 @@ from tests.cluster.steady_loop import run_steadily
 
 def test_twice_as_many_shards_each_remember_half_as_much_of_the_others(tmp_path):
     async def scene():
-        slave = open_slave(make_identity(tmp_path, slave_count=1, shard_count=2 * FULL_CACHE_SHARDS))
+        slave = open_slave(
+            make_identity(tmp_path, slave_count=1, shard_count=2 * FULL_CACHE_SHARDS)
+        )
         caches = slave.registry.led[0].machine.caches
         slave.close()
         return caches

@@ -49,7 +49,7 @@ def test_a_rewind_below_the_highest_signed_block_stops_the_key(numbers, at_once)
     for write in effects.take():
         store.write(write.batch, sync=write.sync)
     rewound, forked = SIGNED[:7], [*SIGNED[:7], Statement(0, 7, b"\xff" * 32)]
-    assert started(store, SIGNED, effects).obstacle(MEMBER) == ""
+    assert started(store, SIGNED, effects).obstacle(MEMBER) is None
     assert "waits for block 7" in started(store, rewound, effects).obstacle(MEMBER)
     assert "block 7 of another history" in started(store, forked, effects).obstacle(MEMBER)
 
@@ -69,7 +69,7 @@ def test_the_keys_of_a_copy_wait_for_their_operator_once_whichever_master_leads(
     assert "is a copy" in leads(2, copied_term=1).obstacle(MEMBER)
     assert "is a copy" in leads(3).obstacle(MEMBER)
     leads(4, copied_term=1).begin(MEMBER)
-    assert leads(5, copied_term=1).obstacle(MEMBER) == ""
+    assert leads(5, copied_term=1).obstacle(MEMBER) is None
     assert "is a copy" in leads(6, copied_term=5).obstacle(MEMBER)
 
 

@@ -41,7 +41,7 @@ def test_a_member_signs_a_late_proposal_only_if_it_is_accepted_or_certified(is_l
     propose(run, 60)
     run.run_for(3_000)
     assert (run.finalized("A") < number) == is_late
-    assert ("may be backdated" in third.attester.obstacle(address_of("M2"))) == is_late
+    assert ("may be backdated" in (third.attester.obstacle(address_of("M2")) or "")) == is_late
     for name in BOTH:
         run.add_key(name, name, number)
     run.run(lambda: max(run.signed[address_of("M2")])[0] > number)

@@ -46,7 +46,7 @@ def test_a_member_signs_an_inherited_change_only_once_its_operator_accepts_it(wi
     member.add_key("M0", LAST)
     assert signed(member) == LAST
     member.start()
-    assert member.role.attester.obstacle(address_of("M0")) == ""
+    assert member.role.attester.obstacle(address_of("M0")) is None
 
 
 @pytest.mark.parametrize("wish", UNAPPROVED)
