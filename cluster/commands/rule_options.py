@@ -74,10 +74,7 @@ class Number(ValueType[int]):
 
 
 def rule_options(**defaults: str) -> Callable[[Callable[..., None]], Callable[..., None]]:
-    """Return a decorator that adds the options of both commands.
-
-    `defaults` has the defaults that the help shows, by the options' names.
-    """
+    """Return a decorator that adds the options of both commands. The help shows the `defaults`, by option name."""
     return together(
         block_option(
             "--gas-limit",

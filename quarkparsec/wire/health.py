@@ -195,7 +195,7 @@ class ProcessView(Struct, frozen=True, array_like=True):
     host: str = ""
     zone: str = ""
     upkeep: Upkeep = Upkeep()
-    """Its last maintenance report, even if it is disconnected."""
+    """The process's last maintenance report, even while it is disconnected."""
     fault: str = ""
     """Why it makes no progress, whether it is connected or not; "" if no reason is known."""
 

@@ -39,7 +39,7 @@ def a_new_leader_keeps_its_sealed_record_to_itself(monkeypatch: pytest.MonkeyPat
 
 def a_secondary_attaches_anywhere(monkeypatch: pytest.MonkeyPatch) -> None:
     def attach(self: WriteStream, now_ms: int, slave: str, applied_position: object) -> None:
-        self._follow(now_ms, slave, self.next)
+        self._track(now_ms, slave, self.next)
 
     monkeypatch.setattr(WriteStream, "_attach", attach)
 

@@ -106,10 +106,8 @@ def main(
     That is every master, slave and gateway in cluster.json whose address belongs to this machine, and with --etcd its
     etcd member. Processes that crash are restarted.
     """
-    new, is_new = (
-        _new_host(options, replaced_host, joins=joins),
-        joins or replaced_host is not None,
-    )
+    new = _new_host(options, replaced_host, joins=joins)
+    is_new = joins or replaced_host is not None
     directory, console = DataDirectory(data_dir), open_console(logs)
     if bundle is None:
         if joins and not directory.config.exists():
@@ -133,14 +131,8 @@ def main(
             join(directory, follower, new)
         etcd_runs = _try_refresh_roster(follower) or is_new or bool(config.host_changes)
         config = follower.config
-        host = running.Host(
-            directory,
-            config,
-            _local_process_names(directory, follower),
-            runs_etcd,
-            follower,
-            bundle,
-        )
+        names = _local_process_names(directory, follower)
+        host = running.Host(directory, config, names, runs_etcd, follower, bundle)
         running.put_aside_what_has_moved(host)
         if is_new and not (runs_etcd or config.learner):
             own_etcd.enter(directory, config)

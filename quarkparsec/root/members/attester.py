@@ -42,7 +42,7 @@ GRACE_S: Final = 300
 
 
 class MaySign(NamedTuple):
-    """These keys may sign these statements, because the record that they do is durable."""
+    """The listed keys may sign their statements, because the record of that is durable."""
 
     statements: tuple[tuple[Recipient, Statement], ...]
 

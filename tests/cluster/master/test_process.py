@@ -105,7 +105,7 @@ def test_messages_of_an_unknown_slave_are_dropped(
             heard: list[object] = []
             monkeypatch.setattr(cluster.master.driver, "step", heard.append)
             monkeypatch.setattr(
-                cluster.master.moves, "hear", lambda _, report: heard.append(report)
+                cluster.master.moves, "handle_report", lambda _, report: heard.append(report)
             )
             said = HasWork(ShardId(0), 7, Work.READY), Arrived(ShardId(0), MoveId(1, 1))
             for message in said:

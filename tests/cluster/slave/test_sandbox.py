@@ -188,7 +188,7 @@ def test_a_long_call_that_may_not_continue_stops_without_an_answer() -> None:
 def test_a_call_that_does_not_check_the_clock_is_abandoned() -> None:
     async def scene(sandbox: Sandbox, pid: int) -> None:
         pause(pid)
-        with pytest.raises(Unavailable, match="in time"):
+        with pytest.raises(Unavailable, match="timed out"):
             await ask(sandbox, SEVEN, time_ms=50)
         assert not sandbox.is_free
 
