@@ -453,7 +453,7 @@ class ClusterNode:
     async def _root_block(self, epoch: Epoch, *, or_earlier: bool = False) -> RootBlock:
         block = await self._router.root.by_number(epoch, or_earlier=or_earlier)
         if block is None:
-            raise Unavailable(f"root block {epoch} isn't available")
+            raise Unavailable(f"root block {epoch} isn't available at this gateway yet; try again")
         return block
 
     async def _decode_mined(self, found: queries.FoundTransaction) -> MinedTransaction:

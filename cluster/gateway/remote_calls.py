@@ -247,7 +247,7 @@ class RemoteCalls:
     async def _root_block(self, epoch: Epoch) -> RootBlock:
         block = await self._router.root.by_number(epoch) or await pending_block(self._router)
         if block is None or block.number != epoch:
-            raise Unavailable(f"root block {epoch} isn't available")
+            raise Unavailable(f"root block {epoch} isn't available at this gateway yet; try again")
         return block
 
 

@@ -137,7 +137,9 @@ class ShardCopy:
             await self._follow_some()
             while replayer.header.hash != block_hash:
                 if not await self._follow_some():
-                    raise Corrupt("the copy's last block isn't the one on the root chain")
+                    raise Corrupt(
+                        f"the copy of shard {self._shard_id} doesn't end with the block that the root chain names"
+                    )
             await self._in_thread(replayer.settle)
             await self._close_store()
 

@@ -194,7 +194,7 @@ class Buffer(Record):
         return self.data[: self.size]
 
     def pack(self, data: Bytes) -> None:
-        """Add a byte string as a value."""
+        """Add `data` as a byte string of MessagePack, with its header."""
         start = self.open_value()
         self.add(data)
         self.close_bytes(start)

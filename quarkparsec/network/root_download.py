@@ -75,7 +75,9 @@ def signed_page(signed: SignedChain, pivot: int, first: int) -> bytes:
     block = signed.chain.require(pivot)
     # Members may have certified no later block, and need a new one among them to do so.
     if not (is_swept(block) or rules_after(signed.genesis, block).members):
-        raise Unavailable("the shards are being swept after a split; try again when that is done")
+        raise Unavailable(
+            "the shards are collecting the garbage of a split; try again when that is done"
+        )
     if (key := signed.key_of(block.number) or signed.key_of(block.number + 1)) is None:
         raise Unavailable(signed.obstacle(block.number))
     return zlib.compress(sign_with(key, _page_text(signed.genesis, page)) + page, 1)
@@ -96,7 +98,9 @@ def certified_page(
         raise Unavailable(f"there is no block {certified} yet")
     certificate = chain.landmark_certificate()
     if certified < max(linked := _first_linked(certificate), chain.oldest()):
-        raise Unavailable(f"later blocks than {certified} have been certified meanwhile")
+        raise Unavailable(
+            f"later blocks than {certified} have been certified during the download; try again"
+        )
     has_parent = certified > max(1, linked, chain.oldest())
     pivot = certified - 1 if wants_parent and has_parent else certified
     return pack_certified(_page(chain, pivot, linked, first), certificate)

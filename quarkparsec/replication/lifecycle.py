@@ -246,7 +246,11 @@ class Lifecycle:
                 self._fail(now_ms, replica, event.error)
 
     def _fail(self, now_ms: int, replica: _Replica, error: BaseException) -> None:
-        """Decide what a replica does after an error; rules 3 to 6."""
+        """Decide what `replica` does after `error`.
+
+        A leader stops, and so does a replica with data of an unknown format. A secondary with damaged or outdated
+        data is copied again. After any other error, the same step is retried later.
+        """
         leads = replica.group is not None and replica.group.leader == self._slave
         before, was_copying = replica.reason, replica.stage is ReplicaStage.COPYING
         replica.reason = str(error) or "timed out"

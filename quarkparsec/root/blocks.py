@@ -216,7 +216,7 @@ def check_split(head: RootBlock, shard_count: int) -> None:
         if summary.sweep != SWEPT:
             done = f"{swept_percent(summary.sweep)}% done"
             raise Rejected(
-                f"shard {summary.shard_id} is still being swept after the last split: {done}"
+                f"shard {summary.shard_id} is still collecting the garbage of the last split: {done}; try again later"
             )
 
 

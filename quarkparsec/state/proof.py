@@ -64,7 +64,9 @@ def prove(
         except Corrupt:  # this replica lacks a node of that trie
             continue
     if not _is_near(snapshot, then, head):
-        raise PrunedHistory(f"{refusal}: too much has changed since")
+        raise PrunedHistory(
+            f"{refusal}: too much has changed since then to rebuild its trie; ask for a later block"
+        )
     try:
         return _prove(snapshot, NodeCache(PROOF_CACHE_NODES_MAX), head, then, recipient, slots)
     except HistoryMismatch as error:  # earlier releases left sweeps out of the history

@@ -78,7 +78,7 @@ class FrameAuthenticator:
         """Return the payload of a received frame. Raises FrameForged."""
         tag, payload = body[:TAG_BYTES], body[TAG_BYTES:]
         if not compare_digest(tag, self._next_tag(payload)):
-            raise FrameForged("a frame has a wrong tag")
+            raise FrameForged("a frame has a wrong authentication tag")
         return payload
 
     def _next_tag(self, payload: bytes) -> bytes:

@@ -56,7 +56,7 @@ def test_the_shard_count_has_a_maximum() -> None:
 def test_a_split_is_refused_during_a_sweep() -> None:
     halfway = HEAD.summaries[1]._replace(sweep=b"\x80" + bytes(19))
     head = replace(HEAD, summaries=(HEAD.summaries[0], halfway))
-    with pytest.raises(Rejected, match=r"shard 1 is still being swept .* 50% done"):
+    with pytest.raises(Rejected, match=r"shard 1 is still collecting the garbage .* 50% done"):
         check_split(head, 4)
 
 

@@ -84,7 +84,7 @@ def a_promotion_ignores_the_round(patch):
 
 
 def a_group_changes_before_the_copy_is_whole(patch):
-    patch.setitem(mover.TRANSITIONS[Held], AwaitingHold, mover.Mover._store)
+    patch.setitem(mover.TRANSITIONS[Held], AwaitingHold, mover.Mover._write_topology)
 
 
 def a_round_overtakes_the_topology(patch):

@@ -181,7 +181,9 @@ class LeaderLease:
                 [was_created(key, self._revision)], move, [], self.left_ms()
             )
         except Unavailable as error:
-            raise Deposed(f"the lease of this master couldn't be shortened: {error}") from error
+            raise Deposed(
+                f"this master steps down, because etcd didn't replace its long lease with the usual short one: {error}"
+            ) from error
         if not leads:
             raise Deposed("another master leads")
         self._published_reach = b""

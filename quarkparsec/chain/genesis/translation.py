@@ -95,7 +95,8 @@ class Translation:
     def may_correct(self, theirs: str, ours: str) -> bool:
         """Return whether the translation may follow the other node in a way that changes the genesis hash.
 
-        If not, warn that the other node's behaviour, `theirs`, differs from `ours`.
+        That is only allowed for a new file (`new-genesis --base`), because a running chain must keep its hash.
+        Otherwise, warn that the other node's behaviour, `theirs`, differs from `ours`.
         """
         if not self.is_base:
             self.warn(f"{theirs}, but {ours}; `new-genesis --base FILE` carries that over")

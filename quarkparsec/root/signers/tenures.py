@@ -84,8 +84,11 @@ class Tenures:
         return {TENURE_ROW: msgspec.msgpack.encode(pairs) if pairs else None}
 
     def lost_from(self, head: RootBlock) -> int:
-        """Return the first block up to `head` that is known to be orphaned, or 0 if none is. Earlier blocks may be
-        orphaned, too."""
+        """Return the first block up to `head` that is known to be orphaned, or 0 if none is.
+
+        A block is orphaned if a later producer's proof, which this chain lacks (`ahead`), names another block in its
+        place. Earlier blocks may be orphaned, too.
+        """
         numbers = (_contradicted(succession.root, head) for succession in self.ahead)
         return min(filter(None, numbers), default=0)
 

@@ -169,7 +169,7 @@ def _read_rules(item: rlp.Item, reader: Reader | None) -> ChainRules:
     row = None if reader is None else reader.get(epoch_key(LISTS, rlp.scalar(item, bits=64)))
     rules = decode_rules(row or b"")
     if rules is None:
-        raise InvalidInput("its rules are missing")
+        raise InvalidInput("the block's rules are missing from the database")
     return rules
 
 

@@ -191,7 +191,7 @@ def _write_set_changes(block: ShardBlock, recipient: Recipient, now: _Order) -> 
 
 
 def balance_and_nonce_of(copy: EntryCopy) -> BalanceAndNonce:
-    """Return the balance and nonce in `copy`; zeros if it is empty or only a forwarding pointer."""
+    """Return the balance and nonce in `copy`; zeros if it is empty, or only says in which shard the account lives."""
     account = None if copy.is_reference else account_of(copy)
     return (
         BalanceAndNonce() if account is None else BalanceAndNonce(account.balance, account.nonce)

@@ -258,7 +258,9 @@ def test_a_move_goes_on_after_its_shards_leader_was_deposed(tmp_path, monkeypatc
             moves.begin(Move(2, "slave-1", is_more=True))
             await until(lambda: not moves.movers.under_way)
             with monkeypatch.context() as patch:  # so the copying lasts
-                patch.setattr(moves, "handle_report", lambda _, report: held_back.append(type(report)))
+                patch.setattr(
+                    moves, "handle_report", lambda _, report: held_back.append(type(report))
+                )
                 moves.begin(Move(2, NEW))
                 await until(lambda: CopyCaughtUp in held_back)
             monkeypatch.setattr(master._eligibility, "able", lambda _: {"slave-1"})

@@ -107,7 +107,9 @@ def test_a_follower_imports_inherited_members_only_with_the_proof_of_that_very_b
 
 def test_a_restore_takes_no_inherited_members_without_a_certificate():
     forge, blocks = chain_with("members")
-    with pytest.raises(Rejected, match="neither approved nor certified the new members of block 4"):
+    with pytest.raises(
+        Rejected, match="neither approved nor certified the new members of block 4"
+    ):
         prove_backup(forge.genesis, store_of(blocks), blocks[1].hash, lambda _: True)
 
 

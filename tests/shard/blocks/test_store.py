@@ -130,5 +130,5 @@ def test_a_header_whose_allow_lists_are_lost_is_corrupt() -> None:
     rules = driven.genesis.rules._replace(senders=frozenset({BOB.recipient}))
     stored = rows.decode_header_row(driven.store.get(key))._replace(rules=rules)
     driven.store.write({key: rows.header_row(stored)}, sync=False)
-    with pytest.raises(Corrupt, match="its rules are missing"):
+    with pytest.raises(Corrupt, match="the block's rules are missing"):
         BlockStore(driven.store).block(Epoch(1))

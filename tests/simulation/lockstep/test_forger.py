@@ -103,7 +103,7 @@ def test_a_lie_is_proved_although_another_shard_fails_on_the_block(monkeypatch, 
 
     def verdict(given):
         epoch = EpochImport(scene.genesis, forger.chain, given.root, scene.parent, given.bodies)
-        return epoch.verdict(forger.states)
+        return epoch.execute_and_find_error(forger.states)
 
     monkeypatch.setattr(importing, "sweep", fail)
     follower = Cluster(scene.genesis, scene.disks, follows=True)

@@ -75,7 +75,7 @@ class ForgeryChecker:
         if fault := find_root_block_error(genesis, block.root, parent):
             return fault
         epoch = EpochImport(genesis, forger.chain, block.root, parent, block.bodies)
-        return epoch.verdict(forger.states)
+        return epoch.execute_and_find_error(forger.states)
 
     def _compare(self, follower, root):
         scene, forger, results = self._scene, self.forger, follower.results(root.number)

@@ -36,6 +36,7 @@ LOAN_KEYS_MAX: Final = 4_096
 """A batch takes no further transaction once it needs this many keys. Even their codes fill only half a frame."""
 
 _CODE_WEIGHT: Final = 8
+"""A contract's code counts as so many keys towards LOAN_KEYS_MAX, because it is much larger than a slot."""
 _READ, _WRITE = LockType.READ, LockType.WRITE
 
 
