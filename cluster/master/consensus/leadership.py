@@ -182,7 +182,7 @@ class LeaderLease:
             )
         except Unavailable as error:
             raise Deposed(
-                f"this master steps down, because etcd didn't replace its long lease with the usual short one: {error}"
+                f"this master steps down, because etcd didn't renew its long lease as a short one: {error}"
             ) from error
         if not leads:
             raise Deposed("another master leads")

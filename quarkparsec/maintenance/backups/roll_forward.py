@@ -195,7 +195,8 @@ class RollForward:
         problem = f"no signature of the producer covers the blocks after {covered}"
         if not self._allowed.unsigned:
             raise Rejected(
-                f"{problem}, as when the cluster that wrote it lacked the producer's key, or was restored and hadn't resumed producing. The last good block "
+                f"{problem}, as when the cluster that wrote it lacked the producer's key, "
+                f"or was restored and hadn't resumed producing. The last good block "
                 f"is {covered}; --to-block {covered} restores up to there. If you trust the backup, add --force"
             )
         yield f"Warning: {problem}"
