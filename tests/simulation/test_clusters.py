@@ -231,7 +231,7 @@ RUBBISH = {
     ),
     "a block cut off": (lambda it: with_values(it, roots=it.roots[:1]), "for another block"),
     "a stranger's signature": (_signed_by_a_stranger, "but the producer is"),
-    "no signature": (lambda it: with_values(it, signature=b""), "signature has 106 bytes"),
+    "no signature": (lambda it: with_values(it, signature=b""), "signature must have 106 bytes"),
 }
 
 
