@@ -19,7 +19,7 @@ groups:
         annotations:
           summary: "No master leads, or it accepts no new work"
           description: >-
-            `quarkparsec status` says why. Start the masters and the etcd members that are away, or make room on
+            `quarkparsec status` says why. Start the masters and the etcd members that are down, or make room on
             the master's disk.
 
       # A follower makes no blocks of its own.
@@ -44,7 +44,7 @@ groups:
         annotations:
           summary: "A transaction in shard {{ $labels.shard }} could run, but has waited for {{ $value | humanizeDuration }}"
           description: >-
-            `quarkparsec status` names it, and any shard that is away. Otherwise check the load of the hosts, and
+            `quarkparsec status` names it, and any shard that is down. Otherwise check the load of the hosts, and
             spread it with `quarkparsec reshard` and `quarkparsec rebalance`. See docs/how-to/alerts.md.
 
       - alert: ClockInDoubt
