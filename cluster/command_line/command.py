@@ -125,7 +125,8 @@ class Command(click.Command):
         for option in self.params:
             args = option.with_values(args) if isinstance(option, Switch) else args
         if not ctx.resilient_parsing:
-            if any("AGE-SECRET-KEY-" in word for word in args):  # another error would repeat it
+            # Another error would repeat the key. A program that calls a command may pass paths.
+            if any("AGE-SECRET-KEY-" in str(word) for word in args):
                 raise click.UsageError(
                     "a private key of age is on the command line; give --identity its file, "
                     "and --backup-recipients the public key that `age-keygen -y` prints",
