@@ -221,7 +221,9 @@ def appointment_fault(
         quorum.approving(text, split_signatures(_signatures(rules)), summary)
     except (InvalidInput, Rejected) as error:
         return f"the members haven't appointed the block's producer: {error}"
-    return rules.fault() if rules.members else "a chain that has members can't lose them all"
+    if not rules.members:
+        return "a chain that has members can't lose them all"
+    return rules.fault() or None
 
 
 def _signatures(rules: ChainRules) -> bytes:

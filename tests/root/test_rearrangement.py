@@ -187,7 +187,7 @@ def test_a_split_is_refused_during_another_split_or_sweep() -> None:
     with pytest.raises(Rejected, match="being split"):
         reshard(driven)
     do_epoch(driven, opened)
-    with pytest.raises(Rejected, match="swept"):
+    with pytest.raises(Rejected, match="collecting the garbage"):
         reshard(driven, 8)
 
 

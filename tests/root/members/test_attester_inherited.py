@@ -37,7 +37,8 @@ def signed(member):
 @pytest.mark.parametrize("wish", UNAPPROVED)
 def test_a_member_signs_an_inherited_change_only_once_its_operator_accepts_it(wish):
     member = follower_of(*chain_with(wish), "M0")
-    said = member.role.attester.obstacle(address_of("M0")) + member.follower.status(NOW_MS).trouble
+    refusal = member.role.attester.obstacle(address_of("M0")) or ""
+    said = refusal + member.follower.status(NOW_MS).trouble
     assert (
         f"block 4 changes {' and '.join(UNAPPROVED[wish])} as the producer has scheduled" in said
     )
