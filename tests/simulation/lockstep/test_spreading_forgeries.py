@@ -160,7 +160,7 @@ STEP_LIES = {
         Spreader,
         "next_step",
         _switching_early(Spreader.next_step),
-        "other",
+        "its legs differ",
     ),
     "a block that ignores the copy": (
         "a pause",
