@@ -150,7 +150,7 @@ class Network:
             said = delaying.stdout and delaying.stdout.readline()
             if said != b"ready\n":
                 raise Unavailable("this machine doesn't allow a TUN device, which delays packets")
-            unfiltered = "for each in /proc/sys/net/ipv4/conf/*/rp_filter; do echo 0 > $each; done"
+            unfiltered = "for file in /proc/sys/net/ipv4/conf/*/rp_filter; do echo 0 > $file; done"
             self._ip(*router[1:], "sh", "-c", unfiltered)  # packets come back on another device
             self._in_router("link", "set", "delay", "up", "txqueuelen", "10000")
             self._in_router("route", "add", "default", "dev", "delay", "table", "7")
