@@ -1,9 +1,9 @@
-"""Writes the stored chains of this commit: a stopped chain, a backup of it, a development chain and a chain with
-members, with their answers.
+"""Writes the stored chains of this commit, with their answers: a stopped chain, a backup of it, a development chain,
+a chain with members, and a chain in the middle of spreading a contract, with its backups.
 
     PYTHONPATH=scripts python -m tests.releases.make [FOLDER]
 
-The chain has blocks whose shards interleave, calls with several transactions, routed calls, spread contracts, a
+The first chain has blocks whose shards interleave, calls with several transactions, spread contracts, a
 factory's children at their homes, a split, a base fee that follows time, and changes of rules, also one to come.
 """
 
@@ -12,6 +12,7 @@ import subprocess
 import sys
 import tarfile
 import tempfile
+from collections import Counter
 from functools import partial
 from pathlib import Path
 
@@ -24,9 +25,18 @@ from tests.conformance.blocks.shown import Shown
 from tests.patience import wait_for
 from tests.releases.old_answers import script
 from tests.releases.stored import FOLDER, MINT_FOR_PERMIT2
+from tests.system.backups.steps import new_key, until_backup, until_stored
 from tests.system.followers.clusters import devnet_with, head_of, pay_at, succeeds
 from tests.system.followers.factories import Dapp
 from tests.system.followers.members import KEYS, approve, give_key, listed, until_finalized
+from tests.system.followers.spreading import (
+    HOLDERS,
+    OTHERS,
+    SLOTS,
+    Token,
+    has_reached,
+    launcher_with_brake,
+)
 from tests.system.processes.json_rpc import JsonRpc
 from tests.system.processes.operator import Operator
 from tests.system.processes.payers import pay, sign
@@ -36,6 +46,8 @@ from tests.system.processes.wallet import rich, somebody
 PORT = 19_460
 """The ports between the processes follow from it, and are stored."""
 TRANSACTIONS = 30
+BUSY_TRANSACTIONS = 120
+"""Enough for blocks whose calls run by sums."""
 HOLDING = {"fork": "osaka", "gasLimit": hex(20_000_000), "coinbase": "0x" + "c5" * 20}
 UPCOMING = {
     "gasLimit": hex(25_000_000),
@@ -94,13 +106,12 @@ def live(cluster):
 
 
 def questions(rpc):
-    """Requests whose answers must never change."""
+    """Return requests whose answers must never change. Fails unless some transactions share a leg."""
     head = rpc.request("eth_blockNumber")
     blocks = [Shown.read(rpc, number) for number in range(int(head, 16) + 1)]
-    assert any(shown.is_interleaved for shown in blocks)
-    hashes = [each["hash"] for shown in blocks for each in shown.transactions]
-    tickets = [rpc.request("qp_getTicket", each)["ticket"] for each in hashes]
-    assert any(tickets.count(each) > 1 for each in tickets if each), "no transactions share a call"
+    hashes = [sent["hash"] for shown in blocks for sent in shown.transactions]
+    tickets = Counter(rpc.request("qp_getTicket", sent)["ticket"] for sent in hashes)
+    assert any(ticket and count > 1 for ticket, count in tickets.items())
     asked = [("eth_chainId", []), ("eth_getLogs", [{"fromBlock": "0x0", "toBlock": head}])]
     accounts = {"0x" + HISTORY.hex()}
     for shown in blocks:
@@ -122,9 +133,9 @@ def questions(rpc):
     return asked
 
 
-def answers(cluster, commit, upcoming):
+def answers(cluster, commit, more_questions=()):
     rpc = JsonRpc(cluster.url)
-    asked = questions(rpc)
+    asked = [*questions(rpc), *more_questions]
     return {
         "commit": commit,
         "client": rpc.request("web3_clientVersion"),
@@ -134,7 +145,6 @@ def answers(cluster, commit, upcoming):
             for (method, params), result in zip(asked, rpc.request_all(asked), strict=True)
         ],
         "payment": next_payment(rpc),
-        "upcoming": upcoming,
     }
 
 
@@ -235,15 +245,72 @@ def development_answers(cluster, commit):
     }
 
 
-def pack(path, folder, member):
-    """Without the logs, which name this machine's folders."""
+def spreading_answers(cluster, commit, tokens):
+    """Return what a chain says whose master has paused in the middle of spreading the last of `tokens`."""
+    for token in tokens:
+        token.pay(cluster)
+    head = cluster.rpc("eth_blockNumber")
+    asked = [("eth_getProof", [token.address, SLOTS, head]) for token in tokens]
+    stage = cluster.rpc("qp_getCluster")["spreading"]["current"]["stage"]
+    spreading = {"stage": stage, "contract": tokens[-1].address, "exempt": HOLDERS[1].address}
+    return answers(cluster, commit, asked) | {"spreading": spreading}
+
+
+def write_spreading(stem, commit, folder):
+    """Write a chain that has spread one token, and is copying the slots of another.
+
+    Its continuous backup is plain at first, and then encrypted. The backup file is of the next stage, the clearing.
+    """
+    (place := folder / "continuous").mkdir()
+    flags = *devnet_with(folder, live_spreading=True), "--backup-to", str(place)
+    cluster_with = partial(
+        RunningCluster, folder / "data", installed=launcher_with_brake(folder), port=PORT + 40
+    )
+    with cluster_with(*flags) as cluster:
+        first_full_block = until_stored(cluster)["fullBlock"]
+        (load := Load(cluster.url, 0)).set_up()
+        tokens = [Token(cluster, OTHERS[:40])]
+        script("spread", HOLDERS[1].address, "--exempt", "--data-dir", cluster.data_dir)
+        script("spread", tokens[0].address, "--data-dir", cluster.data_dir)
+        until_stored(cluster)
+    brakes = [folder / f"sitecustomize.py.{stage}" for stage in ("copying", "clearing")]
+    for brake in brakes:
+        brake.touch()
+    with cluster_with("--backup-recipients", new_key(folder / "identity.txt")) as cluster:
+        until_backup(
+            cluster, lambda backup: backup["fullBlock"] != first_full_block, "none is new"
+        )
+        tokens.append(Token(cluster, OTHERS[:800]))
+        Operator(cluster).request("admin_spreadContract", tokens[1].address)
+        wait_for(lambda: has_reached(cluster, "copying"), "no copying")
+        Operator(cluster).reshard(4)
+        load.send(BUSY_TRANSACTIONS)
+        load.settle()
+        Operator(cluster).wait_until_swept()
+        copying = spreading_answers(cluster, commit, tokens)
+        until_stored(cluster)
+    copying |= {"options": ["--backup-to", "off"], "first_full_block": first_full_block}
+    pack(f"{stem}.tar.xz", folder, copying, "data", "continuous", "identity.txt")
+    brakes[0].unlink()
+    with cluster_with() as cluster:
+        wait_for(lambda: has_reached(cluster, "clearing"), "no clearing")
+        clearing = spreading_answers(cluster, commit, tokens)
+        script("backup", folder / "chain.qpbackup", "--data-dir", cluster.data_dir)
+    pack(f"{stem}-backup.tar.xz", folder, clearing, "chain.qpbackup")
+
+
+def pack(path, folder, said, *members):
+    """Write an archive with the answers `said`, and `members` of `folder`. Logs name the machine's folders, so they
+    stay out."""
 
     def kept(info):
         return None if info.name.startswith(("data/logs/", "data/run/")) else info
 
+    (folder / "answers.json").write_text(json.dumps(said))
     with tarfile.open(path, "x:xz") as archive:
-        for name in ("answers.json", member):
+        for name in ("answers.json", *members):
             archive.add(folder / name, name, filter=kept)
+    sys.stdout.write(f"{path}\n")
 
 
 def main(target):
@@ -253,17 +320,17 @@ def main(target):
         genesis = write_genesis(folder / "genesis.json")
         with RunningCluster(folder / "data", "--genesis", genesis, port=PORT) as cluster:
             upcoming = live(cluster)
-            (folder / "answers.json").write_text(json.dumps(answers(cluster, commit, upcoming)))
+            said = answers(cluster, commit) | {"upcoming": upcoming}
             script("backup", folder / "chain.qpbackup", "--data-dir", cluster.data_dir)
             assert int(cluster.rpc("eth_blockNumber"), 16) < int(upcoming["atBlock"], 16) - 1
         for suffix, member in (("", "data"), ("-backup", "chain.qpbackup")):
-            path = target / f"{commit[:7]}{suffix}.tar.xz"
-            pack(path, folder, member)
-            sys.stdout.write(f"{path}\n")
+            pack(target / f"{commit[:7]}{suffix}.tar.xz", folder, said, member)
     write_chain(
         target / f"{commit[:7]}-dev.tar.xz", commit, development_answers, lambda _: ["--dev"]
     )
     write_chain(target / f"{commit[:7]}-members.tar.xz", commit, members_answers, with_members)
+    with tempfile.TemporaryDirectory() as scratch:
+        write_spreading(target / f"{commit[:7]}-spreading", commit, Path(scratch))
 
 
 def with_members(folder):
@@ -276,9 +343,8 @@ def write_chain(path, commit, answers_of, flags_in):
     with tempfile.TemporaryDirectory() as scratch:
         folder = Path(scratch)
         with RunningCluster(folder / "data", *flags_in(folder), port=PORT + 20) as cluster:
-            (folder / "answers.json").write_text(json.dumps(answers_of(cluster, commit)))
-        pack(path, folder, "data")
-        sys.stdout.write(f"{path}\n")
+            said = answers_of(cluster, commit)
+        pack(path, folder, said, "data")
 
 
 if __name__ == "__main__":

@@ -24,7 +24,9 @@ from tests.releases.old_answers import (
 )
 from tests.releases.stored import FOLDER, WITH_A_MEMBER, recorded, unpack
 from tests.releases.tips import add_tips
+from tests.system.backups.steps import block_at, restored, until_stored
 from tests.system.followers.members import give_key, until_finalized
+from tests.system.followers.spreading import SLOTS
 from tests.system.processes.json_rpc import BATCH_MAX, JsonRpc
 from tests.system.processes.payers import FEES
 from tests.system.processes.running_cluster import RunningCluster
@@ -106,6 +108,16 @@ def check_that_saved_transactions_succeed(cluster, then):
         assert wait_for(receipt_of, "a saved transaction doesn't run")["status"] == "0x1"
 
 
+def check_that_spreading_ends(cluster, spreading):
+    """The contract that the release was spreading becomes spread, and the release's exemption still holds."""
+    wait_for(lambda: not cluster.rpc("qp_getCluster")["spreading"]["current"], "no end")
+    proof = cluster.rpc("eth_getProof", spreading["contract"], SLOTS, "latest")
+    assert all("part" in slot for slot in proof["storageProof"])
+    assert sum(int(slot["value"], 16) for slot in proof["storageProof"]) == 1_000 * len(SLOTS)
+    exempt = f"{spreading['exempt'].lower()} is exempt"
+    assert exempt in script("spread", "--data-dir", cluster.data_dir)
+
+
 def is_about_the_past(call):
     is_of_a_block = "latest" not in json.dumps(call["params"]) and not shows_waiting(call)
     return bool(PAST.match(call["method"])) and is_of_a_block
@@ -134,6 +146,8 @@ def test_a_chain_of_a_release_goes_on(name, tmp_path):
             give_key(cluster, label)
         if "certifies" in then:
             until_finalized(cluster)
+        if "spreading" in then:
+            check_that_spreading_ends(cluster, then["spreading"])
         if "upcoming" in then:
             reach(cluster, then["upcoming"])
         assert differing(cluster, list(filter(is_about_the_past, then["calls"]))) == []
@@ -141,6 +155,22 @@ def test_a_chain_of_a_release_goes_on(name, tmp_path):
             assert differing(cluster, then["after_revert"]) == []
             go_on(cluster)
     assert "no errors found" in script("audit", "--data-dir", data_dir, "--all")
+
+
+@pytest.mark.parametrize("name", [name for name in NAMES if name.endswith("-spreading")])
+def test_a_continuous_backup_of_a_release_is_continued_and_restored(name, tmp_path):
+    data_dir, place = unpack(name, tmp_path), tmp_path / "continuous"
+    then, identity = recorded(data_dir), ("--identity", tmp_path / "identity.txt")
+    script("backup", "--verify", place, *identity)
+    with RunningCluster(data_dir, "--backup-to", str(place)) as cluster:
+        last = block_at(cluster, go_on(cluster))
+        until_stored(cluster)
+    from_the_start = "--full-backup", then["first_full_block"]
+    again, _ = restored(place, tmp_path / "restored", *identity, *from_the_start)
+    with again:
+        assert block_at(again, int(last["number"], 16)) == last
+        assert differing(again, then["calls"]) == []
+        check_that_spreading_ends(again, then["spreading"])
 
 
 def test_a_changed_or_missing_member_is_a_difference_and_a_new_one_is_not():
