@@ -65,7 +65,7 @@ def check_members(genesis: Genesis, reader: Reader) -> Authority:
         authority.tenure.owner,
         authority.tenure.quorum,
     ) != (rules.producer, rules.owner, rules.quorum):
-        raise InvalidInput("no successions lead to the last block's producer and members")
+        raise InvalidInput("no signer changes lead to the last block's producer and members")
     checkpoints = map(Certificate.decode, checkpoint_rows(reader).values())
     for certificate in filter(None, (*checkpoints, stored.last)):
         authority.check_certificate(certificate)

@@ -11,5 +11,5 @@ export function age(timestamp) {
 
 setInterval(() => {
   if (document.hidden) return;
-  for (const each of document.querySelectorAll("time")) write(each, ago(Number(each.dataset.seconds)));
+  for (const time of document.querySelectorAll("time")) write(time, ago(Number(time.dataset.seconds)));
 }, 1000);

@@ -24,7 +24,7 @@ export const moment = (seconds) => new Date(seconds * 1000).toLocaleString(undef
 export function ago(seconds) {
   const past = Date.now() / 1000 - seconds;
   if (past > -CLOCK_SKEW_S && past < 1) return "just now";
-  const [size, unit] = AGE_UNITS.find(([each]) => Math.abs(past) >= each);
+  const [size, unit] = AGE_UNITS.find(([unitS]) => Math.abs(past) >= unitS);
   const count = Math.floor(Math.abs(past) / size);
   const span = size >= 86_400 ? counted(count, unit) : `${count} ${unit}`;
   return past > 0 ? `${span} ago` : `in ${span}`;

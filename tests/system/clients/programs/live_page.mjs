@@ -168,8 +168,8 @@ test("with the launcher's link, a split shows without a reload while payments go
 test("a slave that is killed is named, until after it is back", async () => {
   await whilePaused([Number(process.env.LAUNCHER_PID)], async () => {
     kill("slave-1");
-    await sees("#status", /slave-1 is away. Shards \d, \d, \d and \d are waiting/);
-    assert.equal(await page.locator(".column.away").count(), 4);
+    await sees("#status", /slave-1 is down. Shards \d, \d, \d and \d are waiting/);
+    assert.equal(await page.locator(".column.down").count(), 4);
   });
   await sees("#status", "slave-1 is back");
 });

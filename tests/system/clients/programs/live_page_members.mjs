@@ -21,7 +21,7 @@ test("the page shows what circulates, and who doesn't sign", async () => {
   if (process.env.SHOT) await page.screenshot({ path: process.env.SHOT, fullPage: true });
 });
 
-test("without enough members, it says that finalized stands still", async () => {
+test("without enough members, it says that finality has stalled", async () => {
   rmSync(process.env.KEY_FILE);
-  await sees("#status.bad", /don't sign, so finalized stands still at block \d/);
+  await sees("#status.bad", /don't sign, so finality has stalled at block \d/);
 });

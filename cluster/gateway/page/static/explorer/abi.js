@@ -35,9 +35,9 @@ export function typeOf({ name = "", type, components, indexed = false }, depth =
     return { ...named, kind: "list", text: `${element.text}[${count}]`, element, length, words };
   }
   if (type === "tuple") {
-    const parts = components.map((each) => typeOf(each, depth + 1));
-    const words = parts.every((each) => each.words) ? parts.reduce((total, each) => total + each.words, 0) : null;
-    return { ...named, kind: "tuple", text: `(${parts.map((each) => each.text)})`, parts, words };
+    const parts = components.map((component) => typeOf(component, depth + 1));
+    const words = parts.every((part) => part.words) ? parts.reduce((total, part) => total + part.words, 0) : null;
+    return { ...named, kind: "tuple", text: `(${parts.map((part) => part.text)})`, parts, words };
   }
   if (type === "string" || type === "bytes") return { ...named, kind: type, text: type, words: null };
   const [, kind, size] = type.match(/^(address|bool|function|u?int|bytes)(\d{0,3})$/);

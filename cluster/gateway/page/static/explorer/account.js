@@ -85,7 +85,7 @@ function transactions(address, firstPage) {
   return table(columnsFor(address), async () => {
     if (waiting.length === 0) {
       const { txs, receipts, lastPage } = before ? await historyPage(address, before) : firstPage;
-      txs.forEach((each, index) => waiting.push([each, receipts[index]]));
+      txs.forEach((transaction, index) => waiting.push([transaction, receipts[index]]));
       [before, isLast] = [Number(txs.at(-1)?.blockNumber), lastPage || txs.length === 0];
     }
     return { rows: waiting.splice(0, PAGE_SIZE).map(cells), hasMore: waiting.length > 0 || !isLast };

@@ -19,7 +19,7 @@ export async function textsFor(bytecode, files) {
   }
   const named = new Set([...build.metadata].flatMap((text) => Object.keys(parsed(text)?.sources ?? {})).map(baseName));
   // A file that was chosen by itself may have been renamed.
-  const chosen = await Promise.all(others.filter((each) => !each.webkitRelativePath || named.has(each.name)).map((each) => each.text()));
+  const chosen = await Promise.all(others.filter((file) => !file.webkitRelativePath || named.has(file.name)).map((file) => file.text()));
   if (build.metadata.size === 0 && !chosen.some((text) => parsed(text)?.compiler)) throw new Error(lack(build));
   const contents = build.contents.filter(([path]) => named.has(baseName(path))).map(([, text]) => text);
   return [...new Set([...build.metadata, ...contents, ...chosen])];
@@ -34,7 +34,7 @@ function lack({ hasStub }) {
 
 function readBuild(text, build) {
   const whole = parsed(text, (name, value) => {
-    const metadata = [value?.rawMetadata, value?.metadata].find((each) => typeof each === "string");
+    const metadata = [value?.rawMetadata, value?.metadata].find((candidate) => typeof candidate === "string");
     const code = (value?.evm?.deployedBytecode ?? value?.evm?.bytecode ?? value?.deployedBytecode)?.object;
     if (metadata && (typeof code !== "string" || code.includes(build.hash))) build.metadata.add(metadata);
     if (typeof value?.content === "string") build.contents.push([name, value.content]);

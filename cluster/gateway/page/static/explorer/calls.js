@@ -48,7 +48,7 @@ export function flattened(trace) {
   while (waiting.length > 0) {
     const next = waiting.pop();
     calls.push(next);
-    for (const each of next.calls?.toReversed() ?? []) waiting.push({ ...each, depth: next.depth + 1 });
+    for (const inner of next.calls?.toReversed() ?? []) waiting.push({ ...inner, depth: next.depth + 1 });
   }
   return calls;
 }

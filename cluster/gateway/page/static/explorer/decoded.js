@@ -48,12 +48,12 @@ export function decodedEvent(signatures, { topics: [first = "", ...topics], data
   return firstFitting(signatures, "event", first, (signature) => {
     // A topic has only the hash of a value that is no single word.
     const isHashed = ({ indexed, words, kind }) => indexed && (words !== 1 || kind === "list" || kind === "tuple");
-    const inputs = signature.inputs.map((each) => (isHashed(each) ? { ...HASH, name: `hash of ${each.name}`, indexed: true } : each));
-    const [indexed, others] = [true, false].map((wanted) => inputs.filter((each) => Boolean(each.indexed) === wanted));
+    const inputs = signature.inputs.map((input) => (isHashed(input) ? { ...HASH, name: `hash of ${input.name}`, indexed: true } : input));
+    const [indexed, others] = [true, false].map((wanted) => inputs.filter((input) => Boolean(input.indexed) === wanted));
     if (indexed.length !== topics.length) return null;
-    const inTopics = decode(indexed, topics.map((each) => each.slice(2)).join(""));
+    const inTopics = decode(indexed, topics.map((topic) => topic.slice(2)).join(""));
     const inData = decode(others, data.slice(2));
-    return applied({ ...signature, inputs }, inputs.map((each) => (each.indexed ? inTopics : inData).shift()));
+    return applied({ ...signature, inputs }, inputs.map((input) => (input.indexed ? inTopics : inData).shift()));
   });
 }
 

@@ -69,7 +69,7 @@ export const ownInterface = remembered(async (address) => {
   if (bytecode.startsWith(LUA)) return { signatures: signatures(luaLines(readText(bytecode.slice(LUA.length))).slice(0, SIGNATURES_MAX).map(entryOf)) };
   try {
     const { output, settings } = JSON.parse((await batched("page_getSources", address)).metadata);
-    const name = Object.values(settings?.compilationTarget ?? {}).find((each) => typeof each === "string" && NAME_FORM.test(each));
+    const name = Object.values(settings?.compilationTarget ?? {}).find((target) => typeof target === "string" && NAME_FORM.test(target));
     return { name, signatures: signatures(output.abi.slice(0, SIGNATURES_MAX)) };
   } catch {
     return { signatures: [] }; // it has no sources
@@ -81,7 +81,7 @@ export async function signaturesOf(address) {
   try {
     if ((await codeOf(address)) === "0x") return [];
     const found = await Promise.all([address, await implementationOf(address)].filter(Boolean).map(ownInterface));
-    return [...found.flatMap((each) => each.signatures), ...STANDARD];
+    return [...found.flatMap((contract) => contract.signatures), ...STANDARD];
   } catch {
     return [];
   }
@@ -100,8 +100,8 @@ function signatures(entries) {
     try {
       const { type: kind, name, inputs, outputs = [], stateMutability } = entry;
       if (!["function", "event", "error"].includes(kind) || typeof name !== "string" || !NAME_FORM.test(name)) return [];
-      const [taken, given] = [inputs, outputs].map((all) => all.map((each) => typeOf(each)));
-      const text = `${name}(${taken.map((each) => each.text)})`;
+      const [taken, given] = [inputs, outputs].map((all) => all.map((parameter) => typeOf(parameter)));
+      const text = `${name}(${taken.map((parameter) => parameter.text)})`;
       return { kind, name, text, hash: hashOfText(text), inputs: taken, outputs: given, isView: ["view", "pure"].includes(stateMutability) };
     } catch {
       return [];
@@ -126,7 +126,7 @@ function entryOf(line) {
   const [, type = "function", name = "", inputs = "", modifiers = "", outputs = ""] = line.match(pattern) ?? [];
   const parameter = (text) => {
     const [kind, ...words] = text.trim().split(/ +/);
-    const named = words.find((each) => !/^(indexed|memory|calldata|storage)$/.test(each));
+    const named = words.find((word) => !/^(indexed|memory|calldata|storage)$/.test(word));
     return { type: kind, name: named, indexed: words.includes("indexed") };
   };
   const parameters = (text) => (text.trim() ? text.split(",").map(parameter) : []);

@@ -40,7 +40,7 @@ export const nameOf = remembered(async (address) => {
 
 async function search(address) {
   if (BigInt(address) === 0n) return null;
-  const precompile = BigInt(address) <= PRECOMPILES_END && (await precompiles()).find(([, each]) => each === address);
+  const precompile = BigInt(address) <= PRECOMPILES_END && (await precompiles()).find(([, precompiled]) => precompiled === address);
   if (precompile) return { text: precompile[0], isWellKnown: true };
   const bytecode = await codeOf(address);
   if (bytecode === "0x" || delegateOf(bytecode)) return null;

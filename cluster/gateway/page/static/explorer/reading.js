@@ -8,7 +8,7 @@ import { PAGE_SIZE, form, later, paragraph, shortName } from "./parts.js";
 import { CALL_GAS } from "./token.js";
 
 export function reading(address, signatures) {
-  const views = new Map(signatures.filter((each) => each.kind === "function" && each.isView).map((each) => [each.hash, each]));
+  const views = new Map(signatures.filter((signature) => signature.kind === "function" && signature.isView).map((signature) => [signature.hash, signature]));
   if (views.size === 0) return paragraph("No function to read is known. A contract's sources name them.");
 
   async function read(signature, values, gas) {

@@ -81,7 +81,7 @@ async function open() {
   keepToken();
   const mine = ++turn;
   shownPath = currentPath();
-  const route = ROUTES.find((each) => each.path.test(currentPath()));
+  const route = ROUTES.find((candidate) => candidate.path.test(currentPath()));
   isComplete = !route;
   document.title = "QuarkParsec";
   if (!route) return sheet.close();

@@ -99,7 +99,7 @@ async function shardCountAt(height) {
 }
 
 function ticketLeg({ shardId, kind, borrowed, changed }) {
-  const accounts = (borrowed ?? changed).map((each, index) => [index > 0 && ", ", addressLink(each)]);
+  const accounts = (borrowed ?? changed).map((account, index) => [index > 0 && ", ", addressLink(account)]);
   if (kind === "call") return leg(shardId, "Executed it", accounts.length > 0 && ", and borrowed ", accounts);
   return leg(shardId, "Wrote back ", accounts);
 }

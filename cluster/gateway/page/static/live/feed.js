@@ -28,7 +28,7 @@ export function add({ number, samples, heardMs }) {
 export function draw() {
   const isPointedAt = lines.length === LINES_MAX && matchMedia("(hover)").matches && list.matches(":hover");
   if (isDrawn || isPointedAt || list.querySelector(":focus-visible")) return;
-  fill(list, lines.map((each) => (each.shown ??= line(each))));
+  fill(list, lines.map((entry) => (entry.shown ??= line(entry))));
   isDrawn = true;
 }
 

@@ -28,7 +28,7 @@ export function add({ shards, samples, heardMs }) {
   const key = Math.floor(heardMs / 1000);
   const second = seconds.get(key) ?? { count: 0, timesMs: [] };
   second.count += count;
-  second.timesMs.push(...samples.map((each) => each.receiptMs).filter((ms) => ms !== null));
+  second.timesMs.push(...samples.map((sample) => sample.receiptMs).filter((ms) => ms !== null));
   seconds.set(key, second);
   timer ??= setInterval(drawLines, 1000);
 }

@@ -20,13 +20,13 @@ export function showMembers(certification) {
 
 /** The mood and the words for the line at the top, or null if all members sign. */
 export function membersVerdict(certification) {
-  const labels = (has) => (certification?.members ?? []).filter(has).map((each) => each.label);
-  const [liars, missing] = [labels((each) => each.evidence), labels((each) => each.missing)];
+  const labels = (has) => (certification?.members ?? []).filter(has).map((member) => member.label);
+  const [liars, missing] = [labels((member) => member.evidence), labels((member) => member.missing)];
   if (liars.length) return ["bad", `Two histories have been signed by ${listed(liars)}.`];
   if (!missing.length) return null;
   const who = `${listed(missing)} ${missing.length === 1 ? "doesn't" : "don't"} sign`;
   if (certification.members.length - missing.length >= Number(certification.threshold)) return ["warn", `${who}. The other members still certify the blocks.`];
-  return ["bad", `${who}, so finalized stands still at block ${number(certification.finalized)}.`];
+  return ["bad", `${who}, so finality has stalled at block ${number(certification.finalized)}.`];
 }
 
 function card({ address }) {

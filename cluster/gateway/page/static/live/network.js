@@ -49,7 +49,7 @@ export function roleWords(network) {
 
 /** Only the current source says how long the chain is. */
 function lag(network) {
-  return network.sources.some((each) => each.current && !each.trouble) ? counted(network.lag, "block") : "unknown";
+  return network.sources.some((source) => source.current && !source.trouble) ? counted(network.lag, "block") : "unknown";
 }
 
 function source({ url, current, block, trouble }) {

@@ -127,7 +127,7 @@ function dropRows() {
   const list = find("#rows");
   for (const old of [...list.children]) if (!rows.some((row) => row.element === old)) old.remove();
   rows.forEach((row, place) => (row.element.style.transform = `translateY(${100 * place}%)`));
-  const fresh = rows.map((row) => row.element).filter((each) => !each.isConnected);
+  const fresh = rows.map((row) => row.element).filter((node) => !node.isConnected);
   list.prepend(...fresh);
   for (const row of rows.slice(ROWS_MAX - 2)) row.element.inert = true;
   const above = { transform: `translateY(calc(${-fresh.length} * var(--row)))`, offset: 0 };
@@ -146,7 +146,7 @@ function drawColumns() {
   const step = 2 ** Math.max(0, Math.ceil(Math.log2(NUMBERED_COLUMN_PX / widthPx)));
   const column = ({ slave, available }, shardId) =>
     element(
-      `div.column.hued.${available ? "" : "away"}`,
+      `div.column.hued.${available ? "" : "down"}`,
       { "--shard": shardId, title: `Shard ${shardId} on ${slave}` },
       shardId % step === 0 && element("b", {}, isNamed && "Shard ", shardId),
       isNamed && element("small", {}, available ? slave : "waiting"),
