@@ -9,7 +9,6 @@ from quarkparsec.chain.block import BodyEntry, ShardBlock
 from quarkparsec.chain.transaction import Transaction, decode_transaction
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import PrunedHistory
-from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.blocks.rows import StoredTransaction, TransactionPlace
 from quarkparsec.shard.index.progress import IndexProgress
 from quarkparsec.shard.queries.blocks import BlockId
@@ -30,6 +29,7 @@ from quarkparsec.types import (
     shard_of,
 )
 from tests.jsonrpc.headers import SHARD_COUNT, TOP_NODE
+from tests.shard.blocks.entry_rows import entry_row
 from tests.state.words import new_account
 
 if TYPE_CHECKING:
@@ -157,7 +157,7 @@ class _Blocks:
         ][first:]
 
     def body_bytes(self, epoch: Epoch) -> int:
-        return sum(len(rows.entry_row(each)) for each in self.transactions(epoch))
+        return sum(len(entry_row(each)) for each in self.transactions(epoch))
 
     def place_of(self, fingerprint: Fingerprint) -> TransactionPlace | None:
         order = self.block(fingerprint.epoch).serial_order

@@ -230,16 +230,6 @@ def body_in(row: bytes, entry_rows: Iterable[bytes]) -> bytes:
     return rlp.encode_sequence(entries) + legs + fees + sweep
 
 
-def entry_row(stored: StoredTransaction) -> bytes:
-    return _entry_rows([stored.logs_before], [stored.entry.encode()], [stored.encoded_receipt])[0]
-
-
-def _entry_rows(
-    logs_before: list[int], entries: list[bytes], receipts: list[bytes]
-) -> list[bytes]:
-    return columns.lists(columns.scalars(logs_before), entries, columns.strings(receipts))
-
-
 def decode_entry_row(row: bytes) -> StoredTransaction:
     """Decode the row of a transaction and its receipt. Raises Corrupt."""
     try:
@@ -305,7 +295,8 @@ def body_batch(
         return batch
     receipts, prefix = BlockReceipts.of(receipts), epoch_key(b"", epoch)
     *logs_before, logs = accumulate(receipts.log_counts, initial=0)
-    rows = _entry_rows(logs_before, entries.encoded, receipts.encode_stored())
+    stored_receipts = columns.strings(receipts.encode_stored())
+    rows = columns.lists(columns.scalars(logs_before), entries.encoded, stored_receipts)
     places = [prefix + position.to_bytes(POSITION_BYTES) for position in range(len(rows))]
     batch.update(zip(map(ENTRY.__add__, places), rows, strict=True))
     batch.update(zip(map(INDEX.__add__, entries.hashes), places, strict=True))

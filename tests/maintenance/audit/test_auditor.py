@@ -44,6 +44,7 @@ from tests.maintenance.audit.chain_databases import (
     rows,
     sample_databases,
 )
+from tests.shard.blocks.entry_rows import entry_row
 from tests.simulation.traffic import draw_traffic
 from tests.simulation.world import Machines, World
 
@@ -254,7 +255,7 @@ def _alter_transaction(
     alter(
         databases.shard,
         key,
-        lambda row: block_rows.entry_row(change(block_rows.decode_entry_row(row))),
+        lambda row: entry_row(change(block_rows.decode_entry_row(row))),
     )
 
 

@@ -12,6 +12,7 @@ from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.blocks.rows import TransactionPlace
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.types import Epoch, Fingerprint, Hash32
+from tests.shard.blocks.entry_rows import entry_row
 from tests.shard.blocks.three_blocks import (
     driven_over_three_blocks,
 )
@@ -36,7 +37,7 @@ def test_a_block_can_be_read_from_a_position_on_and_tells_its_size() -> None:
     whole = list(blocks.transactions(Epoch(1)))
     assert len(whole) == 2
     assert [list(blocks.transactions(Epoch(1), first)) for first in (1, 2)] == [whole[1:], []]
-    assert blocks.body_bytes(Epoch(1)) == sum(map(len, map(rows.entry_row, whole)))
+    assert blocks.body_bytes(Epoch(1)) == sum(map(len, map(entry_row, whole)))
 
 
 def test_a_whole_block_can_be_read() -> None:

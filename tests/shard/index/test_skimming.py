@@ -13,12 +13,13 @@ from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.errors import Corrupt
 from quarkparsec.kernels.running import borrowed
-from quarkparsec.shard.blocks.rows import StoredTransaction, entry_in, entry_row
+from quarkparsec.shard.blocks.rows import StoredTransaction, entry_in
 from quarkparsec.shard.index import skimming
 from quarkparsec.shard.index.postings import Postings
 from quarkparsec.shard.index.segments import ACCOUNT, BUCKETS, TERM_BITS, log_clauses
 from tests.chain import signed
 from tests.kernels.modes import as_python, in_both_modes
+from tests.shard.blocks.entry_rows import entry_row
 
 CONTRACT = b"c" * 20
 LOGS = tuple(
