@@ -7,7 +7,7 @@ own_etcd          this host's etcd member
 joining           adds this machine as a host
 replacing         replaces a failed host with this machine
 presence          which hosts are connected, and their releases
-cluster_snapshot  the planner's input, from a gateway's answers
+status_snapshot   the planner's input, from a gateway's answers
 forecast          what a requested change would do
 progress          prints how the planner carries it out
 fallback_planner  plans for this host while a master of an older release leads

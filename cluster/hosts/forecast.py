@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Final
 
 from cluster.configuration.cluster_file import ClusterConfig
-from cluster.hosts.cluster_snapshot import addressed_topology, cluster_snapshot_of
+from cluster.hosts.status_snapshot import addressed_topology, cluster_snapshot_of
 from cluster.master.consensus.roster import Roster, is_placed_by_planner
 from quarkparsec.jsonrpc.answers.admin import AdminStatus, ShardUsage
 from quarkparsec.replication.placement.control_plane import Member
@@ -29,7 +29,7 @@ def cluster_of(
         process.name for process in view.processes if not (process.away_since or process.fault)
     }
     away = {slave.name for slave in topology.slaves} - working
-    survey = replace(
+    snapshot = replace(
         cluster_snapshot_of(view, loads, topology, away),
         detached={
             (ShardId(index), replica.name)
@@ -50,7 +50,7 @@ def cluster_of(
         learner=None,  # a move that is under way is planned again from its beginning
         launchers={**dict.fromkeys(roster.desired.joining, True), **control.launchers},
     )
-    return Cluster(survey, control, {*control.masters, *control.members} - working)
+    return Cluster(snapshot, control, {*control.masters, *control.members} - working)
 
 
 def described(forecast: Forecast) -> Iterator[str]:

@@ -41,8 +41,8 @@ def test_every_other_event_may_come_at_any_step(name, first):
                     raise Violation(f"{violation}: {second}, after {after_s} s") from violation
 
 
-def remove_the_old_member_first(survey, control, now):
-    change = control_planner.next_change(survey, control, now)
+def remove_the_old_member_first(snapshot, control, now):
+    change = control_planner.next_change(snapshot, control, now)
     is_early = isinstance(change, AddLearner)
     return RemoveMember(control.members[control.learner.name]) if is_early else change
 

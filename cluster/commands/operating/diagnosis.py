@@ -12,7 +12,7 @@ from msgspec import field
 
 from cluster.commands.operating.backup_status import backup_warnings
 from cluster.disk.faults import DISK_RESERVE_BYTES
-from cluster.hosts.cluster_snapshot import topology_of
+from cluster.hosts.status_snapshot import topology_of
 from quarkparsec.jsonrpc.answers.answer import Answer
 from quarkparsec.jsonrpc.answers.cluster import ClusterState, Process, Replica
 from quarkparsec.jsonrpc.answers.qp import IndexStatus, Load
@@ -523,11 +523,11 @@ def _colocated_replicas(view: Findings) -> Iterator[str]:
     """Report shards with several replicas on one host or in one zone, if the replicas could be further apart."""
     if not view.hosts:
         return
-    survey = ClusterSnapshot(topology_of(view))
-    movable = {step.move.shard_id for step in separations(survey)}
+    snapshot = ClusterSnapshot(topology_of(view))
+    movable = {step.move.shard_id for step in separations(snapshot)}
     found: dict[tuple[str, str], list[int]] = {}
-    for shard_id in survey.whole_shards:
-        hosts = survey.sharing(shard_id).hosts
+    for shard_id in snapshot.whole_shards:
+        hosts = snapshot.sharing(shard_id).hosts
         place = "host" if hosts[0] > 1 else "zone"
         if shard_id in movable:
             found.setdefault((place, "Run"), []).append(shard_id)

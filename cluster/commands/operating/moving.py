@@ -9,9 +9,9 @@ from rich.console import Console
 from rich.progress import BarColumn, DownloadColumn, Progress, TextColumn, TimeElapsedColumn
 
 from cluster.access.rpc_client import RpcClient
-from cluster.commands.operating.cluster_snapshot import PlannerInput
-from cluster.hosts.cluster_snapshot import topology_of
+from cluster.commands.operating.planner_input import PlannerInput
 from cluster.hosts.progress import OVER
+from cluster.hosts.status_snapshot import topology_of
 from cluster.local.directory.admin_port import read_status
 from quarkparsec.errors import Rejected
 from quarkparsec.jsonrpc.answers.admin import LastMoves, ShardMove
@@ -24,23 +24,23 @@ SETTLING_S: Final = 5.0
 """How long to wait for leader transfers. They take less, unless the new leader is unable to lead."""
 
 
-async def balance_shards(admin: RpcClient, snapshot: PlannerInput, console: Console) -> None:
-    """Carry out the planner's moves until the load in `snapshot` is balanced.
+async def balance_shards(admin: RpcClient, inputs: PlannerInput, console: Console) -> None:
+    """Carry out the planner's moves until the load in `inputs` is balanced.
 
     Raises Rejected at the first failure.
 
     Each move is planned from the current topology, because the autopilot may have moved a replica meanwhile.
     """
-    survey = snapshot.survey.with_topology(await settled_topology(admin))
+    snapshot = inputs.snapshot.with_topology(await settled_topology(admin))
     with _new_progress_bar(console) as progress:
-        while step := next_step(survey, snapshot.rules):
+        while step := next_step(snapshot, inputs.rules):
             try:
                 await _move(admin, step.move, progress)
             except Rejected:
                 replicas = (await settled_topology(admin)).groups[step.move.shard_id].replicas
-                if {*replicas} == {*survey.topology.groups[step.move.shard_id].replicas}:
+                if {*replicas} == {*snapshot.topology.groups[step.move.shard_id].replicas}:
                     raise
-            survey = survey.with_topology(await settled_topology(admin))
+            snapshot = snapshot.with_topology(await settled_topology(admin))
 
 
 async def settled_topology(admin: RpcClient) -> Topology:

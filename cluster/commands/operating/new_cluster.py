@@ -174,8 +174,8 @@ def _build_config(host_arguments: Sequence[str], options: dict[str, Any]) -> Clu
 
 def _survival_line(config: ClusterConfig, shards: int) -> str:
     """Describe how many host and zone failures `config` survives, and whether more replicas would help."""
-    survey = ClusterSnapshot(first_topology(config.places(), shards, config.replicas))
-    survives = Cluster(survey, Roster().control_plane(config)).survival
+    snapshot = ClusterSnapshot(first_topology(config.places(), shards, config.replicas))
+    survives = Cluster(snapshot, Roster().control_plane(config)).survival
     most = max(count for count in get_args(ReplicaCount) if count <= len(config.hosts))
     advice = f" With --replicas {most}, these hosts would survive the loss of {most // 2}."
     return f"{survival_text(survives.hosts, survives.zones)}.{advice * (most > config.replicas)}"

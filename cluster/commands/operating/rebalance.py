@@ -13,8 +13,8 @@ from rich.table import Table
 
 from cluster.command_line.command import Command
 from cluster.command_line.options import data_dir_option
-from cluster.commands.operating.cluster_snapshot import read_snapshot
 from cluster.commands.operating.moving import balance_shards, drain
+from cluster.commands.operating.planner_input import read_planner_input
 from cluster.local.directory.admin_port import admin_client
 from cluster.local.directory.layout import DataDirectory
 from quarkparsec.errors import Rejected
@@ -51,9 +51,9 @@ async def _rebalance(
     data_dir: Path, console: Console, *, yes: bool, dry_run: bool, leaving: str | None
 ) -> None:
     async with admin_client(data_dir) as admin:
-        survey, transactions, rules = snapshot = await read_snapshot(admin, leaving)
-        topology = survey.topology
-        console.print(_load_table(topology, transactions, list(survey.sizes_bytes.values())))
+        snapshot, transactions, rules = inputs = await read_planner_input(admin, leaving)
+        topology = snapshot.topology
+        console.print(_load_table(topology, transactions, list(snapshot.sizes_bytes.values())))
         _warn_of_few_hosts(topology, leaving, console)
         if leaving is not None:
             if topology.slave(leaving) is None:
@@ -65,13 +65,13 @@ async def _rebalance(
                 DataDirectory(data_dir).forget_slave(leaving)
                 console.print(f"{leaving} was removed from the cluster")
             return
-        if not (steps := list(plan(survey, rules))):
+        if not (steps := list(plan(snapshot, rules))):
             console.print("The load is balanced; there is nothing to move")
             return
         _print_plan(topology, transactions, steps, console)
         if not dry_run:
             _confirm("Move these shards?", yes=yes)
-            await balance_shards(admin, snapshot, console)
+            await balance_shards(admin, inputs, console)
 
 
 def _warn_of_few_hosts(topology: Topology, leaving: str | None, console: Console) -> None:

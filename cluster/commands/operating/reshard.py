@@ -14,8 +14,8 @@ from rich.progress import BarColumn, Progress, TaskProgressColumn, TextColumn, T
 from cluster.access.rpc_client import RpcClient
 from cluster.command_line.command import Command
 from cluster.command_line.options import data_dir_option
-from cluster.commands.operating.cluster_snapshot import read_snapshot
 from cluster.commands.operating.moving import balance_shards
+from cluster.commands.operating.planner_input import read_planner_input
 from cluster.local.directory.admin_port import admin_client, read_status
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.jsonrpc.answers.admin import AdminStatus, Resharded
@@ -69,7 +69,7 @@ async def _fill_empty_slaves(admin: RpcClient, console: Console) -> None:
     holders = {replica.name for shard in status.shards for replica in shard.replicas}
     if all(slave.name in holders for slave in status.slaves):
         return
-    await balance_shards(admin, await read_snapshot(admin), console)
+    await balance_shards(admin, await read_planner_input(admin), console)
 
 
 async def _wait_for_garbage_collection(admin: RpcClient, progress: Progress) -> None:

@@ -25,7 +25,6 @@ from cluster.commands.operating.requested_changes import (
     yes_option,
 )
 from cluster.configuration.cluster_file import ClusterConfig, load_config
-from cluster.hosts.cluster_snapshot import addressed_topology
 from cluster.hosts.forecast import cluster_of
 from cluster.hosts.presence import (
     check_master_reports,
@@ -35,6 +34,7 @@ from cluster.hosts.presence import (
     hosts_with,
 )
 from cluster.hosts.roster_follower import RosterFollower
+from cluster.hosts.status_snapshot import addressed_topology
 from cluster.limits import REPORT_MS
 from cluster.local.directory.admin_port import admin_client, read_loads
 from cluster.local.directory.hosts import is_ours

@@ -165,7 +165,7 @@ class Hosts(World):
         control = roster.control_plane(roster.applied_to(self._first))
         working = {process.name for process in self.health.latest.processes if process.works}
         slaves = self.topology.slaves
-        survey = ClusterSnapshot(
+        snapshot = ClusterSnapshot(
             self.topology,
             away={slave.name for slave in slaves} - working,
             detached=self.detached.keys(),
@@ -175,7 +175,7 @@ class Hosts(World):
             host: Member(True, name in working) for name, host in control.members.items() if host
         }
         control = replace(control, membership=membership, learner=None)
-        return Cluster(survey, control, {*control.masters, *control.members} - working)
+        return Cluster(snapshot, control, {*control.masters, *control.members} - working)
 
     # --- a tick
 

@@ -5,7 +5,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from cluster.commands.operating.cluster_snapshot import read_snapshot
+from cluster.commands.operating.planner_input import read_planner_input
 from quarkparsec.errors import Rejected
 from quarkparsec.jsonrpc.answers.admin import AdminStatus, ShardUsage
 from tests.jsonrpc.answers.samples import whole
@@ -20,11 +20,11 @@ STATUS = {
 def looked(leaving=None):
     admin = AsyncMock()
     admin.call.side_effect = whole(AdminStatus, STATUS), [whole(ShardUsage)]
-    return asyncio.run(read_snapshot(admin, leaving))
+    return asyncio.run(read_planner_input(admin, leaving))
 
 
 def test_a_slave_can_leave_while_another_one_of_its_host_is_away():
-    assert looked("b0").survey.topology.hosts() == (("a",), ("b0", "b1"))
+    assert looked("b0").snapshot.topology.hosts() == (("a",), ("b0", "b1"))
 
 
 def test_the_load_is_not_levelled_while_a_slave_with_replicas_is_away():

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from cluster.access.rpc_client import RpcClient
-from cluster.hosts.cluster_snapshot import cluster_snapshot_of, topology_of
+from cluster.hosts.status_snapshot import cluster_snapshot_of, topology_of
 from cluster.local.directory.admin_port import read_loads, read_status
 from quarkparsec.errors import Rejected
 from quarkparsec.replication.placement.cluster_snapshot import ClusterSnapshot
@@ -17,14 +17,14 @@ from quarkparsec.replication.placement.planner import RULES, Rule, level_leaders
 class PlannerInput(NamedTuple):
     """The planner's inputs: where the replicas are, how busy they are, and which rules apply."""
 
-    survey: ClusterSnapshot
+    snapshot: ClusterSnapshot
     transactions: list[int]
     """Recent transactions of each shard."""
     rules: Sequence[Rule]
     """The planner's rules whose moves this cluster's master can make."""
 
 
-async def read_snapshot(admin: RpcClient, leaving: str | None = None) -> PlannerInput:
+async def read_planner_input(admin: RpcClient, leaving: str | None = None) -> PlannerInput:
     """Read the topology and the load of all slaves.
 
     Raises Rejected if a slave with replicas is disconnected, because it may reconnect soon.
@@ -39,10 +39,10 @@ async def read_snapshot(admin: RpcClient, leaving: str | None = None) -> Planner
         raise Rejected(f"cannot move shards while {' and '.join(awaited)} is not connected")
     transactions = [load.transactions for load in loads]
     # With other loads than the autopilot's, it would undo the moves.
-    survey = replace(
+    snapshot = replace(
         cluster_snapshot_of(status, loads, topology, frozenset(disconnected)),
         loads=autopilot.loads if autopilot and autopilot.on else transactions,
         unfit={process.name for process in status.processes if process.unreachable},
         leaving={*autopilot.leaving} if autopilot else set(),
     )
-    return PlannerInput(survey, transactions, RULES if autopilot else [level_leaders])
+    return PlannerInput(snapshot, transactions, RULES if autopilot else [level_leaders])
