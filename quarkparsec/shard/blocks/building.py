@@ -48,15 +48,15 @@ class BuiltBlock(NamedTuple):
     learned: tuple[Candidate, ...] = ()
     """What the lanes have learned about transactions that keep waiting."""
     stuck: frozenset[Hash32] = frozenset()
-    """Transactions that need a shard that is unreachable."""
+    """Transactions that were left out because they need an unreachable shard."""
     tickets: TicketCounts | None = None
     """What lane 2 has done. None if the block was replayed: only the process that built it knows."""
 
     list_parts: bytes = b""
-    """The block's parts of the cluster's roots, if it was sealed here."""
+    """This block's share of the root block's transaction and receipt tries, if the block was sealed here."""
 
     faults: tuple[Fault, ...] = ()
-    """What has gone wrong in this node while it made the block."""
+    """The internal errors that occurred while this node made the block."""
 
     callees: Callees = MappingProxyType({})
 
@@ -68,9 +68,9 @@ class BuiltBlock(NamedTuple):
 def build_block(
     state: ShardState, draft: BlockDraft, fees: Wei, opening: Opening, expected: Legs | None = None
 ) -> BuiltBlock:
-    """Run lane 4 on the draft's journal, and build the block. `state` doesn't change.
+    """Run lane 4 (incoming credits, and `fees` for the coinbase) on `draft`, and build the block with its roots.
 
-    `expected`: legs that have their encoding already, which is used if the draft has the same ones.
+    `state` doesn't change. If the draft's legs equal `expected`, that object is used, to reuse its cached encoding.
     """
     context = opening.context
     draft.end_calls()
@@ -120,7 +120,9 @@ def build_block(
 
 
 def seal_block(state: ShardState, work: Worklist, opening: Opening, order: Seal) -> BuiltBlock:
-    """Build the block that the master asks for, with this shard's parts of the cluster's roots."""
+    """Build the block for the master's Seal `order`, with the lanes' findings for the pool, and with this shard's
+    share of the root block's transaction and receipt tries.
+    """
     built = build_block(state, work.draft, from_amount(order.fees), opening)
     return with_list_parts(with_findings(built, work), order.outlines)
 
@@ -136,8 +138,9 @@ def with_findings(built: BuiltBlock, work: Worklist) -> BuiltBlock:
 
 
 def with_list_parts(built: BuiltBlock, outlines: Mapping[ShardId, bytes]) -> BuiltBlock:
-    """Return `built` with its parts of the cluster's roots. `outlines` has the order metadata of all shards with
-    transactions.
+    """Return `built` with its share of the root block's transaction and receipt tries, which the master combines.
+
+    `outlines` has the order metadata of all shards with transactions. It says at which indexes this shard's belong.
     """
     if not built.summary.outline:
         return built

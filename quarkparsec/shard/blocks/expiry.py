@@ -43,7 +43,7 @@ class ShardPruner:
         }
 
     def last_work(self) -> int:
-        """Return the shard's last block."""
+        """Return the number of the shard's last block."""
         return read_head(self._reader).epoch
 
     def next_batch(self) -> WriteBatch:
@@ -59,6 +59,7 @@ class ShardPruner:
         return batch
 
     def _expired(self, first_kept: int) -> Iterator[tuple[bytes, bytes]]:
+        """Yield the rows of the blocks before `first_kept` that are still to delete, except for the last header."""
         for table, start in list(self._next.items()) if first_kept else ():
             rows = self._reader.scan(start, epoch_key(table, first_kept))
             yield from (earlier for earlier, _ in pairwise(rows)) if table == HEADER else rows
@@ -67,9 +68,9 @@ class ShardPruner:
 class ProofWindow:
     """Deletes the saved tries (`state.saved_tries`) that are older than the window of proofs.
 
-    The window ends at the time of the shard's last block, so the local clock deletes nothing. Every replica does
-    this by itself, as it prunes. What a proof of the finalized state needs stays, however old it is. It keeps a
-    cursor, because LevelDB is slow to skip deleted rows.
+    The window ends at the time of the shard's last block, so the local clock deletes nothing. Every replica deletes
+    its tries independently, as with pruning. The tries that a proof of the finalized state needs stay, however old
+    they are. A cursor is kept, because LevelDB is slow to skip deleted rows.
     """
 
     def __init__(self, reader: Reader, window_ms: int) -> None:
@@ -78,7 +79,7 @@ class ProofWindow:
         self._next = 0
 
     def last_work(self) -> int:
-        """Return the shard's last block."""
+        """Return the number of the shard's last block."""
         return read_head(self._reader).epoch
 
     def next_batch(self) -> WriteBatch:
@@ -96,7 +97,9 @@ class ProofWindow:
         return batch
 
     def _time_ms(self, epoch: int) -> int:
-        """Return the time of a block. If pruning or a split has deleted it, that of the next one."""
+        """Return the timestamp of block `epoch` in milliseconds. If pruning or a split has deleted that block, use
+        the next one that exists.
+        """
         for _, row in self._reader.scan(epoch_key(HEADER, epoch), prefix_stop(HEADER)):
             return 1000 * decode_header_row(row, self._reader).header.timestamp
         return 0

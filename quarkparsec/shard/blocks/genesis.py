@@ -42,7 +42,7 @@ def genesis_header(
 
 
 def first_root(genesis: Genesis, shard_id: ShardId) -> Hash32:
-    """Return the state root of a shard's block 0. No row is kept."""
+    """Compute the state root of a shard's block 0 from `genesis`, without storing anything."""
     accounts, stage = _accounts(genesis, shard_id), f"hashing shard {shard_id}"
     return put_genesis_rows(accounts, lambda _key, _value: None, stage, genesis.alloc.track)
 

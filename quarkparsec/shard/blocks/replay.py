@@ -48,7 +48,8 @@ from quarkparsec.wire.borrowing import EntryCopy
 _NOT_BORROWED: Final = "it needs something of another shard that it hasn't borrowed"
 
 Watch = Callable[[WorkingState, TicketLeg | None], None]
-"""Looks at the state after each leg of lane 2, and before the first (None). It must not change anything."""
+"""A callback that gets the state before the first leg of lane 2 (with None), and after each leg. It must not change
+anything."""
 
 Recovered = Mapping[bytes, Transaction]
 """Transactions whose senders have been recovered from their signatures, by their bytes."""
@@ -63,20 +64,21 @@ class BodyTransaction(NamedTuple):
 
 
 class Due(NamedTuple):
-    """A transaction that runs next."""
+    """The transaction that a replay is about to run, and its lane."""
 
     signed: BodyTransaction
     lane: Lane
     borrowed: tuple[EntryCopy, ...] = ()
-    """What its leg has read of other shards, if it is the first there. The journal keeps that for the others."""
+    """The copies that its execution leg has borrowed from other shards, if it is the leg's first transaction. The
+    journal keeps them for the later ones."""
 
 
 def replay(
     state: ShardState, block: ShardBlock, opening: Opening, watch: Watch | None = None
 ) -> BuiltBlock:
-    """Build `block` again on top of `state`.
+    """Re-execute `block` on top of `state`, and return it with its receipts and the writes of its state.
 
-    Raises InvalidBlock unless the result is the same block, and ExecutionFault if this node can't tell.
+    Raises InvalidBlock unless the result is the same block, and ExecutionFault if an internal error leaves that open.
     """
     state.begin_block(checks_places=opening.context.checks_places)
     draft = BlockDraft(opening.context.working_state(state, state.place), opening.context)
@@ -98,7 +100,10 @@ def replay(
 @contextmanager
 def own_faults(number: int) -> Iterator[None]:
     """Turn unexpected errors in the execution of block `number` into ExecutionFault: they don't prove the block
-    invalid. KeysNeeded does, and becomes InvalidBlock.
+    invalid.
+
+    KeysNeeded becomes InvalidBlock, because the block has used an account that it didn't borrow. The node's other
+    named errors, and OSError, pass unchanged.
     """
     try:
         yield
@@ -122,12 +127,11 @@ def run_lanes(
     recovered: Recovered | None = None,
     in_batches: bool = False,
 ) -> Iterator[Due]:
-    """Run the transactions of a block. Stops before each one, so that others can look at it first.
+    """Re-execute lanes 1 to 3 of `block` into `draft`, yielding each transaction just before it runs.
 
-    `in_batches`: ordinary transactions of lane 1 may run ahead, before their stops (`runners.batch`).
-
-    With `recovered`, which may be empty, all senders are checked against the signatures. Raises Rejected and
-    InvalidBlock if the block isn't valid.
+    `in_batches`: ordinary transactions of lane 1 may run in batches, and so before they are yielded
+    (`runners.batch`). With `recovered`, which may be empty, all senders are checked against the signatures. Raises
+    Rejected and InvalidBlock if the block isn't valid.
     """
     entries = iter([_decode(entry, draft.context.chain_id, recovered) for entry in block.entries])
     in_shard = [_next(entries) for _ in range(block.in_shard_count)]
@@ -141,6 +145,10 @@ def run_lanes(
 def _run_lane_1(
     draft: BlockDraft, in_shard: list[BodyTransaction], *, in_batches: bool
 ) -> Iterator[Due]:
+    """Re-execute lane 1's transactions `in_shard`, yielding each before it is included in `draft`.
+
+    With `in_batches`, at least BATCH_MIN ordinary transactions in a row take the fast path of `runners.batch`.
+    """
     batches, position, singles_until = Batches(draft.state, draft.context), 0, 0
     in_batches &= batches.are_possible
     while position < len(in_shard):
@@ -175,6 +183,9 @@ def _run_in_shard(draft: BlockDraft, signed: BodyTransaction) -> None:
 def _run_tickets(
     draft: BlockDraft, block: ShardBlock, entries: Iterator[BodyTransaction], watch: Watch
 ) -> Iterator[Due]:
+    """Re-execute lane 2 of `block`: run its execution legs and apply its write sets in order, calling `watch` before
+    the first and after each.
+    """
     watch(draft.state, None)
     for leg in block.legs.tickets:
         if isinstance(leg, ExecutionLeg):
@@ -189,6 +200,9 @@ def _run_tickets(
 def _run_leg(
     draft: BlockDraft, leg: ExecutionLeg, entries: Iterator[BodyTransaction]
 ) -> Iterator[Due]:
+    """Re-execute the next `leg.size` transactions of `entries` on the copies that `leg` has borrowed, yielding each
+    before it runs. Raises InvalidBlock if they may not share a leg.
+    """
     for index in range(leg.size):
         signed, borrowed = _next(entries), () if index else leg.borrowed
         transaction, frame_key, trial = signed
@@ -209,6 +223,7 @@ def _watch_nothing(_: WorkingState, __: TicketLeg | None) -> None:
 
 
 def _run_transfer(draft: BlockDraft, signed: BodyTransaction) -> None:
+    """Re-execute a transfer of lane 3: validate it and debit its sender. The recipient is credited in lane 4."""
     journal, (transaction, frame_key, _) = draft.journal, signed
     journal.begin_transaction(frame_key, transaction.named)
     terms = check(draft.state, transaction, draft.context, draft.gas_left)
@@ -232,6 +247,9 @@ def _require_done(outcome: Outcome) -> Done:
 
 
 def _decode(entry: BodyEntry, chain_id: int, recovered: Recovered | None) -> BodyTransaction:
+    """Decode the transaction of `entry`. Unless `recovered` is None, verify its sender against its signature. Raises
+    InvalidBlock.
+    """
     try:
         if recovered is None:
             transaction = decode_transaction(entry.raw, entry.sender, cluster=chain_id)

@@ -14,22 +14,24 @@ from quarkparsec.types import Epoch, Hash32
 def rewind_shard(
     reader: Reader, state: ShardState, summary: ShardSummary, epoch: Epoch
 ) -> WriteBatch:
-    """Return the rows that bring a shard back to root block `epoch`, which has this summary of it.
+    """Return the writes that rewind a shard's blocks and state to root block `epoch`, in which the shard has
+    `summary`.
 
-    There are none if it has had no block since. Raises PrunedHistory, Corrupt.
+    They are empty if the shard has had no block since. Raises PrunedHistory, Corrupt.
     """
     header = summary.shard_header()
     if state.head <= header.number:
         return {}
     batch = _rewind_blocks(reader, epoch) | state.rewind(StateHead(epoch, header.state_root))
-    # A later block carries only the codes that its shard lacks. Whoever never ran these blocks would miss theirs.
+    # Delete the codes that the undone blocks have stored. A later block carries only the codes that its shard lacks,
+    # so a node that never ran the undone blocks would miss these.
     for key, _ in reader.scan(rows.epoch_key(NEW_CODE, epoch + 1), prefix_stop(NEW_CODE)):
         batch[key] = batch[code_key(Hash32(key[len(NEW_CODE) + rows.EPOCH_BYTES :]))] = None
     return batch | {HEAD_KEY: StateHead(Epoch(header.number), header.state_root).encode()}
 
 
 def _rewind_blocks(reader: Reader, number: Epoch) -> WriteBatch:
-    """Delete the blocks after `number`, and the sealed one."""
+    """Return the deletions of the blocks after `number`, and of the sealed record."""
     batch: WriteBatch = {rows.SEALED: None}
     for table in (rows.ENTRY, rows.BLOOM, rows.HEADER):
         later = reader.scan(rows.epoch_key(table, number + 1), prefix_stop(table))

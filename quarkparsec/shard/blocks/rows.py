@@ -77,7 +77,8 @@ _ENTRY_START: Final = re.compile(
     _LONG_LIST + rb"(?:[\0-\x80]|\x81.|\x82..)" + _LONG_LIST + rb"(?:\xb8(.)|\xb9(..))", re.DOTALL
 )
 _ENTRY_END: Final = re.compile(rb"\x94(.{20})\x84(.{4})\x80", re.DOTALL)
-"""What the usual row has before its signed transaction, with that one's size, and behind it."""
+"""In a usual ENTRY row, _ENTRY_START matches the bytes before the signed transaction and captures its size.
+_ENTRY_END matches the bytes after it, and captures the sender and the shard key."""
 
 
 class TransactionPlace(NamedTuple):
@@ -105,7 +106,7 @@ class StoredTransaction(Struct, frozen=True, gc=False):
             raise Corrupt(f"receipt in a transaction row: {error}") from error
 
     def without_logs(self) -> StoredTransaction:
-        """Return a copy whose receipt has no logs. They aren't decoded for that."""
+        """Return a copy whose receipt has no logs, without decoding them."""
         *fields, _ = rlp.split_list(self.encoded_receipt)
         receipt = rlp.encode_sequence([*fields, rlp.encode_sequence(())])
         return StoredTransaction(self.entry, receipt, self.logs_before)
@@ -164,6 +165,9 @@ def header_row(stored: StoredHeader) -> bytes:
 
 
 def _read_rules(item: rlp.Item, reader: Reader | None) -> ChainRules:
+    """Decode the rules field of a HEADER row: the rules themselves, or the epoch of a LISTS row in `reader` that has
+    them.
+    """
     if isinstance(item, list):
         return ChainRules.from_item(item)
     row = None if reader is None else reader.get(epoch_key(LISTS, rlp.scalar(item, bits=64)))
@@ -192,7 +196,7 @@ def decode_header_row(row: bytes, reader: Reader | None = None) -> StoredHeader:
 
 
 def header_in(row: bytes) -> Header:
-    """Read only the header of its row. The legs of a busy block would take far longer. Raises Corrupt."""
+    """Decode only the header from a HEADER `row`. The legs of a busy block would take far longer. Raises Corrupt."""
     try:
         header, *_ = rlp.split_list(row)
         return Header.decode(header)
@@ -201,7 +205,7 @@ def header_in(row: bytes) -> Header:
 
 
 def transaction_count_in(row: bytes) -> int:
-    """Read only this field of a header's row. Raises Corrupt."""
+    """Decode only the number of transactions from a HEADER `row`. Raises Corrupt."""
     try:
         _, _, _, count, *_ = rlp.split_list(row)
         return rlp.scalar(rlp.decode(count), bits=32)
@@ -210,7 +214,9 @@ def transaction_count_in(row: bytes) -> int:
 
 
 def crossings_in(row: bytes) -> Crossings:
-    """Skim the legs in a header's row. Raises Corrupt."""
+    """Summarize a block's cross-shard traffic from its HEADER `row`, without fully decoding the legs.
+    Raises Corrupt.
+    """
     try:
         _, legs, *_ = rlp.split_list(row)
         return Crossings.skim(legs)
@@ -254,7 +260,9 @@ def decode_entry_row(row: bytes) -> StoredTransaction:
 
 
 def entry_in(row: bytes) -> BodyEntry:
-    """Read only the entry of a transaction's row, by its offsets. Raises Corrupt."""
+    """Read the signed transaction, its sender and its shard key from an ENTRY `row`, by offsets and without decoding
+    the receipt. Raises Corrupt.
+    """
     found = _ENTRY_START.match(row)
     size = int.from_bytes(found[1] or found[2]) if found else 0
     rest = found and _ENTRY_END.match(row, found.end() + size)
@@ -294,7 +302,9 @@ def block_batch(built: BuiltBlock) -> WriteBatch:
 def body_batch(
     block: ShardBlock, receipts: Sequence[Receipt], callees: Callees | None = None
 ) -> WriteBatch:
-    """Return the rows of a block and its receipts. `callees`: None if they aren't known."""
+    """Return the rows of `block` and its `receipts`. `callees` has the targets of its internal calls; None if
+    unknown.
+    """
     header, entries = block.header, BlockEntries.of(block.entries)
     epoch = Epoch(header.number)
     stored = StoredHeader(header, block.legs, block.fees, len(entries), block.sweep, block.rules)
@@ -317,7 +327,9 @@ def body_batch(
 
 
 def deletion_batch(found: Iterable[tuple[bytes, bytes]]) -> WriteBatch:
-    """Delete some rows of blocks, and the rows that belong to them: an entry's index, and a header's callees."""
+    """Return the deletions of the (key, row) pairs `found`, and of the rows that depend on them: a transaction's
+    INDEX row, and a header's CALLEES row.
+    """
     batch: WriteBatch = {}
     for key, row in found:
         batch[key] = None
@@ -329,16 +341,19 @@ def deletion_batch(found: Iterable[tuple[bytes, bytes]]) -> WriteBatch:
 
 
 def root_batch(reader: Reader, head: Epoch, hashes: Sequence[Hash32]) -> WriteBatch:
-    """Store the hashes of the root blocks up to `head`, and delete those that are too old.
+    """Return the writes that store `hashes`, those of the root blocks up to `head`, and delete hashes that are too
+    old.
 
-    Older ones that don't lead to these are deleted, too. So a shard has all hashes between any two that it has.
+    If the stored hashes don't connect to the new ones, all earlier hashes are deleted. So the stored range has no
+    gaps.
     """
     first = head - len(hashes) + 1
     oldest, start = max(0, head - ROOT_HASHES_KEPT), 0
     if hashes and not _leads_to(reader, first, hashes[0]):
         oldest = first
     elif oldest and reader.get(epoch_key(ROOT, head - 1)):
-        # LevelDB is slow to skip deleted rows. With the block before, all but one of them were deleted.
+        # Start the scan late, because LevelDB is slow to skip deleted rows. The commit of the previous block has
+        # deleted all old hashes but one.
         start = oldest - 1
     old = reader.scan(epoch_key(ROOT, start), epoch_key(ROOT, oldest))
     batch: WriteBatch = {key: None for key, _ in old}
@@ -360,8 +375,9 @@ def next_roots_batch(head: Epoch, hashes: Sequence[Hash32]) -> WriteBatch:
 
 
 def _leads_to(reader: Reader, epoch: int, root_hash: Hash32) -> bool:
-    """Return whether `root_hash` continues the stored hashes at `epoch`. On a development chain, those may be of
-    reverted blocks.
+    """Return whether `root_hash`, of block `epoch`, continues the stored hashes without a gap or a conflict.
+
+    On a development chain, the stored hashes may belong to reverted blocks.
     """
     if epoch and reader.get(epoch_key(ROOT, epoch - 1)) is None:
         return False
@@ -369,23 +385,23 @@ def _leads_to(reader: Reader, epoch: int, root_hash: Hash32) -> bool:
 
 
 def born_batch(reader: Reader, epoch: Epoch) -> WriteBatch:
-    """Return the write that lowers BORN below `epoch` when a shard that was split off commits a block for that
-    epoch.
+    """Return the write that lowers BORN below `epoch`, for which the shard commits a block; empty if it has no BORN.
 
-    A replica may have made its half of the shard long after the others, and have noted a later epoch. Then it would
-    hide this block, and delete it as garbage of the split.
+    BORN is the epoch after which the own blocks of a split-off shard begin. A replica may have made its half of the
+    shard long after the others, and have recorded a later epoch. Then it would hide this block, and delete it as
+    garbage of the split.
     """
     born = reader.get(BORN)
     return {} if born is None else {BORN: min(born, (epoch - 1).to_bytes(EPOCH_BYTES, "big"))}
 
 
 def sealed_batch(record: SealedRecord) -> WriteBatch:
-    """Store the sealed record. It replaces the last one."""
+    """Return the writes that store the sealed `record` in place of the previous one."""
     return {SEALED: record.encode(), **mark_for(record.block.rules)}
 
 
 def rules_batch(rules: ChainRules | None) -> WriteBatch:
-    """Store the rules of the next block."""
+    """Return the writes that store the `rules` of the next block."""
     return {RULES: encode_rules(rules) or None, **mark_for(rules)}
 
 
@@ -401,5 +417,5 @@ def kept_batch(reader: Reader, first_kept: int) -> WriteBatch:
 
 
 def incarnation_batch(incarnation: int) -> WriteBatch:
-    """Store the number of the present start."""
+    """Return the write that stores `incarnation`, the number of the shard's present start."""
     return {INCARNATION: incarnation.to_bytes(EPOCH_BYTES, "big")}

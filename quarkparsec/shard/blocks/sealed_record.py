@@ -25,7 +25,8 @@ class SealedRecord(NamedTuple):
     block: ShardBlock
     summary: ShardSummary
     list_parts: bytes = b""
-    """The shard's parts of the cluster's roots. They depend on other shards' blocks, so no replay gives them."""
+    """The shard's share of the root block's transaction and receipt tries. It depends on other shards' blocks, so a
+    replay can't recompute it."""
 
     def encode(self) -> bytes:
         """Encode the record for the database."""

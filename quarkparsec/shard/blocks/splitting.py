@@ -45,11 +45,12 @@ def parent_batch(place: Place) -> WriteBatch:
 
 
 def half_batch(copy: Reader, born: Epoch) -> WriteBatch:
-    """Return the writes that turn a copy of the old shard's database into the other half.
+    """Return the writes that turn `copy`, a copy of the old shard's database, into the new half after root block
+    `born`.
 
-    They also forget the root blocks that the old shard has applied. A replica may make its half long after the
-    others, from a shard that has followed the root chain meanwhile. The half hasn't, so it must not attach where it
-    would miss the others' first blocks. Its Welcome, or its leader, brings all hashes that contracts can ask for.
+    They also delete the hashes of root blocks. A replica may make its half long after the others, from a shard that
+    has followed the root chain meanwhile. The new half hasn't, so it must not resume from that point, where it would
+    miss its own first blocks. Its Welcome, or its leader, brings all hashes that contracts can ask for.
     """
     last = rows.epoch_key(rows.ROOT, 2 ** (8 * rows.EPOCH_BYTES) - 1)
     forgotten: WriteBatch = {key: None for key, _ in copy.scan(rows.epoch_key(rows.ROOT, 0), last)}
@@ -57,7 +58,9 @@ def half_batch(copy: Reader, born: Epoch) -> WriteBatch:
 
 
 def child_batch(place: Place, born: Epoch) -> WriteBatch:
-    """Return the writes for the other half: a copy of the database of `place`, which root block `born` has split."""
+    """Return the writes that give a copied database the identity of the new half of `place`, split off at root block
+    `born`.
+    """
     return {
         **_place_batch(place.halves()[1]),
         rows.BORN: born.to_bytes(rows.EPOCH_BYTES, "big"),
@@ -95,6 +98,9 @@ def collect(reader: Reader) -> WriteBatch:
 
 
 def _collect_blocks(reader: Reader, most: int) -> WriteBatch:
+    """Return the deletions of up to `most` rows of the blocks from before the split, and the update of
+    their cursor.
+    """
     position = reader.get(GARBAGE_BLOCKS_KEY)
     if position is None:
         return {}
@@ -105,8 +111,8 @@ def _collect_blocks(reader: Reader, most: int) -> WriteBatch:
 
 
 def _rows_up_to(reader: Reader, born: Epoch, position: bytes) -> Iterator[tuple[bytes, bytes]]:
-    """Return the rows of blocks up to `born`, from `position` on. The position spares the scan the rows deleted
-    before.
+    """Yield the rows of the blocks up to `born`, from the key `position` on, so that the scan skips rows already
+    deleted.
     """
     tables = _TABLES[_TABLES.index(position[:1] or ENTRY) :]
     for table in tables:
@@ -115,6 +121,9 @@ def _rows_up_to(reader: Reader, born: Epoch, position: bytes) -> Iterator[tuple[
 
 
 def _collect_storage(reader: Reader, most: int) -> WriteBatch:
+    """Return the deletions of up to `most` storage rows of the first account on the garbage list. Advance that
+    account's cursor, or take it off the list if it is done.
+    """
     listed = next(reader.scan(GARBAGE_STORAGE, prefix_stop(GARBAGE_STORAGE)), None)
     if listed is None:
         return {}

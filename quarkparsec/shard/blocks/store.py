@@ -44,9 +44,10 @@ class BlockStore:
         return self.last_header(StateHead(state.head, state.root))
 
     def last_header(self, head: StateHead) -> Header:
-        """Return the header of the last block, for the head of a state that isn't open.
+        """Return the header of the block at the state's `head`. Raises Corrupt if it is missing, or has another state
+        root.
 
-        A new half that has made no block yet continues from the last block of the shard that was split.
+        For the new half of a split that has made no block yet, that is the last block of the shard that was split.
         """
         row = self._reader.get(rows.epoch_key(rows.HEADER, head.epoch))
         header = None if row is None else rows.header_in(row)
@@ -96,7 +97,9 @@ class BlockStore:
         return entries
 
     def body(self, epoch: Epoch) -> bytes | None:
-        """Return the encoded body of a block. That is much faster than the whole one."""
+        """Return the encoded body of block `epoch`, or None if there is none. That is much faster than decoding the
+        block.
+        """
         row = self._header_row(epoch)
         start, stop = rows.epoch_key(rows.ENTRY, epoch), rows.epoch_key(rows.ENTRY, epoch + 1)
         if row is None:
@@ -104,12 +107,12 @@ class BlockStore:
         return rows.body_in(row, (raw_entry for _, raw_entry in self._reader.scan(start, stop)))
 
     def crossings(self, epoch: Epoch) -> Crossings | None:
-        """Return what connects a block with other shards."""
+        """Return a summary of the cross-shard traffic of block `epoch`; None if the shard has no such block."""
         row = self._header_row(epoch)
         return None if row is None else rows.crossings_in(row)
 
     def transactions(self, epoch: Epoch, first: int = 0) -> Iterator[StoredTransaction]:
-        """Return the transactions of a block in order, from a position on."""
+        """Yield the transactions of block `epoch` in order, from position `first` on."""
         return map(rows.decode_entry_row, self._entry_rows(epoch, first))
 
     def body_bytes(self, epoch: Epoch) -> int:
@@ -128,7 +131,9 @@ class BlockStore:
         return place if place is not None and is_kept and self._is_own_block(place.epoch) else None
 
     def fingerprint(self, place: TransactionPlace) -> Fingerprint:
-        """Return the fingerprint of the transaction at this place. Raises Corrupt if its block is missing."""
+        """Return the fingerprint (epoch, lane, number) of the transaction at `place`. Raises Corrupt if its block is
+        missing.
+        """
         stored = self._stored_header(place.epoch)
         if stored is None:
             raise Corrupt(f"block {place.epoch} has transactions but no header")
@@ -160,7 +165,7 @@ class BlockStore:
         return last
 
     def epochs_after(self, epoch: Epoch) -> Iterator[Epoch]:
-        """Return the later epochs for which the shard has blocks, in ascending order."""
+        """Yield the epochs after `epoch` for which the shard has blocks of its own, in ascending order."""
         start = rows.epoch_key(rows.HEADER, max(epoch, self.born) + 1)
         for key, _ in self._reader.scan(start, prefix_stop(rows.HEADER)):
             yield rows.epoch_of(key, rows.HEADER)
@@ -185,7 +190,7 @@ class BlockStore:
                 yield row
 
     def _first_root(self, epoch: int) -> tuple[Epoch, Hash32] | None:
-        """Return the first root block from this one on whose hash is kept."""
+        """Return the number and the hash of the first root block from `epoch` on whose hash is stored."""
         start = rows.epoch_key(rows.ROOT, epoch)
         for key, root_hash in self._reader.scan(start, prefix_stop(rows.ROOT)):
             return rows.epoch_of(key, rows.ROOT), Hash32(root_hash)
