@@ -76,10 +76,10 @@ class ClusterState:
     def _look_up(
         self, recipient: Recipient, where: ShardKey, key: ShardKey, home: ShardKey
     ) -> tuple[Account | None, ShardKey | None]:
-        """Look `recipient` up in the shard of the key `where`.
+        """Look `recipient` up in the shard of the key `where`. `home` is the recipient's home key.
 
-        Return (account, None) if that shard would lend the account under `key`. Otherwise return (None, the key to
-        try next), or (None, None) if the account doesn't exist.
+        Return (account, None) if that shard has the account that is meant under `key`. Otherwise return (None, the
+        key to try next), or (None, None) if the account doesn't exist.
         """
         entry, count = self._shards.entry(recipient, where), self._shards.place.shard_count
         is_home = home % count == where % count

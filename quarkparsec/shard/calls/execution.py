@@ -35,7 +35,8 @@ from quarkparsec.wire.queries import AccessesResponse, CallResponse
 from quarkparsec.wire.traces import TraceCall
 
 EVERYWHERE: Final = Place(ShardId(0), 1)
-"""The place of a single shard that owns every key. A call runs there, so it never has to borrow an account."""
+"""The position of a shard that owns every key. Calls run as if in such a shard, so they never have to borrow
+accounts."""
 
 
 class CallContext:
@@ -70,10 +71,8 @@ class CallContext:
         self._free_block: Final = (
             self.block._replace(base_fee=Wei(0)) if self.block.base_fee else self.block
         )
-        """The block with a base fee of 0, for calls that pay no fees.
-
-        One object, so they share the interpreter's cache.
-        """
+        """The block with a base fee of 0, for calls that pay no fees. They share this object, and so the
+        interpreter's cache."""
 
     def run(
         self,
@@ -194,7 +193,9 @@ def _rules_in(chain: ChainParameters, environment: queries.BlockEnvironment) -> 
 
 
 def _root_hash(reader: Reader, number: int, last: int) -> Hash32 | None:
-    """Return the hash of root block `number`; None after block `last`, which an overridden number can reach."""
+    """Return the hash of root block `number`; None if it is after block `last`, as with an overridden
+    block number.
+    """
     return BlockStore(reader).root_hash(number) if number <= last else None
 
 

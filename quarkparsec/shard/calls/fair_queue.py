@@ -1,6 +1,7 @@
 """Fair queueing: decides which client's call runs next, so that no client can starve the others.
 
-A running call occupies a *place*. A client's *use* is the time for which its long calls have recently had places.
+A running call occupies a *place*, one of a fixed number of slots for concurrent calls. A client's *use* is the time
+for which its long calls have recently had places.
 
 - The client with the least use goes first. Quick calls don't count, and all clients with little use are equal.
 - Among equals, three policies take turns, because each alone would starve some call. They get equal shares of the
@@ -195,7 +196,10 @@ class FairQueue(Generic[Call]):
         return False
 
     def has_priority(self, call: Call) -> bool:
-        """Enter the long-running `call` among the candidates for CPU priority, and return whether it wins."""
+        """Mark the long-running `call` as a candidate for normal CPU priority, and return whether it gets that.
+
+        The candidate whose client had the least use when it started wins. The others only get idle CPU time.
+        """
         entry = self._running[call]
         entry.wants_priority = True
         rivals = (rival for rival in self._running.values() if rival.wants_priority)

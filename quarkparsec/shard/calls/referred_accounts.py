@@ -53,7 +53,7 @@ _Change = tuple[_Order, BalanceAndNonce]
 
 
 class ReferredAccounts:
-    """The `OtherShards` for the transactions of one shard's block."""
+    """Provides tracers with the other shards' accounts that one shard's block has used without borrowing them."""
 
     def __init__(
         self,
@@ -74,12 +74,18 @@ class ReferredAccounts:
         return self._past.after.code_of(contract)
 
     def balance_and_nonce(self, recipient: Recipient) -> BalanceAndNonce | None:
-        """Return the account of `recipient` before the draft's next transaction; None if using it requires a loan."""
+        """Return the balance and nonce of `recipient` before the draft's next transaction; None if a transaction
+        would have to borrow that account to use it.
+        """
         address = self._address(recipient)
         return None if address is None else self.at(address)
 
     def at(self, address: Address) -> BalanceAndNonce:
-        """Return the remote account at `address` before the draft's next transaction, ignoring lane 3's transfers."""
+        """Return the balance and nonce of the remote account at `address`, just before the draft's next transaction.
+
+        Lane 3's transfers are ignored. If the account may have changed during the epoch, its shard's block is
+        re-executed.
+        """
         recipient, (first, last, may_pay) = address.recipient, self._before_and_after(address)
         shard_id = self._past.before.shard(address.shard_key).place.shard_id
         has_block = shard_id in self._participants
@@ -93,7 +99,9 @@ class ReferredAccounts:
         return max(changes, key=lambda change: change[0])[1]
 
     def _address(self, recipient: Recipient) -> Address | None:
-        """Return where `recipient` lives, if it can be used without a loan; otherwise None."""
+        """Return the address and shard key of `recipient` if it can be used without borrowing it: as a precompile, as
+        the history contract, or through a forwarding pointer. Otherwise return None.
+        """
         if recipient in PRECOMPILES[self._draft.context.fork] or recipient == HISTORY_ADDRESS:
             return Address(recipient, home_key(recipient))
         reference = self._draft.state.borrowed.reference(recipient)
@@ -144,6 +152,9 @@ class _OtherShardReplay(BlockDraft):
         return True
 
     def include(self, transaction: Transaction, frame_key: ShardKey, done: Done) -> None:
+        """Record the balance and nonce of each account that `transaction` has touched, then include it
+        in the draft.
+        """
         # A plain transfer isn't recorded in `touched`.
         for recipient in {*self.journal.touched, transaction.sender, transaction.to}:
             if recipient is not None and (entry := self.journal.entries.get(recipient)):

@@ -103,5 +103,8 @@ class RowCache:
         return {row: used.pop(row) for row in rows if self._rows.pop(row) and row in used}
 
     def _begin(self, shard_id: ShardId, epoch: Epoch) -> _Checked:
+        """Start tracking the changes of `shard_id` at block `epoch`, or at the chain's first block if
+        that is later.
+        """
         first = max(epoch, self._first_block)
         return self._checked.setdefault(shard_id, _Checked(first, first))

@@ -6,8 +6,7 @@ The rules, defaults and limits are geth's (internal/ethapi/simulate), because to
 - A block inherits coinbase and gas limit from the one before it. A change of rules that the chain has recorded for
   its number applies first, then the block's overrides, then its calls.
 - Without validation, nonces don't matter, and gas is free unless a call names a price. With it, calls follow the
-rules
-  of transactions. But any account may send, even a contract.
+  rules of transactions. But any account may send, even a contract.
 - All calls together may use as much gas as one eth_call.
 
 The blocks have real headers, so their hashes form a chain. But they have no state root, because nobody seals them.

@@ -139,6 +139,7 @@ def _run_call(frame: Frame, precompile: Precompile | None, *, pays: bool) -> VME
 def _run_native_call(
     opcode: int, _own: Recipient, _to: Recipient, callee: Frame, precompile: Precompile | None
 ) -> VMError | None:
+    """Run a subcall of the native interpreter on the gas budget. Raises OverBudget, also if the call sends value."""
     if callee.msg.value:  # the native machine hasn't checked the caller's balance
         raise OverBudget
     return _run_call(callee, precompile, pays=opcode in (op.CALL, op.STATICCALL))
@@ -242,7 +243,11 @@ class SmallCalls:
         return answer
 
     def _continue_or_start_series(self, snapshot: Reader, query: ReadOnlyCall) -> _Series:
-        """Return the last series if `query` continues it, or else a new one. Only a clean run stores it again."""
+        """Return the previous message's context if `query` has the same block and database, or else build a new
+        context.
+
+        The stored series is taken out. `_attempt` puts it back only after a run without trouble.
+        """
         identity = (
             query.environment,
             query.shard_id,

@@ -112,7 +112,11 @@ class StateReader:
         return StateReader(self.snapshot, self.ask, self.cache, self._shard_count, self.epoch - 1)
 
     def entry(self, recipient: Recipient, key: ShardKey) -> Account | None:
-        """Return the entry of `recipient` in the shard of `key`. A remote shard hides users under its other keys."""
+        """Return the entry of `recipient` in the shard of `key`: its account, a forwarding pointer, or None.
+
+        A remote shard doesn't show a user's account that it has under another key. A deferred read returns an empty
+        placeholder.
+        """
         row = key % self._shard_count, ACCOUNT + recipient
         if row not in self.rows and not self._load_cached(row, key):
             if self._try_defer(row, key):
@@ -300,6 +304,7 @@ class StateReader:
         return True
 
     def _store_copy(self, shard_id: ShardId, copy: EntryCopy) -> None:
+        """Cache the account, the words and the code in `copy`, which `shard_id` has returned."""
         if not _may_hide_entry(copy):
             self._store((shard_id, ACCOUNT + copy.recipient), account_of(copy))
         prefix = STORAGE + copy.recipient
@@ -320,5 +325,7 @@ class StateReader:
 
 
 def _may_hide_entry(copy: EntryCopy) -> bool:
-    """Return whether `copy` merely redirects to the home. The shard may still have an entry under another key."""
+    """Return whether `copy` only says "ask the account's home". The shard may still have an entry under
+    another key.
+    """
     return copy.is_reference and not copy.account

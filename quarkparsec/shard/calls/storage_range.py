@@ -49,7 +49,9 @@ def answer_storage(
 
 
 def list_storage(reader: StateReader, query: ListStorage) -> StorageWords:
-    """Return the first stored words of the query's `holders` that this shard owns, from the hash `start` on."""
+    """Return a page of the stored words of this shard's accounts whose addresses start with `query.holders`, in the
+    order of the slots' hashes, from `query.start` on.
+    """
     words = reader.view.own_words(query.holders)
     return StorageWords(first_words(words.items(), query.start, query.count))
 
@@ -84,7 +86,11 @@ def _cut_before(block: ShardBlock, position: int) -> Cut:
 def _changed_at(
     draft: BlockDraft, block: ShardBlock, cut: Cut, holders: bytes, out_of_time: OutOfTime
 ) -> list[Word]:
-    """Return the words that lane 1 and the legs before `cut` have changed. Lane 3 changes no storage."""
+    """Re-execute `block` up to `cut`, a position in the root block, and return the changed words of the accounts
+    whose addresses start with `holders`.
+
+    Only lane 1 and the legs before `cut` count. Lane 3 changes no storage.
+    """
     earlier = (
         leg for leg in block.legs.tickets if Cut(Lane.TICKETS, leg.position, leg.ticket) < cut
     )

@@ -16,7 +16,11 @@ from quarkparsec.types import ShardId
 def unpaid_tips(
     order: BlockOrder, receipts: Mapping[ShardId, Sequence[Receipt]], base_fee: int, pending: int
 ) -> dict[ShardId, list[int]]:
-    """Return, by shard, the unpaid tips before each transaction. `pending` is what earlier blocks left unpaid."""
+    """Return, by shard and transaction, the tips that the coinbase has earned before that transaction but not
+    received.
+
+    `order` is the root block's order of transactions. `pending` is what earlier blocks have left unpaid.
+    """
     found: dict[ShardId, list[int]] = {shard_id: [] for shard_id in receipts}
     for run in order.runs:
         for position in run.positions:

@@ -303,9 +303,9 @@ class PastCoinbase:
         self._participants: Final = participants
 
     def account(self, parties: TransferParties | None) -> tuple[BalanceAndNonce, bytes]:
-        """Return the coinbase's account and code before the next transaction.
+        """Return the coinbase's balance, nonce and code before the next transaction.
 
-        Pass `parties` if that is a transfer.
+        Pass `parties` if that transaction is a transfer of lane 3, so that earlier transfers to the coinbase count.
         """
         address, journal = self._address, self._draft.journal
         if self._draft.state.shard.owns(address.shard_key):

@@ -74,7 +74,10 @@ class TransferParties:
         return self._owed[address]
 
     def recipient(self, address: Address) -> EntryCopy:
-        """Return the remote account at `address` as it is just before the next transfer."""
+        """Return the remote account at `address` as a serial execution would find it just before the next transfer.
+
+        That is its state after the epoch, minus all changes from this transfer on.
+        """
         recipient, shard_key = address
         copy = self._after.lend(Lend(recipient, shard_key, self._epoch))
         if copy.is_reference or not copy.account:

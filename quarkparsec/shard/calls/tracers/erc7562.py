@@ -181,7 +181,9 @@ class Erc7562(CallTracer):
             self._note_operands(usage, frame, opcode)
 
     def _count(self, usage: _Usage, opcode: int, top: int) -> None:
-        """Count `opcode` unless it is ignored, and settle a preceding conditional one. `top` is the stack's top."""
+        """Count `opcode` in `usage` unless it is ignored. If the previous opcode is only allowed before certain
+        others, check it against `opcode`. `top` is the top word of the stack.
+        """
         if self._last is not None and opcode not in _RETURNS:
             _count_conditional(usage, *self._last, opcode)
         self._last = (opcode, top) if opcode in _CONDITIONAL else None
@@ -225,6 +227,7 @@ class Erc7562(CallTracer):
             usage.code_sizes[recipient] = len(self._state.code(recipient) or b""), opcode
 
     def _note_read(self, usage: _Usage, contract: Recipient, slot: Slot) -> None:
+        """Record the word in `slot` of `contract`, unless this call has read or written that slot before."""
         if slot not in usage.reads and slot not in usage.slots["writes"]:
             word = self._state.word(contract, slot)
             if word is not None:
@@ -232,7 +235,10 @@ class Erc7562(CallTracer):
 
 
 def _count_conditional(usage: _Usage, last: int, top: int, following: int) -> None:
-    """Record the conditional opcode `last`, which had `top` on its stack, unless the `following` one permits it."""
+    """Record the opcode `last` in `usage`, unless ERC-7562 permits it directly before `following`.
+
+    GAS is permitted before a call, and EXTCODESIZE before ISZERO. `top` was the top of the stack for `last`.
+    """
     if last == _GAS and following not in CALLS:  # OP-012
         usage.opcodes[_GAS] += 1
     elif last in _CODE_READS and (last, following) != (_EXTCODESIZE, _ISZERO):  # OP-051

@@ -176,6 +176,8 @@ class StateDiff(Prestate):
 
 
 def _account_diff(old: AccountSnapshot, new: AccountSnapshot) -> dict[str, Any]:
+    """Return Parity's stateDiff of one account between the snapshots `old` and `new`."""
+
     def delta(was: str, now: str) -> Any:
         if old.is_empty:
             return {"+": now}

@@ -112,7 +112,9 @@ class OtherShards(Protocol):
     """Provides the data of other shards' accounts that the traced transaction used, but its block doesn't record."""
 
     def balance_and_nonce(self, recipient: Recipient) -> BalanceAndNonce | None:
-        """Return the account of `recipient` if the transaction could use it without a loan; otherwise None."""
+        """Return the balance and nonce of `recipient` if the transaction could use it without borrowing it; otherwise
+        None.
+        """
 
     def code(self, contract: Address) -> bytes:
         """Return the code of `contract`, which the transaction borrowed without its code."""
