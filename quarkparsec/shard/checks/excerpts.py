@@ -1,4 +1,6 @@
-"""Excerpts: what one shard must see of another's legs, so that its checks find all that they would in the whole legs.
+"""Excerpts: the parts of one shard's legs (its record of cross-shard work) that another shard needs to verify them.
+
+With the excerpts, a shard's checks find everything that they would find in the whole legs.
 
     what                                       goes to                   for the check of
     a borrowed copy                            its lender                what was lent, and what came back
@@ -10,8 +12,9 @@
     was returned there
     a recipient who was paid away from home    its home                  that it is no contract
 
-A follower's shards make them from their own legs, so they needn't be checked. The master passes them on without
-reading them (`root.importing.relay`). A shard checks by itself what concerns one that takes no part.
+A follower's shards make the excerpts from their own legs, so they can trust each other's. The master passes them on
+without reading them (`root.importing.relay`). If an excerpt's receiver has no block in the epoch, its sender does the
+check.
 """
 
 from __future__ import annotations
@@ -31,7 +34,9 @@ from quarkparsec.wire.epoch import Excerpts
 
 
 class _Excerpt(msgspec.Struct, array_like=True):
-    """Some of a shard's legs. This travels between slaves, so it may only get further fields with defaults."""
+    """The parts of a shard's legs that one other shard must verify. This travels between slaves, so new fields need
+    defaults.
+    """
 
     calls: list[ExecutionLeg] = []
     write_sets: list[WriteSet] = []
@@ -49,14 +54,14 @@ class KnownLegs(NamedTuple):
     """What a shard knows of the legs of an epoch: its own, and at least the excerpts of the others."""
 
     legs: Mapping[ShardId, Legs]
-    """By participant."""
+    """The legs of each shard that has a block in the epoch."""
     loans: Loans
     paid_away: Mapping[ShardId, list[Recipient]]
-    """By home, the recipients that transfers have paid in other shards."""
+    """By home shard, the recipients that transfers have paid in a shard other than their home."""
 
     @classmethod
     def whole(cls, legs: Mapping[ShardId, Legs], shard_count: int) -> KnownLegs:
-        """Return the knowledge of a shard that has all participants' legs. Raises InvalidInput."""
+        """Build the view of a shard that has the complete `legs` of all participants. Raises InvalidInput."""
         paid_away = defaultdict[ShardId, list[Recipient]](list)
         for shard_id, own in legs.items():
             for home, recipient in _paid_away(shard_id, own, shard_count):
@@ -73,7 +78,11 @@ class OwnLegs(NamedTuple):
     shard_count: int
 
     def excerpts(self) -> Excerpts:
-        """Divide the legs among the shards that they concern. Raises InvalidInput."""
+        """Divide this shard's legs into an excerpt for each other participant that must verify a part of them.
+
+        Write sets, and execution legs without their copies, are listed by ticket instead: the master routes those.
+        Raises InvalidInput.
+        """
         here, legs, parts = self.shard_id, self.legs, defaultdict[ShardId, _Excerpt](_Excerpt)
         write_sets = [leg for leg in legs.tickets if isinstance(leg, WriteSet)]
         for leg in legs.calls:
@@ -115,7 +124,9 @@ class OwnLegs(NamedTuple):
         return KnownLegs(legs, Loans(legs, self.shard_count), {self.shard_id: payees})
 
     def _by_checker(self, borrowed: Iterable[EntryCopy]) -> Mapping[ShardId, list[EntryCopy]]:
-        """Group the `borrowed` copies by the shards that must verify them."""
+        """Group the `borrowed` copies by the shards that must verify them: the lender, and also the home of an
+        account without code that was lent by another shard.
+        """
         count, copies = self.shard_count, defaultdict[ShardId, list[EntryCopy]](list)
         for copy in borrowed:
             if account := away_from_home(copy, count):
@@ -126,7 +137,7 @@ class OwnLegs(NamedTuple):
 
 
 def money_in(legs: Legs) -> Iterator[tuple[ShardId, Credit]]:
-    """Return what transfers have paid to a shard, with the shards that it came from."""
+    """Yield each payment that a shard has received according to its `legs`, with the shard that sent it."""
     for source, credits_ in legs.credits:
         yield from ((source, credit) for credit in credits_ if isinstance(credit, Credit))
 
@@ -134,7 +145,9 @@ def money_in(legs: Legs) -> Iterator[tuple[ShardId, Credit]]:
 def _paid_away(
     shard_id: ShardId, legs: Legs, shard_count: int
 ) -> Iterator[tuple[ShardId, Recipient]]:
-    """Return the recipients of a shard's credits that have their homes elsewhere, with those homes."""
+    """Yield (home shard, recipient) for each payment in the `legs` of `shard_id` whose recipient has its home
+    elsewhere.
+    """
     for _, credit in money_in(legs):
         if (home := shard_of(home_key(credit.recipient), shard_count)) != shard_id:
             yield home, credit.recipient

@@ -1,9 +1,9 @@
 """The jobs of a follower's shard: the import of a block, and reading ahead while it waits for the master.
 
 Decoding a transaction and recovering its sender take a fifth of an import, and need no state. A shard waits about as
-long at the barriers of an epoch. So it does that work then, in short jobs, for the block that it will execute next.
-A result depends only on the transaction's bytes. So a `Preview` that is lost, late or of another block costs only
-time. The same holds for the excerpts of a previewed block (`root.importing.importer`).
+long at the barriers of an epoch. So the shard does that work while it waits, in short jobs, for the block that it
+will execute next. A result depends only on the transaction's bytes. So a `Preview` that is lost, late or of another
+block costs only time. The same holds for the excerpts of a previewed block (`root.importing.importer`).
 """
 
 from __future__ import annotations
@@ -37,11 +37,14 @@ from quarkparsec.wire.epoch import (
 )
 
 READ_AHEAD_BATCH: Final = 32
-"""The transactions of one job. The master's next order may have to wait for it: up to 3 ms."""
+"""The transactions whose senders one job recovers. The master's next order may have to wait for the
+job: up to 3 ms."""
 
 
 class ImportJobs:
-    """Makes one shard's jobs for given blocks, and keeps what it has read ahead."""
+    """Creates the jobs in which a follower's shard imports the producer's blocks, and caches work that was done
+    ahead.
+    """
 
     def __init__(self, genesis: Genesis, state: ShardState, effects: Effects[Any]) -> None:
         self._genesis: Final = genesis
@@ -49,15 +52,17 @@ class ImportJobs:
         self._effects: Final = effects
         self._preview: Preview | None = None
         self._divided: Divided | None = None
-        """The block of that preview, if its excerpts were made."""
+        """The previewed block with its excerpts, if they have been made."""
         self._relayed: ExcerptsRelayed | None = None
         self._ahead: GivenEntries | None = None
         self._has_unread = False
         self._job_id: int | None = None
 
     def with_block(self, order: Open) -> Open | None:
-        """Return `order`, with the block filled in if it names a preview. Return None if the preview or its
-        excerpts haven't arrived.
+        """Return the Open `order` with the producer's block filled in, if it refers to a block that was sent ahead as
+        a Preview.
+
+        Return None if that preview, or the other shards' excerpts for it, haven't arrived.
         """
         preview, relayed = self._preview, self._relayed
         if order.previewed is None:
@@ -74,8 +79,10 @@ class ImportJobs:
         return replace(order, given=given)
 
     def first_job(self, open_round: OpenRound, given: GivenBlock) -> Job:
-        """Return the job that executes a block, or makes its excerpts if it has come without the other shards'
-        legs.
+        """Return the first job of importing the producer's block `given`.
+
+        The job executes the block if the other shards' legs or excerpts have come with it. Otherwise it only makes
+        this shard's excerpts for the others, and `second_job` follows.
         """
         genesis, state, entries = self._genesis, self._state, self._take_entries(given)
         ahead, self._divided = self._divided, None
@@ -93,15 +100,19 @@ class ImportJobs:
         return job
 
     def second_job(self, open_round: OpenRound, divided: Divided, order: OpenLane) -> Job:
-        """Return the job that executes a block with the other shards' excerpts."""
+        """Return the job that executes the block `divided`, now that `order` has brought the other
+        shards' excerpts.
+        """
         genesis, state, entries = self._genesis, self._state, self._take_entries(divided.given)
         return lambda _: finish_import(
             genesis, state, open_round, divided, order.excerpts, entries
         )
 
     def read_ahead(self, event: object, *, is_waiting: bool) -> None:
-        """Handle `event` after the machine has, and start a short job of sender recovery if the machine
-        `is_waiting`.
+        """Do work ahead for the next block. The machine calls this after every `event`.
+
+        Store a Preview and send its excerpts, or store the excerpts of other shards. If the machine `is_waiting` for
+        the master, start a short job that recovers the next senders.
         """
         if isinstance(event, Preview):
             self._preview = event
@@ -120,7 +131,9 @@ class ImportJobs:
             )
 
     def _divide(self, preview: Preview) -> Divided | None:
-        """Make a preview's excerpts. After a fault of this node, the block's own epoch makes them."""
+        """Make the excerpts of `preview`; None if it is invalid, or after an internal error. Then the block's own
+        epoch makes them.
+        """
         try:
             return divide_preview(preview)
         except ExecutionFault as fault:
@@ -128,7 +141,9 @@ class ImportJobs:
             return None
 
     def _take_entries(self, given: GivenBlock) -> GivenEntries:
-        """Stop reading ahead, and return a block's entries with what has been read of them."""
+        """Stop reading ahead, and return the entries of `given`, with any senders that have been
+        recovered for them.
+        """
         ahead, self._ahead = self._ahead, None
         return ahead if ahead and ahead.encoded == given.entries else GivenEntries(given.entries)
 

@@ -32,7 +32,7 @@ class Executed(NamedTuple):
 
     @property
     def lent(self) -> Mapping[Recipient, EntryCopy]:
-        """The accounts that it borrowed, references aside."""
+        """The copies that the leg has borrowed, by recipient, except for forwarding pointers."""
         return {copy.recipient: copy for copy in self.leg.borrowed if not copy.is_reference}
 
 
@@ -44,7 +44,9 @@ class _TakenBack(NamedTuple):
 
 
 class LegAgreement:
-    """The legs of all participants of one epoch, or what the shards to be checked must see of them."""
+    """Checks that shards agree about one epoch's cross-shard credits and write sets, given their legs or excerpts of
+    them.
+    """
 
     def __init__(
         self,
@@ -84,6 +86,7 @@ class LegAgreement:
             self._check_write_set(taken_back, report)
 
     def _check_credits(self, report: ReportFinding) -> None:
+        """Report each pair of shards for which the credits sent differ from the credits received."""
         taken = {
             (arrived.source, shard_id): list(arrived.credits)
             for shard_id, legs in self._legs.items()
@@ -95,6 +98,9 @@ class LegAgreement:
                 report(f"shard {pair[0]} shipped other credits than shard {pair[1]} took")
 
     def _check_order(self, report: ReportFinding) -> None:
+        """Report legs that overlap or are out of their serial order, and tickets that were used for several execution
+        legs.
+        """
         for shard_id in self._checked:
             order = [(leg.position, leg.ticket) for leg in self._legs[shard_id].tickets]
             pairs = pairwise(self._legs[shard_id].calls)
@@ -108,6 +114,9 @@ class LegAgreement:
             report(f"{count} calls were executed under {len(self._executed)} tickets")
 
     def _check_write_set(self, taken_back: _TakenBack, report: ReportFinding) -> None:
+        """Report a write set that matches no execution leg of another shard, or that changes an account which its
+        shard hasn't lent or doesn't own.
+        """
         shard_id, leg = taken_back
         executed = self._executed.get(leg.ticket)
         if executed is None or executed.shard_id == shard_id:
@@ -126,12 +135,16 @@ class LegAgreement:
                 report(f"{_name(leg, copy)} doesn't live in shard {shard_id}")
 
     def _lives_in(self, shard_id: ShardId, copy: EntryCopy) -> bool:
-        """Return whether an account belongs to a shard. One that doesn't exist belongs to any."""
+        """Return whether the account in `copy` belongs to `shard_id`. An account that doesn't exist belongs to any
+        shard.
+        """
         account = account_of(copy)
         return account is None or self._shard_of(account.shard_key) == shard_id
 
     def _refers(self, shard_id: ShardId, copy: EntryCopy, executed: Executed) -> bool:
-        """Return whether a home gets a forwarding pointer to a contract that the leg has created."""
+        """Return whether `copy` is a forwarding pointer for its home `shard_id`, to a contract that the leg
+        `executed` has created in its own shard.
+        """
         account = account_of(copy)
         return (
             account is not None

@@ -2,14 +2,14 @@
 
 An execution leg has copies of everything that it borrowed, so its shard can run it again alone. Only the lending
 shards can tell whether the copies were true. Position and ticket order all execution legs and write sets of an epoch,
-whatever their shards, and locks keep what a leg has borrowed unchanged until its place in this order. So while the
-block of a lending shard runs again, the shard must have at each place exactly what it lent there.
+whatever their shards, and locks keep what a leg has borrowed unchanged until its place in this order. So when the
+block of a lending shard is replayed, its state at each such place must match what it lent there.
 
-Likewise, only the shard of an execution leg can tell what that returned. The other shards' write sets must be exactly
-that.
+Likewise, only the shard of an execution leg can tell which changes the leg has returned. The other shards' write sets
+must equal those changes.
 
-What is compared are the `Facts` of a copy, which are all that a run sees of it. A shard that was asked for an account
-of others, after a round that moved it there had failed, lends a copy that says nothing.
+Copies are compared by their `Facts`, which are all that a run sees of them. A shard may be asked for another shard's
+account, because a failed round had put the account there. It then lends an empty copy.
 
 An account away from its home stands for its address only if it is a contract, and any user can open one with a nonce
 or a delegation there. So a lender checks that a delegation comes with its code, which shows the borrower what it is.
@@ -63,7 +63,7 @@ class Loans:
         self._loans: Final[dict[ShardId, list[_Loan]]] = defaultdict(list)
         """The borrowed accounts, by lender."""
         self._taken_back: Final[dict[int, list[EntryCopy]]] = defaultdict(list)
-        """By ticket, what all write sets together say."""
+        """By ticket, the changed accounts in the write sets of all shards."""
         self._away: Final[list[_Loan]] = []
         """The borrowed accounts without code whose lenders aren't their homes."""
         for shard_id, tickets in self._legs.items():
@@ -74,6 +74,7 @@ class Loans:
                     self._add_loans(shard_id, leg)
 
     def _add_loans(self, borrower: ShardId, leg: ExecutionLeg) -> None:
+        """Index the copies that `leg` of the shard `borrower` has borrowed, by their lenders."""
         count = self._shard_count
         for copy in filter(_has_content, leg.borrowed):
             loan, account = _Loan(leg, copy, borrower), away_from_home(copy, count)
@@ -83,8 +84,11 @@ class Loans:
                 self._away.append(loan)
 
     def check_homes(self, state: WorkingState, shard_id: ShardId, report: ReportFinding) -> None:
-        """Verify, after the legs of `shard_id`, that it has a forwarding pointer for each of its addresses that
-        was lent as a contract without code. Forwarding pointers are never deleted.
+        """Verify that each account which another shard has lent as a contract without code really is a contract.
+
+        If its home is `shard_id`, `state` must have a forwarding pointer to it. Call this after that shard's legs;
+        forwarding pointers are never deleted. If `shard_id` is the borrower, the home must have a block in the epoch.
+        Violations go to `report`.
         """
         for loan in self._without_code:
             recipient, key = lent_at(loan.copy)
@@ -98,7 +102,9 @@ class Loans:
 
     @cached_property
     def _without_code(self) -> list[_Loan]:
-        """The loans away from home that have no code and haven't paid for a transaction, as a user's there would."""
+        """The accounts without code that were lent away from their homes and have kept their nonces, and so must be
+        contracts. A user's account there would have paid for a transaction.
+        """
         return [
             loan
             for loan in self._away
@@ -108,7 +114,10 @@ class Loans:
     def of_shard(
         self, shard_id: ShardId, report: ReportFinding, *, checks_places: bool = True
     ) -> ShardLoans:
-        """Return the check of one shard, for one replay of its block."""
+        """Return the verifier of what `shard_id` has lent and returned, for one replay of its block.
+
+        Also `report` if that shard has borrowed from a shard without a block in the epoch.
+        """
         for absent in sorted(self._loans.keys() - self._legs.keys()):
             if own := [loan.leg for loan in self._loans[absent] if loan.borrower == shard_id]:
                 report(f"ticket {own[0].ticket} borrowed from shard {absent}, which took no part")
@@ -138,10 +147,14 @@ class ShardLoans:
         self._legs_seen = 0
         loans = [loan for some in due.values() for loan in some]
         self._awaiting_words = {loan.copy.recipient for loan in loans if _has_new_words(loan.copy)}
-        """Accounts that were lent with the first words of this epoch, and haven't had any here so far."""
+        """Accounts whose lent copies claim storage that was first written in this epoch, for which the replay hasn't
+        seen any word yet."""
 
     def watch(self, state: WorkingState, leg: TicketLeg | None) -> None:
-        """Verify loans against `state` after `leg`. The first call, with None, comes after lane 1."""
+        """Verify what `leg` has returned, and the copies that this shard has lent between `leg` and its next one.
+
+        `state` is the state after `leg`. The first call, with None, comes after lane 1.
+        """
         if leg is not None:
             self._legs_seen += 1
         if isinstance(leg, ExecutionLeg):
@@ -153,6 +166,9 @@ class ShardLoans:
             self._check_lent(state, loan)
 
     def _check_returned(self, state: WorkingState, ticket: int) -> None:
+        """Report if the changes that the execution leg of `ticket` has just made to borrowed accounts differ from the
+        lenders' write sets.
+        """
         taken_back = sorted(self._taken_back.get(ticket, ()), key=attrgetter("recipient"))
         if tuple(taken_back) != state.borrowed.returned():
             self._report(
@@ -160,6 +176,9 @@ class ShardLoans:
             )
 
     def _check_lent(self, state: WorkingState, loan: _Loan) -> None:
+        """Report if the borrowed copy in `loan` differs from what this shard would lend from `state`, or hides the
+        account's delegation (EIP-7702).
+        """
         slots = [slot for slot, _ in loan.copy.slots]
         here = state.shard.lend(lent_at(loan.copy), slots, with_code=False)
         if here == loan.copy:
@@ -174,7 +193,11 @@ class ShardLoans:
             self._report(f"{NOT_AT_HOME % here.recipient.hex()}, and hid its delegation")
 
     def _is_only_outdated(self, loan: _Loan, here: EntryCopy) -> bool:
-        """Return whether a copy differs only by first words that others have written or cleared since it was lent."""
+        """Return whether the copy in `loan` differs from the lender's own copy `here` only in a harmless way.
+
+        The only such difference is whether the account has storage, if it got its first words in this epoch: other
+        tickets write and clear words without locking the account. It isn't harmless if the leg deletes the account.
+        """
         copy, recipient = loan.copy, loan.copy.recipient
         if _without_storage(facts_of(copy)) != _without_storage(facts_of(here)):
             return False
@@ -189,26 +212,30 @@ class ShardLoans:
 
 
 def lent_at(copy: EntryCopy) -> Address:
-    """Return where a copy was borrowed: references and accounts that don't exist, at home."""
+    """Return the address and shard key under which `copy` was borrowed. For a forwarding pointer, or an account that
+    doesn't exist, that is the home key.
+    """
     account = _maybe_away(copy)
     return Address(copy.recipient, account.shard_key if account else home_key(copy.recipient))
 
 
 def lender_of(copy: EntryCopy, shard_count: int) -> ShardId:
-    """Return the shard of `lent_at`."""
+    """Return the shard that has lent `copy`."""
     account = _maybe_away(copy)
     return shard_of(account.shard_key if account else home_key(copy.recipient), shard_count)
 
 
 def away_from_home(copy: EntryCopy, shard_count: int) -> Account | None:
-    """Return the account in a copy, if it was lent by another shard than its home."""
+    """Return the account in `copy` if a shard other than its home has lent it; otherwise None."""
     account = _maybe_away(copy)
     is_away = account and (account.shard_key - home_key(copy.recipient)) % shard_count
     return account if is_away else None
 
 
 def has_new_nonce(copy: EntryCopy, returned: Iterable[EntryCopy]) -> bool:
-    """Return whether a leg has returned a borrowed account with another nonce."""
+    """Return whether the borrowed account `copy` has another nonce in `returned`, the changes that its
+    leg sent back.
+    """
     before = account_of(copy)
     after = [
         account_of(returned_copy)
@@ -219,7 +246,9 @@ def has_new_nonce(copy: EntryCopy, returned: Iterable[EntryCopy]) -> bool:
 
 
 def _maybe_away(copy: EntryCopy) -> Account | None:
-    """Return the account in a copy, unless that was surely lent under its home key."""
+    """Decode the account in `copy`. Return None if the copy is empty or a forwarding pointer, or was obviously lent
+    under its home key.
+    """
     return None if copy.is_reference or is_plainly_at_home(copy) else account_of(copy)
 
 
@@ -232,7 +261,9 @@ def _place(leg: TicketLeg) -> tuple[int, int]:
 
 
 def _has_new_words(copy: EntryCopy) -> bool:
-    """Return whether a copy says that only words of this epoch keep its address taken."""
+    """Return whether `copy` shows storage that was first written in this epoch, on an account for which that matters:
+    nothing else would prevent a contract's creation at its address.
+    """
     account = account_of(copy) if copy.account.count(UNSEALED_ROOT) else None
     is_new = account is not None and account.storage_root == UNSEALED_ROOT
     return is_new and facts_of(copy).account == account
