@@ -53,7 +53,7 @@ def split_by_segments(reader: Reader, epochs: range) -> list[tuple[range, Segmen
 
 
 def within(numbers: BitMap, blocks: SegmentBlocks, epochs: range) -> BitMap:
-    """Return those of a segment's transaction `numbers` that belong to the blocks `epochs`."""
+    """Return the subset of a segment's transaction `numbers` that belongs to the blocks `epochs`."""
     return numbers & BitMap(range(blocks.start_of(epochs.start), blocks.start_of(epochs.stop)))
 
 
