@@ -1,4 +1,9 @@
-"""A leg's side of the exchanges: promises its sums to the owners, and puts their answers into its table."""
+"""The executing side of the sums protocol: a leg promises each key's owner what it will add, and gets the words to
+run on.
+
+A *leg* is the calls that one shard executes, and its *sums* are what they add to each key. An *owner* is the shard
+that stores a key.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +30,9 @@ from quarkparsec.wire.sums import ContractFacts, Promise, Standing, Words
 
 
 class Borrower:
-    """What one leg has promised, and to whom."""
+    """Tracks the amounts that one leg has promised to each owner, and puts the owners' answers into its
+    word table.
+    """
 
     def __init__(self, draft: BlockDraft, table: WordTable, lane_router: LaneRouter) -> None:
         self._draft: Final = draft
@@ -40,8 +47,11 @@ class Borrower:
     def promise(
         self, exchange: int, sums: Mapping[bytes, int], standing: Standing, owners: set[ShardId]
     ) -> dict[ShardId, Promise]:
-        """Return for each of `owners` what has changed in the leg's `sums` since the last promise. Completes
-        `standing`.
+        """Build the messages of one `exchange`: for each of `owners`, how the leg's `sums` for its keys differ from
+        the last promise.
+
+        Each message carries `standing`, completed with whether any amount has changed, and with the further shards
+        that the leg needs. Keys of absent shards are barred.
         """
         table, promised, has_changed = self._table, self._promised, False
         amounts = defaultdict[ShardId, dict[bytes, bytes]](dict)
@@ -77,7 +87,9 @@ class Borrower:
         }
 
     def receive(self, answers: Iterable[Words]) -> set[bytes]:
-        """Take the answers of all owners. Returns the accounts that have turned out to have code."""
+        """Put the words, codes and refusals in the owners' `answers` into the table. Return the accounts that have
+        turned out to have code.
+        """
         table, revised = self._table, set[bytes]()
         remembered = {*filter(table.contracts.get, table.guessed & table.contracts.keys())}
         for answer in answers:
@@ -99,7 +111,11 @@ class Borrower:
         return revised
 
     def record(self, position: int, standing: Standing, copies: Iterable[EntryCopy]) -> None:
-        """Put the leg into the block, and keep the codes and references that a replay will."""
+        """Add the finished leg to the block at `position`, with the `copies` that the owners have lent it.
+
+        Attach the codes that a replay would lack, and store the same codes and forwarding pointers here that a replay
+        will.
+        """
         state, table, borrowed = self._draft.state, self._table, []
         for copy in sorted(copies, key=attrgetter("recipient")):
             contract = table.contracts.get(copy.recipient)
@@ -116,7 +132,9 @@ class Borrower:
         insort(self._draft.ticket_legs, leg, key=attrgetter("position"))
 
     def _find(self, key: bytes, whole: dict[bytes, ShardId]) -> ShardId:
-        """Return the probable owner of a new key. `whole` gets the accounts whose keys all have one owner."""
+        """Return the shard that probably stores `key`. If the key is a slot of a contract that isn't spread, cache
+        that shard for the contract in `whole`.
+        """
         holder, shard_key = self._table.place(key)
         owner = self._lane_router.shard_of_key(shard_key)
         if not key.startswith(holder):
@@ -126,11 +144,17 @@ class Borrower:
         return owner
 
     def _bar(self, key: bytes) -> None:
+        """Mark `key` as unusable in sums. Calls that use it leave the leg, and take tickets."""
         self._table.barred.add(key)
         self._table.guessed.discard(key)
 
     def _revise(self, recipient: Recipient, facts: ContractFacts | None) -> bool:
-        """Apply an owner's `facts` about an account's code. Return whether the table had assumed a user account."""
+        """Check the table's assumption about the code of `recipient` against its owner's `facts` (None if it has no
+        code).
+
+        Bar the account if a remembered contract was wrong, or if the leg would borrow too much code. Return whether
+        the table had taken the contract for a user's account.
+        """
         table, guess = self._table, self._table.contracts.get(recipient)
         if facts is None or (guess and facts != (guess.code_hash, guess.shard_key, guess.spread)):
             # The guess comes from a round that was aborted. Its slots may have been sought in wrong places.
@@ -149,8 +173,10 @@ class Borrower:
         return guess is None
 
     def _brings_code(self, contract: Entry) -> bool:
-        """Return whether a replay lacks a borrowed contract's code, or might keep a forwarding pointer. With the
-        code, it does.
+        """Return whether the leg must carry the code of the borrowed `contract` in the block.
+
+        It must if this shard lacks the code, or if the contract is spread or portable and has no forwarding pointer
+        here yet. With the code, a replay is sure to store that pointer, too.
         """
         shard = self._table.shard
         code = shard.code(contract)

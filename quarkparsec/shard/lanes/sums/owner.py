@@ -1,4 +1,9 @@
-"""The owner of some keys: tells each leg the words that the earlier legs promise to leave, and writes the sums."""
+"""The storing side of the sums protocol: tells each leg the words that the earlier legs promise to leave, and writes
+the sums.
+
+A *leg* is the calls that one shard executes, and its *sums* are what they add to each key. The *owner* is the shard
+that stores a key.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +30,10 @@ _SERIAL: Final = "a leg has run on the words that the earlier legs leave"
 
 
 def agreeing_legs(standings: Sequence[Standing]) -> int:
-    """Return how many of the first legs have run on the words of the serial order."""
+    """Return how many legs, from the first on, have run on the words that a serial execution would give them.
+
+    Each of those is complete, and no leg before it has changed its sums in this exchange.
+    """
     for index, standing in enumerate(standings):
         if not standing.is_complete:
             return index
@@ -35,7 +43,9 @@ def agreeing_legs(standings: Sequence[Standing]) -> int:
 
 
 class Owner:
-    """One shard's keys in the sums of a round. Legs are known by their places in the serial order."""
+    """Adds up all legs' promises about the keys that this shard stores. A leg is identified by its index in the
+    serial order.
+    """
 
     def __init__(self, draft: BlockDraft, leg_count: int) -> None:
         self._draft: Final = draft
@@ -46,16 +56,19 @@ class Owner:
         """By leg, the word last sent for each key: _first[key] + Σ _promised[earlier leg][key], modulo the key's
         width."""
         self._first: Final[dict[bytes, int]] = {}
-        """The words after lane 1."""
+        """By key, the word after lane 1, before any leg."""
         self._rows: Final[dict[bytes, Entry]] = {}
         self._contracts: Final[dict[bytes, Entry]] = {}
         """The contracts that are known to have their slots here."""
         self._holders: Final[set[Recipient]] = set()
-        """The missing partitions and rows whose slots a leg uses."""
+        """The storage partitions and row accounts that don't exist yet, and whose slots a leg uses."""
         self._lent: Final[dict[Entry, bytes]] = {}
 
     def answer(self, promises: Sequence[Promise]) -> list[Words]:
-        """Apply one promise from each leg, and return for each leg the words that have changed for it."""
+        """Record `promises`, one from each leg in order, and return for each leg the words that have changed for it.
+
+        A leg's word is the stored word plus the amounts that all earlier legs promise to add.
+        """
         answers = [
             Words(promise.exchange, {}, {}, self._codes(promise), []) for promise in promises
         ]
@@ -65,7 +78,7 @@ class Owner:
         for promised, sent_words, answer in zip(
             self._promised, self._sent_words, answers, strict=True
         ):
-            # Whether a payment of nothing deletes such an account depends on its slots.
+            # Refuse the accounts in `_holders`: whether a zero payment deletes such an account depends on its slots.
             answer.refused.extend(sorted(promised.keys() & self._holders))
             for key in filter(sums.__contains__, promised):
                 word = sums[key]
@@ -76,7 +89,12 @@ class Owner:
         return answers
 
     def write(self, leg: int, promise: Promise, position: int, *, is_own: bool) -> list[EntryCopy]:
-        """Write the sums of the next leg that agrees. Returns what it has borrowed here."""
+        """Write the final sums of `leg` into the draft, and return copies of the entries that it has used, as they
+        were before.
+
+        Call this for the agreeing legs in order. Unless the leg `is_own` (this shard's, which needs no copies), also
+        record its changes as a write set at `position`.
+        """
         self._note(leg, promise, Words(promise.exchange, {}, {}, [], []))
         by_row = defaultdict[Entry, list[bytes]](list)
         for key in sorted(self._promised[leg]) if promise.standing.size else ():
@@ -103,8 +121,10 @@ class Owner:
     def _write_row(
         self, leg: int, row: Entry, keys: list[bytes], *, is_own: bool
     ) -> tuple[dict[Slot, int], dict[Slot, int], bytes]:
-        """Write a leg's sums to `row`. Return the used words as they were, the changed words, and the encoded
-        account if it is returned changed.
+        """Add the amounts that `leg` has promised for `keys` to the entry `row`.
+
+        Return the used slots with their old words, the changed slots with their new words, and the encoded account if
+        it has changed and the leg is another shard's (otherwise b"").
         """
         promised, sent_words, journal = (
             self._promised[leg],
@@ -135,12 +155,19 @@ class Owner:
         return before, after, account_after
 
     def _encoded(self, row: Entry) -> bytes:
+        """Return the account of `row`, encoded as it is lent; b"" if it doesn't exist. The result is cached until the
+        account changes.
+        """
         if (encoded := self._lent.get(row)) is None:
             encoded = self._lent[row] = as_lent(row).encode() if row.exists else b""
         return encoded
 
     def _note(self, leg: int, promise: Promise, answer: Words) -> dict[bytes, int]:
-        """Adopt a promise. Returns the first words of the keys whose sums it concerns."""
+        """Record the changed and withdrawn amounts in the `promise` of `leg`. Refusals and facts about contracts go
+        into `answer`.
+
+        Return the initial word of each key whose sum must be recomputed.
+        """
         promised, first, concerned = self._promised[leg], self._first, {}
         spread, word_of = {*promise.spread}, self._shard.word
         for key in promise.withdrawn:
@@ -157,7 +184,11 @@ class Owner:
         return concerned
 
     def _load(self, key: bytes, spread: set[Recipient], answer: Words) -> bool:
-        """Load the word of a key that is new to a leg. Returns False if the answer refuses or redirects it."""
+        """Load the initial word of `key`, which a leg uses for the first time. `spread` has the contracts that the
+        leg takes to be spread.
+
+        Return False if `answer` instead refuses the key, or says that its contract lives elsewhere.
+        """
         shard, recipient = self._shard, Recipient(key[:RECIPIENT_BYTES])
         slot = Slot(key[RECIPIENT_BYTES:])
         holder = part_of(recipient, slot) if slot and recipient in spread else recipient
@@ -169,7 +200,8 @@ class Owner:
                 answer.codes.append(shard.code(row))
             if not is_here:
                 return False
-        # An empty account is deleted by a payment of nothing. A key has two rows if a leg errs about spreading.
+        # Refuse an existing empty account, which a zero payment would delete. Also refuse a key for which legs name
+        # different entries, because one is wrong about spreading.
         is_odd = not row.exists if slot == EXISTS else not slot and row.exists and row.is_empty
         if is_odd or not is_here or self._rows.setdefault(key, row) is not row:
             answer.refused.append(key)
@@ -185,6 +217,7 @@ class Owner:
         return True
 
     def _codes(self, promise: Promise) -> list[bytes]:
+        """Return the codes that `promise` asks for, each once, until they reach the size limit."""
         codes, size = {}, 0
         for row in map(self._shard.row, promise.wanted_codes):
             if row.has_code and row.code_hash not in codes and size < FETCHED_CODE_BYTES_MAX:

@@ -1,4 +1,5 @@
-"""The source of calls: counts those of a shard's txpool, deals them out to the legs, and takes their outcomes.
+"""The sending side of the sums protocol: counts a shard's pending calls, distributes them among the *legs* (the
+shards that execute them), and applies their outcomes.
 
 The calls stay among the worklist's deferred transactions. So those that no leg has executed can take tickets.
 """
@@ -37,7 +38,8 @@ from quarkparsec.wire.load import NO_GROUP, SEVERAL_GROUPS, UNKNOWN_GROUP, Censu
 from quarkparsec.wire.sums import Fate
 
 PLANNED_SHARE: Final = 0.96
-"""The share of a block's gas that is planned. A call that doesn't fit after all breaks its leg's promise."""
+"""The share of a block's gas that is planned for a leg. A call that doesn't fit after all invalidates the leg's
+promised sums."""
 
 GROUPS_PER_SHARD: Final = 64
 """Conflict keys are hashed into so many groups, so that the master's work doesn't grow with the calls."""
@@ -54,7 +56,7 @@ class Source:
         caches: LaneCaches,
         calls_min: int,
     ) -> None:
-        """`calls_min`: from so many calls on, the master plans legs; 0 for never."""
+        """`calls_min`: the number of calls from which on the master plans legs of sums; 0 for never."""
         self._calls_min: Final = calls_min
         self._work: Final = work
         self._lane_router: Final = lane_router
@@ -65,8 +67,10 @@ class Source:
         self.census: Census | None = None
 
     def hold_back(self, pooled: Sequence[Pooled]) -> Sequence[Pooled]:
-        """Return the candidates for lane 1. If there are enough calls for sums, all skip it, or other shards would
-        wait.
+        """Return the transactions of `pooled` that lane 1 is to run.
+
+        If at least `calls_min` of them can run by sums, defer all those to lane 2. Running them in lane 1 would keep
+        the other shards waiting.
         """
         offered = self._summable([item.candidate for item in pooled]) if self._calls_min else []
         if not offered or len(offered) < self._calls_min:
@@ -78,7 +82,9 @@ class Source:
         return [item for item in pooled if item.hash not in held]
 
     def take_census(self) -> None:
-        """Count the calls and the gas that lane 1 has left, for the master's plan."""
+        """After lane 1, set `census`, from which the master plans the legs: the gas of this shard's calls by tip and
+        group, the gas that its other transactions need, and its own capacity.
+        """
         work, router = self._work, self._lane_router
         if not (self._calls_min and (work.deferred or work.draft.entries)):
             return
@@ -109,7 +115,12 @@ class Source:
         )
 
     def deal(self, plan: LegPlan) -> dict[ShardId, list[Call]]:
-        """Return the calls for each leg that the plan names. A sender's calls go to ascending legs."""
+        """Distribute this shard's calls among the legs, within the gas that `plan` grants in each, and return them by
+        leg.
+
+        A sender's calls go to legs in ascending order, so that its nonces stay in order. Calls that don't fit are
+        left out.
+        """
         grouped, free = Counter(plan.grouped_gas), Counter(plan.free_gas)
         dealt = {leg: list[Call]() for leg in plan.legs if leg in grouped or leg in free}
         # No other leg relies on the last one's promise, so that may fill its block.
@@ -125,7 +136,8 @@ class Source:
                 continue
             dealt[leg].append(call)
             left[leg] -= call.gas
-            # Rounding up by a heavy call would overfill the leg, and break the nonces in all later ones.
+            # Close the leg before a heavy call would overfill it. A call that it drops would break its sender's
+            # nonces in all later legs.
             if left is free and left[leg] < (call.gas if call.gas >= HEAVY_GAS_MIN else 1):
                 del free[leg]
                 open_legs.pop()
@@ -134,7 +146,11 @@ class Source:
         return dealt
 
     def settle(self, outcomes: Iterable[tuple[Call, tuple[Fate, int]]]) -> None:
-        """Take the outcomes of all dealt calls. Only transactions for tickets or lane 3 stay deferred."""
+        """Apply `outcomes`, the fate and the gas of each call that was dealt out.
+
+        Update the gas estimates, and remove the executed calls, and those left for another block, from the deferred
+        transactions. What remains takes tickets or lane 3.
+        """
         gases = defaultdict[Pattern | bytes, list[int]](list)
         for call, (fate, gas) in outcomes:
             call.fate = fate
@@ -165,7 +181,11 @@ class Source:
             self._fall_back(failed)
 
     def _fall_back(self, failed: Sequence[Call]) -> None:
-        """Spare the next epochs the senders and functions that have mostly failed. Each sender has one vote."""
+        """Restrict, for the next epochs, the functions and senders whose calls have mostly failed to settle in sums.
+
+        Their calls are first put into one leg, and barred from sums if they fail again. `failed` has at most one call
+        of each sender. A heavy call that didn't settle is also moved to the fair queue.
+        """
         fallbacks, deferred = self._caches.fallbacks, self._work.deferred
         executed = [call.transaction for call in self._calls if call.fate is Fate.EXECUTED]
         successes = Counter([*map(function_of, executed), *[call.sender for call in executed]])
@@ -187,7 +207,9 @@ class Source:
     # --- the census
 
     def _summable(self, candidates: Sequence[Candidate]) -> list[Candidate]:
-        """Return each sender's first calls that sums can take, and the payments between them."""
+        """Return the `candidates` that can run by sums: each sender's transactions up to its last call, stopping at
+        the first that sums can't take.
+        """
         last = {
             call.transaction.sender: call.transaction.nonce
             for call in candidates
@@ -219,7 +241,11 @@ class Source:
         return found
 
     def _form_groups(self) -> dict[int, ShardId]:
-        """Make the calls. Returns the homes of their groups."""
+        """Build a `Call` for each offered transaction, with its estimated gas and its group. Calls with the same
+        conflict key form a group, and must share a leg.
+
+        Return for each group the shard in which its calls would borrow least.
+        """
         base_fee, match = self._work.draft.context.base_fee, self._caches.predictor.match
         by_sender = defaultdict[Recipient, list[tuple[Call, Sequence[bytes]]]](list)
         counts, fallbacks = Counter[bytes](), self._caches.fallbacks
@@ -236,7 +262,7 @@ class Source:
             call = Call(transaction, gas, _class_of(tip), group, pattern)
             if earlier:
                 call.tip_class = min(call.tip_class, earlier[-1][0].tip_class)
-            # A few calls without a pattern are cheapest beside their contract.
+            # A few calls without a pattern are cheapest in their contract's shard, so group them by contract.
             is_unknown = pattern is None and candidate.runs_code
             is_rare = is_unknown and layouts[layout_of(transaction)] < self._calls_min
             if transaction.sender in fallbacks:
@@ -256,7 +282,7 @@ class Source:
             call.transaction.to: call.frame_key for call in self.offered
         }
         for conflict_key in counts:
-            # Contracts that live at their addresses' homes share a group only with their neighbours.
+            # The group includes the contract's home shard, so that contracts of different homes never share a group.
             contract = conflict_key[:RECIPIENT_BYTES]
             number = crc32(conflict_key) % GROUPS_PER_SHARD
             group = groups[conflict_key] = contract[-1] % count + count * number
@@ -273,9 +299,13 @@ def _join_groups(
     groups: Mapping[bytes, int],
     counts: Mapping[bytes, int],
 ) -> None:
-    """Give one sender's calls the group of its first conflict key, and SEVERAL_GROUPS from its second one on."""
+    """Set the group of one sender's `calls`, each given with its conflict keys, so that its nonces stay in order.
+
+    They get the group of the sender's first conflict key. From the first call with a key of another group on, they
+    get SEVERAL_GROUPS, whose leg runs last. `counts` has the number of calls for each key.
+    """
     keys = [key for _, own in calls for key in own]
-    if len(keys) > 1:  # the key of a single call, such as a sold item, isn't worth that
+    if len(keys) > 1:  # ignore keys that only one call has, such as a sold item
         keys = [key for key in keys if counts[key] > 1]
     if keys:
         group = groups[keys[0]]
@@ -286,8 +316,8 @@ def _join_groups(
 
 
 def _class_of(tip: int) -> int:
-    """Return a number that grows with the first five bits of a tip. Tips that differ by a tenth have different
-    classes.
+    """Round `tip` to a class on a logarithmic scale, by its five leading bits. Tips that differ by a tenth have
+    different classes.
     """
     shift = max(0, tip.bit_length() - 5)
     return (shift << 4) + (tip >> shift)
