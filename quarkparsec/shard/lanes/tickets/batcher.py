@@ -1,4 +1,4 @@
-"""Forms batches of the transactions that are submitted to this shard, and leads each under one ticket.
+"""Forms batches of the transactions that are submitted to this shard, and runs each batch under one ticket.
 
 A batch locks all that its transactions are predicted to need of other shards, their senders' accounts included.
 Then they run one after the other on that loan, and one commit returns what they have changed. So a batch takes the
@@ -14,7 +14,7 @@ continues, they are left to a lock `escalation`, where each takes a round trip i
 A batch pauses every few milliseconds. Otherwise the batches of other shards would wait for their locks here until it
 is over, and the shards would run one after the other.
 
-The transactions of each shard have the lane's time, from the arrival of its first submission on.
+Each submitting shard gets the lane's time budget, counted from the arrival of its first submission.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ BATCH_MAX: Final = 256
 """Transactions of one batch: enough to make its messages cheap, few enough to run in a fraction of the lane."""
 
 BATCH_MIN: Final = 4
-"""Enough to show whether the next batch can be larger."""
+"""The smallest limit on a batch's size: enough to show whether the next batch can be larger."""
 
 SLICE_MS: Final = 4
 """A batch pauses after this time, so that its shard answers the tickets of others."""
@@ -54,7 +54,8 @@ LONE_SLICE_MS_MAX: Final = 32
 """A pause costs as much as a call. So slices double up to this time, while no other shard has asked for a lock."""
 
 CHANGED_PATHS_MAX: Final = 2
-"""If this many calls of a contract have missed on a changed path, batches give up on its calls that have missed."""
+"""Once this many calls of a contract have missed because other calls changed which slots they read, all its calls
+that have missed are left to a lock escalation."""
 
 Sender = tuple[ShardId, Recipient]
 
@@ -72,7 +73,7 @@ class Submission:
 
 
 class WaitingCall(NamedTuple):
-    """A transaction that waits here."""
+    """A submitted transaction that waits for a batch."""
 
     task: Task
     submission: Submission
@@ -97,7 +98,7 @@ class Batch:
 
 
 class Batcher:
-    """The batches of one shard in a round. One at a time is undecided."""
+    """Runs the transactions that are submitted to this shard in one round, one batch at a time."""
 
     def __init__(
         self,
@@ -122,7 +123,7 @@ class Batcher:
         self._time: Final = time
         self._caches: Final = caches
         self.is_paused = False
-        """Whether a batch has stopped only to let messages in. Its leg is still open."""
+        """Whether a batch has stopped only so that incoming messages are handled. Its execution leg is still open."""
         self.has_borrowers = False
         """Whether another shard has asked for a lock here in this round."""
         self._lone_slice_ms = SLICE_MS
@@ -131,16 +132,19 @@ class Batcher:
         """The answer to each submission that was received, in case it gets lost; None until there is one."""
         self._waiting: list[WaitingCall] = []
         self._agent: Agent | None = None
-        """The agent of the ticket under which nothing has been executed yet."""
+        """The agent of the current ticket, under which nothing has been committed yet."""
         self._batch: Batch | None = None
         self._size = BATCH_MAX
         self._has_guessed = False
-        """Whether the batch's predictions rest on stored words, such as a counter."""
+        """Whether the batch's predictions depend on guessed words, such as another shard's counter."""
         self._changed_paths: Final = Counter[Recipient | None]()
-        """By contract, how many more calls have missed on a changed path than were executed."""
+        """By contract, how many of its calls have missed because their slots changed, minus those that were executed
+        later."""
 
     def wake_ms(self, now_ms: int) -> int | None:
-        """Return when transactions that wait for other tickets have to be dismissed."""
+        """Return the earliest deadline of the transactions that other tickets block; None if there are none, or a
+        batch is open.
+        """
         if self._batch is not None or not self._waiting:
             return None
         return max(now_ms + 1, min(call.submission.deadline_ms for call in self._waiting))
@@ -185,14 +189,18 @@ class Batcher:
         return outgoing + wounds + self._answer()
 
     def end_leg(self) -> None:
-        """End the leg of a paused batch, because something else is about to happen in this shard."""
+        """Close the execution leg of a paused batch, if there is one. Call this before handling anything else in this
+        shard.
+        """
         if self.is_paused and self._batch is not None and self._batch.loan is not None:
             self._decider.end_leg(self._batch.loan)
 
     # --- a batch
 
     def _begin(self, now_ms: int) -> list[Outgoing]:
-        """Lock for the next batch, if there is one."""
+        """Form the next batch, and return the lock requests for it. If no transaction can run, release the ticket
+        instead.
+        """
         self._batch = None
         self._refuse_expired(now_ms)
         if self._agent is None and self._waiting:
@@ -238,7 +246,11 @@ class Batcher:
         return calls, wanted
 
     def _run(self, batch: Batch, agent: Agent, wounds: list[Outgoing]) -> bool:
-        """Run the batch's transactions. Returns whether it is over, and doesn't wait for another ticket."""
+        """Run the remaining transactions of `batch`, whose locks `agent` holds. Messages to wounded tickets go into
+        `wounds`.
+
+        Return True if the batch is over, and False if it has paused or must wait for another ticket.
+        """
         loan = batch.loan or self._open_loan(batch, agent)
         self.is_paused, count = False, len(batch.calls)
         slice_ms = SLICE_MS if self.has_borrowers else self._lone_slice_ms
@@ -256,7 +268,10 @@ class Batcher:
     def _try(
         self, batch: Batch, call: WaitingCall, agent: Agent, loan: Loan, wounds: list[Outgoing]
     ) -> bool:
-        """Decide a transaction, or leave it to the next batch. Returns False if the batch must wait for a ticket."""
+        """Execute or refuse `call`, or leave it to the next batch with its sender's later transactions.
+
+        Return False if the whole batch must wait for another ticket, and then try this call again.
+        """
         task, submission, sender = call
         if sender in batch.held_back or task.refusal is not None:
             batch.held_back.add(sender)
@@ -280,7 +295,9 @@ class Batcher:
         return True
 
     def _ends_early(self, batch: Batch) -> bool:
-        """Return whether too many have missed again, or the batch has had its half of the time while others wait."""
+        """Return whether to end `batch` before its last transaction: too many have missed for a second time, or it
+        has used half of the remaining time while a newer submission waits.
+        """
         if (
             batch.has_new_submission
             and batch.executed
@@ -290,8 +307,11 @@ class Batcher:
         return batch.missed_again > batch.executed + 1
 
     def _note_miss(self, task: Task) -> None:
-        """Remember a run that has lacked something. If calls of its contract disturb each other, they need an
-        escalation."""
+        """Count that the run of `task` has lacked state of other shards.
+
+        If calls of its contract keep changing which slots the next call reads, leave all of them that have missed to
+        a lock escalation.
+        """
         to = task.transaction.to
         self._changed_paths[to] += task.has_changed_path
         has_turns = self._draft.context.revision >= ONLY_GAS_DECIDES
@@ -302,11 +322,16 @@ class Batcher:
                     other.refuse(Obstacle.NEEDS_TURN)
 
     def _open_loan(self, batch: Batch, agent: Agent) -> Loan:
+        """Create the loan of `batch` from the copies that `agent` has received with its locks, and remember them as
+        stale copies.
+
+        Postpone, once, each call whose predicted keys turn out different with the real words.
+        """
         self._locks.skip_to(agent.position)
         for copies in agent.copies.values():
             for copy in copies:
                 self._caches.stale.remember(copy)
-        # If the true words lead to other slots, a run would only find that out.
+        # If the real words lead to other slots than were locked, a run would only miss.
         table = WordTable(self._draft.state.shard, self._caches.stale, {})
         for task, _, sender in batch.calls if self._has_guessed else ():
             needs = self._caches.predictor.needs(task.transaction, table)
@@ -325,7 +350,7 @@ class Batcher:
         if batch.loan is None or not batch.executed:
             return []
         self._agent = None
-        # The next predictions count on from there.
+        # Remember the new words, so that the next predictions continue from them.
         for writes in chain(*batch.loan.writes.values()):
             for copy in writes.returned:
                 self._caches.stale.remember(copy)
@@ -334,8 +359,10 @@ class Batcher:
     # --- between batches
 
     def _refuse_expired(self, now_ms: int, obstacle: Obstacle | None = None) -> None:
-        """Refuse the waiting transactions that this block can no longer execute: all of them, if `obstacle` is
-        given.
+        """Remove the decided transactions from the queue, and refuse those that this block can no longer execute,
+        with their senders' later ones.
+
+        If `obstacle` is given, refuse all waiting transactions.
         """
         refused: set[Sender] = set()
         waiting = []
@@ -357,7 +384,11 @@ class Batcher:
         self._waiting = waiting
 
     def _answer(self) -> list[Outgoing]:
-        """Answer the submissions that are decided. The lane may end then, so their commits must have arrived."""
+        """Return the responses to the submissions whose transactions are all decided, and whose commits have
+        finished.
+
+        The commits must come first, because a response may end the lane.
+        """
         waiting = {call.submission for call in self._waiting}
         outgoing: list[Outgoing] = []
         for submission in [submission for submission in self._open if submission not in waiting]:

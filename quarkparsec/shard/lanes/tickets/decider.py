@@ -1,4 +1,5 @@
-"""Executes the transactions of a batch, and so decides them. This shard is the ticket's last participant.
+"""Executes the transactions of a batch, and decides for each whether it commits. This shard is the ticket's last
+participant.
 
 Nothing is locked for a transaction in this shard. It runs first, and is judged afterwards by the entries that it
 accessed:
@@ -77,7 +78,7 @@ class Decider:
         caches: LaneCaches,
         take_number: Callable[[], int | None],
     ) -> None:
-        """`take_number` gives each leg the ticket under which blocks know it."""
+        """`take_number` returns a new ticket number for each execution leg, which identifies the leg in blocks."""
         self._work: Final = work
         self._draft: Final = work.draft
         self._participant: Final = participant
@@ -90,7 +91,9 @@ class Decider:
         """The position and the ticket of the leg that the next transaction joins."""
 
     def obstacle_to(self, task: Task) -> Obstacle | None:
-        """Return why the block can't take a transaction any more, so that locking for it isn't worthwhile."""
+        """Return why the block can no longer take `task`, for lack of time or gas; None if it can. That saves locking
+        for it.
+        """
         time = self._time
         if time.puts_off(task.kind):
             return Obstacle.NO_ROOM
@@ -102,7 +105,9 @@ class Decider:
         return None
 
     def screen(self, tasks: Iterable[Task]) -> None:
-        """Refuse the transactions whose contracts have other keys, and suspects, before a batch locks anything."""
+        """Before anything is locked, refuse the `tasks` whose contracts have other shard keys, and those that the
+        quarantine holds back.
+        """
         # The journal is in the middle of a transaction while an escalation fetches.
         can_read = LockType.WRITE not in self._locks.holders(WHOLE_SHARD_KEY).values()
         for task in tasks:
@@ -112,12 +117,13 @@ class Decider:
     def decide(
         self, task: Task, ticket: int, loan: Loan, wounds: list[Outgoing], *, is_first: bool = True
     ) -> Decision:
-        """Execute a transaction under the ticket of its batch or escalation.
+        """Try to execute `task` on `loan`, under the `ticket` of its batch or escalation, and return what became of
+        it.
 
-        `wounds` gets the messages to the tickets that lose their locks to it.
-        `is_first`: whether no other transaction of its batch has run before it.
+        Messages to younger tickets that lose their locks are appended to `wounds`. `is_first`: whether no other
+        transaction of the batch has run before this one.
         """
-        # First of all, because the journal is in the middle of a transaction while an escalation fetches.
+        # Check the locks first: while an escalation waits for copies, the journal is in the middle of a transaction.
         if (verdict := self._locks.foresee(ticket, task.accessed)) is not Verdict.PROCEED:
             return _HELD_BACK[verdict]
         if self._reroute(task):
@@ -136,7 +142,9 @@ class Decider:
         return decision
 
     def _reroute(self, task: Task) -> bool:
-        """Refuse a transaction whose contract has another key. Returns whether it has."""
+        """Refuse `task` if its contract has another shard key than the task was sent under. Return whether it was
+        refused.
+        """
         if task.submitted.usual_key is not None:
             return False
         key = self._work.keys.true_key(task.transaction, task.submitted.frame_key)
@@ -145,7 +153,9 @@ class Decider:
         return key != task.submitted.frame_key
 
     def _quarantine(self, task: Task) -> bool:
-        """Refuse a suspect that this block doesn't take. Returns whether it has."""
+        """Refuse `task` if it is suspected of failing rounds, and this round may not try it. Return whether it was
+        refused.
+        """
         ruling = self._work.rule(task.transaction)
         if ruling is Ruling.REFUSE:
             task.refuse(Obstacle.INVALID, ALWAYS_FAILS)
@@ -154,7 +164,7 @@ class Decider:
         return ruling is not Ruling.TRY
 
     def _is_out_of_time(self, task: Task) -> bool:
-        """Return whether a transaction must wait for another block. If not, its time starts now."""
+        """Return whether the block has no time left for `task`. If it has, start timing the task."""
         if (
             task.kind is Kind.IN_TURN and task.has_missed
         ):  # the escalation decides how often it runs
@@ -164,7 +174,9 @@ class Decider:
         return is_unpaid or self._time.is_up_for(task.kind)
 
     def end_leg(self, loan: Loan) -> None:
-        """Record the leg of the transactions that were executed last, and give back what they have borrowed."""
+        """Close the open execution leg, if any: record it in the draft with the copies that it has used, and write
+        its changes back into `loan`.
+        """
         if self._leg is None:
             return
         position, ticket, *_ = self._leg
@@ -178,7 +190,9 @@ class Decider:
     def _try(
         self, task: Task, ticket: int, loan: Loan, wounds: list[Outgoing], *, is_first: bool
     ) -> Decision:
-        """Run a transaction, and keep it or undo it."""
+        """Run `task` on `loan`, and pass a complete run to `_judge`. Otherwise undo the run, and record what it has
+        lacked or why the task is refused.
+        """
         if self._quarantine(task):
             return Decision.REFUSED
         try:
@@ -204,7 +218,8 @@ class Decider:
         if due_key is not None:
             task.refuse(Obstacle.ELSEWHERE, key=due_key)
             return Decision.REFUSED
-        # Callers of a popular contract change what the next one needs. No need to escalate: each gets to be first.
+        # Callers of a popular contract change what the next caller needs. That is no reason to escalate, because each
+        # gets to be first. So a repeated miss counts only for the first of a batch.
         misses = misses_of(outcome.gas_used, lacking, task.misses)
         if is_first or not task.has_missed:
             task.count_misses(misses)
@@ -214,17 +229,21 @@ class Decider:
         return Decision.MISSED if task.refusal is None else Decision.REFUSED
 
     def _run(self, task: Task, loan: Loan) -> Outcome:
+        """Execute `task` once in the open leg, taking other shards' accounts from `loan`. The run isn't
+        included yet.
+        """
         transaction, state = task.transaction, self._draft.state
         if transaction.to_key is not None and is_between_own_accounts(
             state, transaction, self._draft.context
         ):
             return Failed(_NOT_A_CALL % transaction.to_key, True)
         if task.misses and task.kind is not Kind.IN_TURN:
-            # The stale copies now have what it has lacked.
+            # The stale copies now have what its last run lacked, so a study can follow the whole call.
             table = WordTable(state.shard, self._caches.stale, {})
             self._caches.predictor.learn_before_run(transaction, table, self._draft)
         loan.begin(task.places)
-        # The sender's account stands in for whatever this shard has of the same recipient, so it can't be found late.
+        # Borrow a remote sender before the run: its account must hide any entry that this shard has for the same
+        # address.
         origin_key = transaction.origin_key
         sender = (
             None if state.shard.owns(origin_key) else loan.account(transaction.sender, origin_key)
@@ -238,7 +257,10 @@ class Decider:
         )
 
     def _check_run(self, task: Task, done: Done, loan: Loan) -> tuple[ShardKey | None, Needs]:
-        """Return the other key that a finished run should have had, and what it lacks."""
+        """Check whether the finished run `done` of `task` may stand.
+
+        Return the shard key under which it must run instead, or None; and the keys that it still lacks, if any.
+        """
         try:
             key = self._work.keys.due_key(task.transaction, task.submitted.usual_key, loan)
         except KeysNeeded as needed:
@@ -246,8 +268,11 @@ class Decider:
         return key, self._lacking(task, done, loan)
 
     def _lacking(self, task: Task, done: Done, loan: Loan) -> Needs:
-        """Return what a run that has found everything still lacks: locks for writing, or shards that must take
-        part.
+        """Return the keys that keep the run `done` from committing, although it found everything that it read; () if
+        there are none.
+
+        Those are keys in absent shards that must take part in the epoch, or keys that it has changed with only a read
+        lock.
         """
         if loan.away and not self._lane_router.can_reach(homes := self._homes(task, loan)):
             return homes
@@ -262,26 +287,35 @@ class Decider:
         )
 
     def _homes(self, task: Task, loan: Loan) -> Needs:
-        """Return the homes of the contracts without code that a run has borrowed. Only they can tell those from
-        users.
+        """Return the home entries of the accounts without code that the run of `task` has borrowed away from their
+        homes.
+
+        Those homes must take part in the epoch: only they can verify that the accounts are contracts, and not users.
         """
         away = loan.away - {task.transaction.sender} if self._draft.context.checks_places else ()
         return tuple([Need(recipient, home_key(recipient)) for recipient in sorted(away)])
 
     def _after_miss(self, task: Task, *, is_costly: bool) -> None:
-        """Refuse a transaction of a batch, unless the next batch should try it again."""
+        """Refuse `task` after a miss if the next batch shouldn't retry it: a shard that it needs is unreachable, it
+        has missed too often, or the run `is_costly`.
+        """
         if not self._lane_router.can_reach(task.lacking):
             task.refuse(Obstacle.SHARD_AWAY)
         elif task.misses >= MISSES_MAX:
             task.refuse(Obstacle.NEEDS_TURN)
         elif is_costly:
-            # others may be next in line, and only its pool knows them
+            # Other calls may be due first, and only the sender's txpool knows them.
             task.refuse(Obstacle.NO_ROOM)
 
     def _judge(
         self, task: Task, ticket: int, loan: Loan, done: Done, wounds: list[Outgoing]
     ) -> Decision:
-        """Commit the run, unless another ticket holds something that it accessed."""
+        """Include the finished run `done` of `task` in the block, unless another ticket holds a key here that it has
+        accessed.
+
+        By wound-wait, younger tickets that aren't prepared lose their locks, and the messages to them go into
+        `wounds`. Any other conflict undoes the run.
+        """
         transaction, locks = task.transaction, self._locks
         if not locks.is_empty:
             accessed = self._draft.accessed_by(transaction)

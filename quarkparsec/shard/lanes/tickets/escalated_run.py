@@ -1,13 +1,13 @@
 """Executes the transactions of a lock `escalation`, and chooses how each gets what it lacks of other shards.
 
-A run that lacks a key has two ways. It can *wait* for that key, which takes a round trip. Or it can *scout*, in a
+A run that lacks a key has two options. It can *wait* for that key, which takes a round trip. Or it can *scout*, in a
 reconnaissance run: continue with placeholders (`state.missing`), fetch all that it has lacked in one round trip, and
 run again. Nothing changes during an escalation, so scouting finds all reads that don't depend on each other, however
 many they are. Waiting is better for a chain of reads, where scouting finds only the next link.
 
-So a transaction scouts first, and again for as long as the next run confirms what that has found. Otherwise it waits
-for some keys before it scouts again, and for more each time. The lenders add pages of storage to a long row of
-fetches (`paging`).
+So a transaction scouts first, and again for as long as each next run really uses the keys that were found. Otherwise
+it waits for some keys before it scouts again, and for more each time. The lenders add pages of storage to a long
+series of fetches (`paging`).
 
 All shards wait for an escalation, so it is short. Only its first transaction gets more than that time: a fixed number
 of fetches and of scouting runs, which are the same on any host.
@@ -31,17 +31,20 @@ FETCHES: Final = 128
 """The fetches that an escalation's first transaction gets even if the time is up."""
 
 SCOUTING_RUNS: Final = 3
-"""The scouting runs that it gets then, and one more for its last fetch. It gets none once they have lacked
-SCOUTED_KEYS."""
+"""The reconnaissance runs that the first transaction gets even if the time is up, plus one for its last fetch. It
+gets none once they have found SCOUTED_KEYS missing keys."""
 
 SCOUTED_KEYS: Final = 8_192
-"""More than one run can lack with 2²⁴ gas. So a first run that goes astray leaves room for a second one."""
+"""More keys than one run can lack with 2²⁴ gas. So a first run that placeholders have misled leaves room for a
+second."""
 
 WAITS_MIN: Final = 8
-"""After scouting in vain, a run waits for this many keys. Each further time, that number is multiplied by this."""
+"""After a useless reconnaissance run, the next run fetches this many keys one by one. Each further time, that number
+is multiplied by this."""
 
 KEPT_KEYS_MAX: Final = 1_024
-"""Further keys that a transaction without a result keeps for its next escalation. They wait in its pool's memory."""
+"""The most newly found keys that an unfinished transaction keeps for its next escalation. They take memory in its
+txpool."""
 
 TURN_MS_MAX: Final = 20_000
 """No escalation fetches for longer, however slow the network is. The master trusts a working shard three times as
@@ -56,16 +59,19 @@ class Scouting:
     def __init__(self) -> None:
         self.runs = 0
         self.keys = 0
-        """How many these runs have lacked."""
+        """How many missing keys the reconnaissance runs have found in all."""
         self._found: Set[bytes] = frozenset()
-        """What the last of them has lacked."""
+        """The missing keys that the last reconnaissance run has found."""
         self._waits_max = 0
         self._waits = 0
-        """The keys for which the present run has waited."""
+        """How many missing keys the present run has met."""
 
     def is_due(self, used: Set[bytes]) -> bool:
-        """Count a missing key, and return whether a run that has `used` these keys should scout instead of waiting
-        for it.
+        """Count a missing key. Return True if the run should continue with placeholders, and False if it should wait
+        for the key.
+
+        `used` has the keys that the run has used so far. If too few of them come from the last reconnaissance run,
+        that was useless, and more keys are fetched one by one before the next.
         """
         if self._found:
             # In a chain whose links have several keys each, scouting looks useful, too. But not for long.
@@ -83,7 +89,7 @@ class Scouting:
 
 
 class EscalatedRun:
-    """The transactions of one escalation on its loan."""
+    """Executes the transactions of one lock escalation, and fetches what they need from the locked shards."""
 
     def __init__(
         self,
@@ -93,8 +99,9 @@ class EscalatedRun:
         fetcher: Callable[[Mapping[ShardId, Needs]], Copies],
         turn_ms: int,
     ) -> None:
-        """`missing` is the draft's. `fetcher` returns when the copies have arrived. `turn_ms`: for how long any
-        transaction may fetch."""
+        """`missing` is the draft's record of missing keys. `fetcher` blocks until the copies have arrived. `turn_ms`:
+        for how long all transactions may fetch; only the first may continue after that.
+        """
         self._decider: Final = decider
         self._lane_router: Final = lane_router
         self._missing: Final = missing
@@ -114,7 +121,11 @@ class EscalatedRun:
         """The keys that the present run had used when it got its first placeholder; None until then."""
 
     def run(self, tasks: Sequence[Task], ticket: int) -> None:
-        """Execute the transactions in their order, for as long as the escalation can fetch."""
+        """Fetch the known needs of `tasks` at once, then execute the tasks in order until the escalation may fetch no
+        more.
+
+        If a task isn't executed, its sender's later tasks are skipped.
+        """
         wanted = Wanted(self._lane_router)
         for task in tasks:
             if not wanted.is_full:
@@ -132,6 +143,9 @@ class EscalatedRun:
                 held_back.add(sender)
 
     def _run_one(self, task: Task, ticket: int) -> None:
+        """Run `task` until it is decided, fetching after each reconnaissance run what that has lacked. Refuse it if
+        it can't finish in this escalation.
+        """
         known, self._scouting = set(task.needs), Scouting()
         while True:
             task.needs.clear()  # guesses that this run doesn't confirm would pile up
@@ -149,7 +163,12 @@ class EscalatedRun:
             self._put_off(task, known)
 
     def _put_off(self, task: Task, known: Set[bytes]) -> None:
-        """Refuse a transaction whose last run has lacked something."""
+        """Refuse `task`, whose last run has lacked state of other shards.
+
+        It is invalid if it needs too much code. Otherwise it waits for an unreachable shard, or for another
+        escalation. For that, it keeps the keys found so far, and its progress is how many of the previously `known`
+        keys it has used.
+        """
         if self.loan.has_too_much_code:
             task.refuse(Obstacle.INVALID, TOO_MUCH_CODE)
         elif not self._lane_router.can_reach(task.lacking):
@@ -163,14 +182,16 @@ class EscalatedRun:
     # --- fetching
 
     def _fetch_all(self, wanted: Wanted) -> None:
-        """Fetch between two runs."""
+        """Fetch all keys in `wanted` in one round trip, and add them to the loan. Call this between two runs."""
         if needs := wanted.by_shard():
             self._fetches += 1
             self.loan.extend(needs, self._fetcher(needs))
 
     def _wait_for(self, needs: Mapping[ShardId, Needs]) -> Copies | None:
-        """Fetch what the present run lacks. None if it must continue with placeholders."""
-        if self._missing:  # what it asks for may follow from a placeholder
+        """Fetch `needs` for the running transaction, and return the copies. Return None if it must continue with
+        placeholders: for reconnaissance, or because no fetches are left.
+        """
+        if self._missing:  # after a placeholder, the run may ask for wrong keys
             return None
         fetches_left = self._fetches_left()
         if fetches_left <= 0:
@@ -184,6 +205,9 @@ class EscalatedRun:
         return None
 
     def _fetches_left(self) -> int:
+        """Return how many more fetches the running transaction may make. Once the time is up, only the escalation's
+        first transaction gets any.
+        """
         if self.took_ms < self._budget_ms:
             return FETCHES
         # One fetch brings what was known. Without a second one, the escalation would find out nothing.

@@ -73,7 +73,9 @@ class LockEscalation:
         self._answer: SubmitResponse | None = None
 
     def receive(self, now_ms: int, source: ShardId, item: Submit) -> list[Outgoing]:
-        """Lock all shards for a submission, or repeat the answer."""
+        """Start the escalation for the submission `item`, and return the requests that lock all shards. For a
+        repeated submission, return the answer again, if there is one.
+        """
         if self._submission_id is not None:
             return [] if self._answer is None else [(source, self._answer)]
         self._submission_id, chain_id = (source, item.number), self._draft.context.chain_id
@@ -91,7 +93,10 @@ class LockEscalation:
         return self._broker.lock(now_ms, self._agent, locks, None)
 
     def advance(self, now_ms: int) -> list[Outgoing]:
-        """Run until a key is missing or all transactions are decided. In the end, answer the submission."""
+        """Continue the escalation if its locks or copies have arrived, and return the messages to send.
+
+        Once its ticket has finished, refuse the transactions that weren't decided, and answer the submission.
+        """
         agent = self._agent
         if self._submission_id is None or self._answer is not None:
             return []
@@ -108,12 +113,18 @@ class LockEscalation:
         return [(source, self._answer)]
 
     def end_run(self) -> None:
-        """End a run that waits for copies, because its round is dropped. Only the thread of the run can do that."""
+        """Abort the coroutine of a run that waits for copies, because its round is dropped. Call this in the thread
+        that started the run.
+        """
         if self._running is not None:
             self._running[1].throw()
 
     def _start_or_resume(self, now_ms: int, agent: Agent) -> list[Outgoing]:
-        """Begin the run, or resume it with the copies that have arrived."""
+        """Start the coroutine that runs the transactions, or resume it with the copies that `agent` has received.
+
+        Return the messages for its next fetch. If it has finished, return those that commit the ticket, or release it
+        if nothing was executed.
+        """
         self._time.switch_to(Kind.IN_TURN)
         if self._running is None:
             self._draft.release_kept_gas()
@@ -139,7 +150,7 @@ class LockEscalation:
 
 
 def _suspend_for_copies(needs: Mapping[ShardId, Needs]) -> Copies:
-    """Stop the run until `LockEscalation` resumes it with copies of these keys."""
+    """Suspend the run's coroutine until `LockEscalation` has fetched `needs`, and return the copies."""
     lane: Any = getcurrent().parent
     copies: Copies = lane.switch(needs)
     return copies

@@ -24,10 +24,11 @@ Fetcher = Callable[[Mapping[ShardId, Needs]], Copies | None]
 
 
 class FetchingLoan(Loan):
-    """A loan that grows while its transactions run. For a run that was refused a fetch, it is like any other.
+    """A loan that fetches copies while its transactions run. Once a run was refused a fetch, it gets only what the
+    loan already has.
 
-    Each of its legs has one transaction. A replay has all of a leg's copies from the start, so an earlier
-    transaction would see a row there that only a later one has fetched.
+    Each of its legs has one transaction. A replay has all of a leg's copies from the start, so an earlier transaction
+    would see a row there that only a later one has fetched.
     """
 
     def __init__(self, lane_router: LaneRouter, fetcher: Fetcher) -> None:
@@ -37,7 +38,7 @@ class FetchingLoan(Loan):
         self._changed: Final[set[Recipient]] = set()
         """Accounts whose lenders have outdated values until the commit."""
         self._code_bytes = 0
-        """The code that the running transaction has taken before it got any placeholder."""
+        """The bytes of code that the running transaction has borrowed before it got any placeholder."""
         self._is_refused = False
         """Whether the running transaction has got a placeholder."""
 
@@ -56,7 +57,7 @@ class FetchingLoan(Loan):
         self._code_bytes, self._is_refused = 0, False
 
     def extend(self, needs: Mapping[ShardId, Needs], copies: Copies) -> None:
-        """Add copies of these keys between two runs."""
+        """Add the `copies` that were fetched for `needs`. Call this between two runs."""
         self._taken.clear()
         self._add_all(needs, copies)
 
@@ -65,8 +66,10 @@ class FetchingLoan(Loan):
     def account(
         self, recipient: Recipient, shard_key: ShardKey | None, slot: Slot | None = None
     ) -> EntryCopy | None:
-        """Return the copy of an account, fetching it if necessary. A transaction gets one copy of an account, so a
-        forwarding pointer is followed here, and not by the run.
+        """Return the copy of the account of `recipient`, fetching it, together with `slot`, if necessary; None if it
+        is unavailable.
+
+        A transaction gets only one copy of an account, so a forwarding pointer is followed here, and not by the run.
         """
         if self._is_in_use(recipient):
             return super().account(recipient, shard_key)
@@ -122,14 +125,22 @@ class FetchingLoan(Loan):
     # --- fetching
 
     def _has(self, recipient: Recipient, shard_key: ShardKey) -> bool:
+        """Return whether the loan has the account of `recipient` that is meant under `shard_key`. A contract is the
+        same under every key.
+        """
         lent = self._lent.get(recipient)
         return lent is not None and (lent.is_contract or lent.shard_key == shard_key)
 
     def _is_in_use(self, recipient: Recipient) -> bool:
-        """Return whether the loan's copy of an account mustn't be replaced by one from another place."""
+        """Return whether the run has taken the account of `recipient`, or an earlier run has changed it. Its copy
+        then mustn't be replaced by one under another shard key.
+        """
         return recipient in self._taken or recipient in self._changed
 
     def _fetch_at(self, shard_key: ShardKey, keys: Iterable[bytes]) -> bool:
+        """Fetch `keys` from the shard of `shard_key` into the loan, and return whether that has succeeded. After one
+        refused fetch, the run gets no more.
+        """
         router = self._lane_router
         if self._is_refused:
             return False
@@ -149,7 +160,9 @@ class FetchingLoan(Loan):
                 self._add(lent_of(lender, asked[copy.recipient], copy))
 
     def _add(self, fetched: Lent) -> None:
-        """Keep what has arrived. What the loan has of the same account is at least as new."""
+        """Add the `fetched` account to the loan. If the loan has that account already, add only the missing code and
+        words: its own are at least as new.
+        """
         recipient = fetched.copy.recipient
         if not (self._has(recipient, fetched.shard_key) or self._is_in_use(recipient)):
             self._lent[recipient] = fetched

@@ -1,8 +1,7 @@
-"""The part of one shard in lane 2 of a round. It connects the submitter, the batcher, the escalation and the
-participant.
+"""One shard's part in lane 2, in which transactions lock and borrow state of other shards under *tickets*.
 
-Each step takes messages from other shards and returns messages for them. Messages from the shard to itself stay
-inside the step. There is no concurrency.
+The lane connects the submitter, the batcher, the escalation and the participant. Each step takes messages from other
+shards and returns messages for them. Messages from the shard to itself stay inside the step. There is no concurrency.
 
 The lane has ended here when all submissions are answered. The shard still executes and lends for other shards until
 the next lane opens.
@@ -87,7 +86,9 @@ class TicketLane:
         return min((at_ms for at_ms in due if at_ms is not None), default=None)
 
     def step(self, now_ms: int, items: Iterable[tuple[ShardId, LaneItem]]) -> list[Outgoing]:
-        """Process messages from other shards, and return messages for them."""
+        """Pass other shards' `items` to this shard's roles, and advance those until all wait or pause. Return the
+        messages for other shards.
+        """
         self._now_ms = now_ms
         inbox, outbox = deque(items), list[Outgoing]()
         self._route(self._submitter.submit(now_ms), inbox, outbox)
@@ -104,7 +105,7 @@ class TicketLane:
                 return outbox
 
     def end_turn(self) -> None:
-        """End the run of an escalation, because the round is dropped."""
+        """Abort the coroutine of a lock escalation, if there is one, because the round is dropped."""
         self._escalation.end_run()
 
     def _route(
@@ -113,6 +114,7 @@ class TicketLane:
         inbox: deque[tuple[ShardId, LaneItem]],
         outbox: list[Outgoing],
     ) -> None:
+        """Append the `messages` for this shard itself to `inbox`, and all others to `outbox`."""
         for message in messages:
             (inbox if message[0] == self._here else outbox).append(message)
 

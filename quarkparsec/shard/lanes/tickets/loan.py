@@ -46,7 +46,7 @@ class Lent:
 
     lender: ShardId
     shard_key: ShardKey
-    """The key under which the account was asked for. A contract's is its own."""
+    """The shard key under which the account was requested. For a contract, its own key."""
     is_contract: bool
     copy: EntryCopy
     """The account without slots, and without code unless that is a delegation."""
@@ -55,7 +55,9 @@ class Lent:
 
 
 class Loan:
-    """The loan of one batch. As a `Lender`, it serves the running transaction."""
+    """The copies that one batch has borrowed from other shards. As a `Lender`, it supplies them to the running
+    transaction.
+    """
 
     def __init__(
         self, locks: Mapping[ShardId, Needs], copies: Mapping[ShardId, Iterable[EntryCopy]]
@@ -78,10 +80,13 @@ class Loan:
         """How many keys of `_taken` the leg's included transactions have taken. The running one has taken the
         rest."""
         self.away: Final[set[Recipient]] = set()
-        """The accounts that the running transaction has taken away from their homes, apart from those with code."""
+        """The accounts without code that the running transaction has taken under another shard key than their home
+        key."""
 
     def begin(self, places: Mapping[Recipient, ShardKey]) -> None:
-        """Serve another transaction. `places`: where its earlier runs have found accounts."""
+        """Prepare for the next transaction's run. `places` has the shard keys under which its earlier runs have found
+        accounts.
+        """
         self._places = places
         self.away.clear()
         if not self._kept:
@@ -92,8 +97,11 @@ class Loan:
     def account(
         self, recipient: Recipient, shard_key: ShardKey | None, slot: Slot | None = None
     ) -> EntryCopy | None:
-        """Return the copy of an account, once. A user may have several, and only the one under the wanted key will
-        do.
+        """Return the copy of the account of `recipient`, and record that the leg has taken it.
+
+        Return None if the loan lacks it, or the leg has taken it already. A user may have accounts under several
+        shard keys, and only that under `shard_key` will do; by default, where an earlier run has found it, or at
+        home.
         """
         lent = self._lent.get(recipient)
         if lent is None or recipient in self._taken:
@@ -113,7 +121,9 @@ class Loan:
         return lent is not None and slot in lent.words
 
     def word(self, recipient: Recipient, slot: Slot) -> int | None:
-        """Return a word of an account that the leg has taken."""
+        """Return the word in `slot` of `recipient`, whose account the leg has taken, and record its use; None if the
+        loan lacks it.
+        """
         lent = self._lent[recipient]
         word = lent.words.get(slot)
         if word is not None:
@@ -131,7 +141,9 @@ class Loan:
     # --- after a run
 
     def keep(self) -> None:
-        """Add what the last transaction has taken to the leg, because the transaction is in the block."""
+        """Mark everything that the last transaction has taken as part of the leg. Call this when that transaction is
+        included.
+        """
         self._kept = len(self._taken)
 
     def has_lent(self, needs: Iterable[Need]) -> bool:
@@ -141,10 +153,10 @@ class Loan:
     def used(
         self, accessed: Iterable[bytes], locks: Mapping[bytes, LockType] | None = None
     ) -> Needs:
-        """Return the locks with which the last transaction could take the same again, if it has accessed these
-        keys.
+        """Return the locks that the last transaction would need to borrow the same state again.
 
-        Each is as strong as `locks` says, or else as in this loan.
+        They cover what it has taken itself, and the keys in `accessed` that earlier transactions of the leg had
+        taken. Each lock has the type in `locks`, by default that in this loan.
         """
         taken, locks = self._taken, self._writable if locks is None else locks
         own = [*islice(reversed(taken), len(taken) - self._kept)][::-1]
@@ -157,7 +169,9 @@ class Loan:
         return self._read_only.intersection(keys)
 
     def unlocked(self, returned: Iterable[EntryCopy]) -> Needs:
-        """Return what the leg has changed without a lock for writing."""
+        """Return write locks for the keys that are changed in `returned`, but that the batch hasn't locked for
+        writing.
+        """
         lacking = []
         for copy in returned:
             lent = self._lent[copy.recipient]
@@ -172,7 +186,9 @@ class Loan:
     # --- after a leg
 
     def borrowed(self) -> tuple[EntryCopy, ...]:
-        """Return what the leg's included transactions have taken, as it was before."""
+        """Return copies of the accounts, words and codes that the leg's included transactions have used, with their
+        values from before the leg. The block records these for replays.
+        """
         found: dict[bytes, EntryCopy] = {}
         words: dict[bytes, list[tuple[Slot, bytes]]] = defaultdict(list)
         for key in sorted(islice(self._taken, self._kept)):
@@ -189,7 +205,9 @@ class Loan:
         return tuple(found.values())
 
     def settle(self, position: int, ticket: int, returned: Iterable[EntryCopy]) -> None:
-        """End the leg: adopt what it has changed, and keep that for the commit."""
+        """End the leg at `position`: apply its changes `returned` to the loan for the next leg, and queue them in
+        `writes` for the lenders.
+        """
         self._kept = 0
         by_lender: dict[ShardId, list[EntryCopy]] = {}
         for copy in returned:
@@ -201,7 +219,7 @@ class Loan:
 
 
 def lent_of(lender: ShardId, asked: ShardKey, copy: EntryCopy) -> Lent:
-    """Return the account of a loan for a copy that was asked for under this key."""
+    """Build a loan's record of `copy`, which `lender` has sent for a request under the shard key `asked`."""
     account, is_delegated = account_of(copy), delegate_of(copy.code) is not None
     is_contract = bool(account and account.has_code) and not (is_delegated or copy.is_reference)
     return Lent(
@@ -217,7 +235,9 @@ def lent_of(lender: ShardId, asked: ShardKey, copy: EntryCopy) -> Lent:
 
 
 def _take_back(lent: Lent, copy: EntryCopy) -> None:
-    """Change an account of the loan as its lender will (`WorkingState.take_back`, `ShardReader.lend`)."""
+    """Apply the changes in `copy` to `lent`, so that it equals what the lender would lend after the commit
+    (`WorkingState.take_back`, `ShardReader.lend`).
+    """
     encoded, words = copy.account, lent.words
     for slot, word in copy.slots:
         words[slot] = int.from_bytes(word, "big")
@@ -231,7 +251,7 @@ def _take_back(lent: Lent, copy: EntryCopy) -> None:
 
 
 class Wanted:
-    """What the next batch will borrow."""
+    """The set of locks that the next batch will request in other shards."""
 
     def __init__(self, lane_router: LaneRouter) -> None:
         self._lane_router: Final = lane_router
@@ -244,7 +264,10 @@ class Wanted:
         return self._weight >= LOAN_KEYS_MAX
 
     def add(self, needs: Mapping[bytes, LockType], places: Mapping[Recipient, ShardKey]) -> bool:
-        """Add what a transaction needs, unless the batch has one of its accounts in another place."""
+        """Add the locks `needs` of a transaction, whose accounts are under the shard keys `places`.
+
+        Return False, and add nothing, if the batch already wants one of those accounts under another key.
+        """
         known = self._places
         for recipient, place in places.items():
             if known.get(recipient, place) != place:
@@ -255,7 +278,9 @@ class Wanted:
         return True
 
     def suggest(self, needs: Iterable[Need]) -> None:
-        """Add what a transaction may need, as far as it fits."""
+        """Add the predicted `needs`, unless the batch is full. Skip accounts that it already wants under another
+        shard key.
+        """
         locks = self._locks
         for need in () if self.is_full else needs:
             if locks.get(need.key, -1) < need.lock_type:
@@ -271,8 +296,9 @@ class Wanted:
             self._locks[key] = lock_type
 
     def by_shard(self) -> dict[ShardId, Needs]:
-        """Return what to lock in each other shard that is present. A copy always has its account, so that is
-        locked, too.
+        """Return the locks to request from each other shard that is present, sorted by key.
+
+        A copy of a slot or a code always includes its account, so each account gets at least a read lock.
         """
         router, places = self._lane_router, self._places
         lenders = {recipient: router.shard_of_key(key) for recipient, key in places.items()}

@@ -20,20 +20,20 @@ from quarkparsec.wire.borrowing import Need, is_slot
 from quarkparsec.wire.lanes import Needs
 
 UNPAGED_FETCHES: Final = 4
-"""The fetches of an account's slots that get no page. Most calls need no more."""
+"""This many fetches of an account's slots get no page. Most calls need no more."""
 
 PAGE_GROWTH: Final = 2
 """Each further fetch gets this many slots more than the last."""
 
 PAGE_SLOTS_MAX: Final = 256
-"""Reading this many takes as long as a few round trips."""
+"""The most slots in a page. Reading this many takes as long as a few round trips."""
 
 SlotsAfter = Callable[[Recipient, bytes, int], list[Slot]]
-"""Up to so many slots of an account that follow the given one. With b"", its first ones."""
+"""Returns up to the given number of an account's slots that follow the given slot; with b"", its first slots."""
 
 
 class Pager:
-    """The pages that one shard sends in an escalation."""
+    """Chooses the additional slots that one shard lends during a lock escalation."""
 
     def __init__(self, slots_after: SlotsAfter) -> None:
         self._slots_after: Final = slots_after
@@ -41,7 +41,9 @@ class Pager:
         self._last: Final[dict[Recipient, Slot]] = {}
 
     def with_page(self, needs: Needs) -> Needs:
-        """Return the keys of a fetch. If it asks for a single slot, a page of that account may follow them."""
+        """Return `needs`, the keys of one fetch, extended by the next page of an account's slots if the fetch asks
+        for a single slot of an account that has been asked for often.
+        """
         slots = [need for need in needs if is_slot(need.key)]
         if len(slots) != 1 or needs[-1].recipient != slots[0].recipient:
             return needs

@@ -46,7 +46,9 @@ _INTENTION: Final = Need(WHOLE_SHARD_KEY, ShardKey(0), LockType.READ)
 
 
 class Participant:
-    """The locks of one shard in one lane, and the commits under them."""
+    """One shard's side of two-phase commit in lane 2: it grants locks with copies, and applies the
+    committed changes.
+    """
 
     def __init__(self, draft: BlockDraft, slots_after: SlotsAfter) -> None:
         self.locks: Final = LockTable()
@@ -57,7 +59,9 @@ class Participant:
         self._committed: Final[set[int]] = set()
 
     def receive(self, source: ShardId, command: TicketCommand) -> list[Outgoing]:
-        """Carry out a command of a ticket's agent."""
+        """Apply a lock, prepare, commit or rollback `command` from the ticket's agent in the shard `source`, and
+        return the replies.
+        """
         self._agents[command.ticket] = source
         if isinstance(command, TryLock):
             command = replace(command, needs=(*command.needs, _INTENTION))
@@ -67,7 +71,9 @@ class Participant:
         return self.answers(replies)
 
     def fetch(self, source: ShardId, item: Fetch) -> list[Outgoing]:
-        """Send copies to the ticket that has locked the whole shard. Any other Fetch is late."""
+        """Answer the fetch `item` of a lock escalation with copies. Ignore it as late unless its ticket has locked
+        the whole shard.
+        """
         if self.locks.holders(WHOLE_SHARD_KEY).get(item.ticket) is not LockType.WRITE:
             return []
         found, code_bytes = [], 0
@@ -86,7 +92,9 @@ class Participant:
         ]
 
     def _commit(self, command: CommitTicket, replies: Iterable[Reply]) -> None:
-        """Change this shard's entries as the transaction has changed its copies, once."""
+        """Apply the write sets of `command` to the draft, if the lock table's `replies` confirm the commit. A
+        repeated commit is applied only once.
+        """
         is_committed = any(
             isinstance(reply, TicketCommitted) and reply.ticket == command.ticket
             for reply in replies
@@ -107,7 +115,10 @@ class Participant:
 
 
 def copies(lender: ShardReader, needs: Needs) -> Iterator[EntryCopy]:
-    """Return one copy for each account. The keys are sorted, so those of an account are next to each other."""
+    """Yield one copy from `lender` for each account in `needs`, with the slots and the code that are requested.
+
+    The keys of one account must be next to each other, as they are when sorted.
+    """
     for recipient, keys in groupby(needs, key=attrgetter("recipient")):
         wanted = list(keys)
         slots = [Slot(need.key[RECIPIENT_BYTES:]) for need in wanted if is_slot(need.key)]

@@ -1,7 +1,8 @@
 """Sends the transactions of a shard's senders to the shards that execute them, and takes the answers.
 
 Each destination has one submission at a time. It has first one transaction of each sender, then a second, and so on.
-A destination that has lacked time gets only this shard's share of a batch of light calls, and more while all run.
+A destination that ran out of time in the last round gets only this shard's share of a batch of light calls, and more
+as long as it executes them all.
 
 A sender's next transactions for another destination wait for the answer, so its nonces stay in order. Transfers to
 other shards are only submitted if a call follows them; the others are left to lane 3, which needs no locks. If a
@@ -11,7 +12,7 @@ If the shard has the epoch's lock `escalation`, one more submission follows all 
 transactions that want an escalation and share their destination with the first of them.
 
 Neither tips nor the shuffle count for a transaction that wants an escalation or may never pay, or some would never be
-first. The pool has given those their places in line (`txpool.ranking`).
+first. The pool's fair queue orders those instead (`txpool.ranking`).
 """
 
 from __future__ import annotations
@@ -95,8 +96,10 @@ class Submitter:
         self._escalating_senders: Final = deque[Recipient]()
 
     def _enqueue_all(self) -> None:
-        """Queue all senders by destination. This waits for the first submission, because sums may take
-        transactions until then.
+        """Queue each sender of deferred transactions for its destination, or for the lock escalation. Ranked senders
+        get every second place.
+
+        This runs at the first `submit`, because until then the sums may still execute some of those transactions.
         """
         ranks, queues = self._work.ranks, self._work.deferred
         by_rank = sorted(ranks.keys() & queues.keys(), key=lambda sender: (ranks[sender], sender))
@@ -120,7 +123,9 @@ class Submitter:
         return min((sent.sent_ms + RESEND_MS for sent in self._sent.values()), default=None)
 
     def submit(self, now_ms: int) -> list[Outgoing]:
-        """Submit what is ready, and repeat what has had no answer for too long."""
+        """Return the Submit messages to send now: a new one for each destination that has none outstanding,
+        repetitions of unanswered ones, and, after all others, that of the lock escalation.
+        """
         outgoing: list[Outgoing] = []
         if self._deadline_ms is None:
             self._deadline_ms = now_ms + self._lane_ms
@@ -177,7 +182,12 @@ class Submitter:
             self._enqueue(sender)
 
     def _joins_escalation(self, queue: Sequence[Candidate]) -> bool:
-        """Return whether a sender's next transaction is submitted for the escalation."""
+        """Return whether the first transaction of `queue`, one sender's, is submitted for this epoch's lock
+        escalation.
+
+        It must want one, and have the same destination as the first that has joined. With another destination, it
+        asks for a later escalation.
+        """
         router = self._lane_router
         if not (takes_tickets(queue, router) and queue[0].wants_turn):
             return False
@@ -192,6 +202,9 @@ class Submitter:
         return joins
 
     def _submit_escalation(self, now_ms: int) -> list[Outgoing]:
+        """Return the submission for the lock escalation, if it has any transactions. Senders that don't fit ask for a
+        later escalation.
+        """
         senders = self._escalating_senders
         destination = self._lane_router.destination_of(self._work.deferred[senders[0]][0])
         self._gas_left.pop(destination, None)  # the destination must find out if it lacks the gas
@@ -215,6 +228,11 @@ class Submitter:
         return destination, item
 
     def _enqueue(self, sender: Recipient) -> None:
+        """Queue `sender` for the destination of its next transaction, if that belongs to lane 2.
+
+        If that transaction needs a lock escalation, ask for one, and leave all the sender's transactions to a later
+        epoch.
+        """
         queue = self._work.deferred[sender]
         if not takes_tickets(queue, self._lane_router):
             return
@@ -227,7 +245,13 @@ class Submitter:
     def _choose(
         self, destination: ShardId, senders: deque[Recipient], *, is_turn: bool = False
     ) -> list[Candidate]:
-        """Take the transactions of a submission. The senders of which it has none stay in line."""
+        """Remove and return the deferred transactions for one submission to `destination`, round-robin over
+        `senders`.
+
+        The destination's remaining gas, the size of a message and this shard's share of light calls limit the choice.
+        Senders that weren't reached, or are beyond that share, stay in `senders`. `is_turn`: the submission is for
+        the lock escalation.
+        """
         router, chosen, again = self._lane_router, list[Candidate](), deque[Recipient]()
         gas, size = self._gas_left[destination], 0
         share = BATCH_MAX // len(router.present) if destination in self._was_busy else inf
@@ -259,8 +283,10 @@ class Submitter:
         return chosen
 
     def _overflow(self, sender: Recipient, destination: ShardId) -> None:
-        """Handle a `sender` whose `destination` takes no more calls: its next calls run here if they can, and
-        otherwise wait.
+        """Handle a `sender` whose next transaction doesn't fit into `destination` in this block.
+
+        If that transaction may run anywhere, queue it for this shard. Otherwise the sender's transactions wait for
+        another epoch.
         """
         queue = self._work.deferred[sender]
         if self._can_overflow(queue[0], destination):
@@ -270,7 +296,11 @@ class Submitter:
             queue.clear()
 
     def _can_overflow(self, candidate: Candidate, destination: ShardId) -> bool:
-        """Return whether this is a factory's call that may run in any shard, and its destination lacks the gas."""
+        """Return whether `candidate` may run in this shard instead of `destination`, whose block lacks the gas for
+        it.
+
+        That holds for a call of a factory (barred from sums) whose new contracts go to their homes, wherever it runs.
+        """
         call = candidate.transaction
         return (
             destination != self._lane_router.shard_id
@@ -297,8 +327,12 @@ class Submitter:
     def _put_off(
         self, source: ShardId, sent: _Sent, refusal: NotExecuted, *, is_behind: bool
     ) -> None:
-        """Handle a transaction that wasn't executed: drop it if it never will be, otherwise keep what its runs have
-        found. `is_behind`: whether an earlier one of its sender wasn't executed either."""
+        """Handle the `refusal` of a transaction in `sent`, which the shard `source` hasn't executed.
+
+        Drop the transaction if it never will be executed. Otherwise keep for the pool what its runs have found. Its
+        sender's later transactions wait for another epoch. `is_behind`: an earlier transaction of its sender was
+        refused, too.
+        """
         candidate = sent.candidates[refusal.index]
         transaction, obstacle = candidate.transaction, refusal.obstacle
         self._work.deferred[transaction.sender].clear()
@@ -307,7 +341,8 @@ class Submitter:
         known = _with_findings(candidate, refusal)
         if obstacle is Obstacle.NEEDS_TURN:
             known = known.after(Finding.DEFEATS_BATCHES)
-            # The later ones of an escalation had only the time that was left.
+            # Only the first transaction of an escalation can suffer a setback. The others had only the time that was
+            # left.
             if sent.item.is_turn and not refusal.index:
                 known = _after_escalation(known, refusal.progress)
         elif obstacle is Obstacle.OUT_OF_TIME:
@@ -337,7 +372,9 @@ def _is_plain_call(candidate: Candidate) -> bool:
 
 
 def _alternating(ranked: Sequence[Recipient], senders: Iterable[Recipient]) -> list[Recipient]:
-    """Return all senders in their order, except that the ranked ones get every second place."""
+    """Return `senders` in their order, except that those in `ranked` are taken out and get every second place,
+    starting with the first.
+    """
     apart = set(ranked)
     others = [sender for sender in senders if sender not in apart]
     return [
@@ -346,7 +383,9 @@ def _alternating(ranked: Sequence[Recipient], senders: Iterable[Recipient]) -> l
 
 
 def _with_findings(candidate: Candidate, refusal: NotExecuted) -> Candidate:
-    """Return the candidate with what its runs in the destination have found, if it has had any."""
+    """Return `candidate` updated with the needs and the misses that the executing shard reports in `refusal`, if
+    there are any.
+    """
     if not refusal.needs and refusal.misses <= candidate.misses:
         return candidate
     return candidate.counted(
@@ -356,8 +395,10 @@ def _with_findings(candidate: Candidate, refusal: NotExecuted) -> Candidate:
 
 
 def _late(candidate: Candidate, *, is_served: bool) -> Candidate:
-    """Return the candidate after a lane without time for it. `is_served`: whether that had time for others like
-    it.
+    """Return `candidate` with its count of delays updated, after its destination had no time for it.
+
+    `is_served`: the destination did execute others of its kind from this shard. Then the count is reset, and a heavy
+    call that had been delayed counts as overtaken.
     """
     if not is_served:
         return candidate.counted(delays=candidate.delays + 1)
@@ -368,26 +409,30 @@ def _late(candidate: Candidate, *, is_served: bool) -> Candidate:
 
 
 def _without_room(candidate: Candidate) -> Candidate:
-    """Return the candidate after a block that had no room for it.
+    """Return `candidate` after a block that took no transaction like it. For a heavy call, that counts as a delay.
 
-    Few epochs may take heavy calls. The others count as delays, but only one that takes them leads to an escalation.
+    Few epochs may take heavy calls. So this count stops one short of DELAYS_MAX: only a delay in an epoch that does
+    take them leads to a lock escalation.
     """
     counts = kind_of(candidate.transaction) is Kind.HEAVY and candidate.delays < DELAYS_MAX - 1
     return candidate.counted(delays=candidate.delays + 1) if counts else candidate
 
 
 def _after_escalation(candidate: Candidate, progress: int) -> Candidate:
-    """Return the candidate after an escalation without a result."""
+    """Return `candidate` after a lock escalation that didn't finish it. Count a setback unless `progress` is higher
+    than last time.
+    """
     if progress > candidate.progress:
         return replace(candidate, progress=progress)
     return candidate.counted(progress=progress, setbacks=candidate.setbacks + 1)
 
 
 def takes_tickets(queue: Sequence[Candidate], lane_router: LaneRouter) -> bool:
-    """Return whether a sender's next transaction belongs to lane 2. If it is a transfer to another shard, and only
-    transfers follow it, lane 3 has them all.
+    """Return whether the first transaction of `queue`, one sender's deferred transactions, runs in lane 2, under
+    locks.
 
-    Lane 3 also has those that move money between two accounts of the same recipient, because code sees only one.
+    It runs in lane 3 instead if it is a transfer to another shard, and only transfers follow it. So does a transfer
+    between two accounts of the same address, because a run sees only one account of each address.
     """
     if not queue:
         return False

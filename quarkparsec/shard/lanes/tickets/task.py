@@ -12,7 +12,7 @@ from quarkparsec.wire.borrowing import WHOLE_SHARD_KEY, Need, is_slot
 from quarkparsec.wire.lanes import Needs, NotExecuted, Obstacle, Submitted
 
 _NOTHING_YET: Final = {WHOLE_SHARD_KEY: LockType.READ}
-"""What every run accesses. So none begins while an escalation has locked the shard."""
+"""The key that every run reads: the whole shard's. So no run begins while a lock escalation holds that."""
 
 
 class Task:
@@ -28,37 +28,44 @@ class Task:
         )
         self.kind: Final = Kind.IN_TURN if is_in_turn else kind_by_gas(submitted.gas_limit)
         self.needs: Final[dict[bytes, LockType]] = {}
-        """What it is known to need of other shards."""
+        """The keys of other shards that the transaction is known to need, with their lock types."""
         self.places: Final[dict[Recipient, ShardKey]] = {}
-        """Where those accounts live, as far as is known. All keys of an account are locked in one place."""
+        """The shard keys of those accounts, as far as they are known. All keys of an account are locked under one
+        shard key."""
         self.accessed: Mapping[bytes, LockType] = _NOTHING_YET
-        """What its last run accessed here, if another ticket held some of that."""
+        """The keys of this shard that its last run accessed, if another ticket held one of them."""
         self.misses = submitted.misses
         """Counts its abandoned runs, those of earlier epochs included."""
         self.is_likely_unpaid = self.misses >= REPEATED_MISSES and not is_in_turn
-        """Whether it has missed again and again, and runs in the time of ordinary transactions."""
+        """Whether the transaction has missed repeatedly and isn't in an escalation. Its undone runs then have a
+        limited time budget."""
         self.has_missed = False
         """Whether a run was abandoned in this epoch."""
         self.lacking: Needs = ()
-        """What that run has lacked."""
+        """The keys that the last abandoned run has lacked."""
         self.has_changed_path = False
-        """Whether that run has come to none of the slots that the one before had lacked."""
+        """Whether the last abandoned run needed none of the slots that the run before it had lacked."""
         self.is_executed = False
         self.predicted: list[Need] = []
-        """What its last batch has locked for it on a guess."""
+        """The keys that the predictor has named for the transaction's last batch."""
         self.was_postponed = False
+        """Whether a batch has already postponed it once, because the borrowed words changed its prediction."""
         self.refusal: NotExecuted | None = None
         self.need(submitted.needs)
 
     def count_misses(self, count: int) -> None:
-        """Count an abandoned run as this many misses."""
+        """Add `count` to the transaction's misses, for one abandoned run."""
         self.misses += count
         self.is_likely_unpaid = self.misses >= REPEATED_MISSES and self.kind is not Kind.IN_TURN
 
     def miss(self, used: Needs, lacking: Needs) -> None:
-        """Record what an abandoned run has needed. The sender's account stays under the key that has signed."""
+        """Record an abandoned run: add the keys that it has `used` and those that it was `lacking` to the known
+        needs.
+
+        The sender's account stays under the shard key for which the transaction was signed.
+        """
         slots = {need.key for need in self.lacking if is_slot(need.key)}
-        # a slot that was sought at home is lacking again
+        # Include `lacking`: a slot that was first sought at its contract's home is lacking again.
         met = [need.key for need in used + lacking]
         self.has_changed_path = bool(slots) and slots.isdisjoint(met)
         self.has_missed, self.lacking = True, lacking
@@ -67,7 +74,7 @@ class Task:
             self.places[self.transaction.sender] = self.transaction.origin_key
 
     def keep_needs(self, keys: Iterable[bytes]) -> None:
-        """Forget what the transaction is known to need, apart from these keys."""
+        """Forget all known needs of the transaction except `keys`."""
         for key in self.needs.keys() - keys:
             del self.needs[key]
 
@@ -90,9 +97,11 @@ class Task:
     def refuse(
         self, obstacle: Obstacle, reason: str = "", key: ShardKey | None = None, progress: int = 0
     ) -> None:
-        """Leave the transaction out of this block. Its pool keeps what its runs have found.
+        """Record that the transaction is left out of this block because of `obstacle`, with what its runs have found,
+        for its pool.
 
-        `progress`: how many of the keys that were known before its escalation it has used again.
+        `key`: the shard key under which it must run instead. `progress`: how many of the keys that were known before
+        its escalation it has used again.
         """
         self.refusal = NotExecuted(
             self.index,
