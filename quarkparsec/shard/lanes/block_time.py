@@ -24,14 +24,16 @@ from quarkparsec.shard.candidate import Kind
 from quarkparsec.types import Demand
 
 LATER_LANE_TIME_MS: Final = 100
-"""The time for payments, and for light transactions, in lane 2. A wallet waits for the running epoch and for its own,
-so under a flood of calls between shards, this keeps its wait below half a second."""
+"""The time budget of payments, and that of light transactions, in lane 2. A wallet waits for the running epoch and
+for its own, so under a flood of calls between shards, this keeps its wait below half a second."""
 
 UNPAID_TIME_MS: Final = LATER_LANE_TIME_MS // 2
-"""The share of lane 1 for abandoned heavy runs, and of lane 2 for those of calls that miss again and again."""
+"""The time that runs without a fee may take: undone heavy runs in lane 1, and undone runs of calls that keep missing
+in lane 2."""
 
 PLANNED_TIME_SHARE: Final = 0.8
-"""The share of its time for which a leg gets calls. A call that finds no time breaks the leg's promise."""
+"""The share of its time budget that a leg of sums is filled to. A call that gets no time invalidates the sums that
+the leg has promised."""
 
 
 def paced_ms(usual_ms: int, min_epoch_ms: int) -> int:
@@ -40,7 +42,7 @@ def paced_ms(usual_ms: int, min_epoch_ms: int) -> int:
 
 
 class BlockTime:
-    """The remaining time of one block, across all jobs that execute its transactions."""
+    """The time budgets of one block, by kind of transaction, across all jobs that execute its transactions."""
 
     def __init__(self, *, takes_heavy: bool = True, min_epoch_ms: int = 0) -> None:
         self.min_epoch_ms: Final = min_epoch_ms
@@ -54,7 +56,7 @@ class BlockTime:
         self._kind = Kind.PAYMENT
         """The kind of the current or last transaction."""
         self._since_ms = 0.0
-        """The time on that watch up to which the budgets are charged."""
+        """The stopwatch's reading up to which the budgets have been charged."""
         self._left_ms: Final = [float(self._first_ms)] * len(Kind)
         self._begun: Final[set[Kind]] = set()
         self._unpaid_ms = 0.0
@@ -66,7 +68,7 @@ class BlockTime:
 
     @property
     def has_unpaid_time(self) -> bool:
-        """Whether this lane's share for abandoned runs has time left."""
+        """Whether undone runs, for which nobody pays, haven't used up their share of this lane's time yet."""
         return self._unpaid_ms < UNPAID_TIME_MS * self._later_ms / LATER_LANE_TIME_MS
 
     @property
@@ -85,34 +87,41 @@ class BlockTime:
         return self._stopwatch.elapsed_ms() - self._since_ms
 
     def left_ms(self, kind: Kind) -> float:
-        """Return the time that transactions of a kind have left."""
+        """Return the time left in the budget of `kind`, counting the transaction that is running."""
         return self._left_ms[kind] - (self.run_ms if kind is self._kind else 0)
 
     def renew(self, share: float = 1) -> None:
-        """Renew the time for payments and light transactions when another lane begins. Heavy ones get no more."""
+        """Reset the budgets of payments and light transactions to `share` of lane 2's usual time, and that of undone
+        runs.
+
+        Call this when another lane begins. Heavy transactions get no more time.
+        """
         self._unpaid_ms = 0.0
         for kind in (Kind.PAYMENT, Kind.LIGHT):
             self._left_ms[kind] = share * self._later_ms
             self._begun.discard(kind)
 
     def renew_for_sums(self) -> None:
-        """Renew the budgets with lane 1's time, because the calls of a leg of sums have skipped that lane."""
+        """Reset the budgets to lane 1's time, for a leg of sums: its calls have skipped lane 1."""
         self.renew(self._first_ms / self._later_ms)
 
     def is_far_over(self, kind: Kind) -> bool:
-        """Return whether transactions of a kind have taken twice their time. Until then, a leg may run calls
-        again.
+        """Return whether transactions of `kind` have taken twice their time budget. Until then, a leg of sums may
+        rerun its calls.
         """
         return self._left_ms[kind] < -self._first_ms
 
     def affordable(self, gas: int) -> int | None:
-        """Return the gas for which the next leg has time, given that this one ran `gas`; None if time is no limit."""
+        """Estimate how much gas the next leg of sums can run in its time budget, given that this leg has run `gas`.
+
+        Return None if this leg was so quick that time is no limit.
+        """
         share = 1 - min(self._left_ms[Kind.LIGHT], self._left_ms[Kind.HEAVY]) / self._first_ms
         return int(gas * PLANNED_TIME_SHARE / share) if 2 * share > PLANNED_TIME_SHARE else None
 
     @contextmanager
     def job(self, watch: Stopwatch) -> Iterator[None]:
-        """Measure the time of a job that executes transactions."""
+        """Charge the time of the enclosed job, measured by `watch`, to the block's budgets."""
         self._stopwatch, self._since_ms, self._kind = watch, 0.0, Kind.PAYMENT
         try:
             yield
@@ -121,14 +130,21 @@ class BlockTime:
             self._stopwatch, self._since_ms = STOPPED, 0.0
 
     def puts_off(self, kind: Kind) -> bool:
-        """Return whether this block takes no transaction of a kind at all."""
+        """Return whether this block excludes all transactions of `kind`, and if so record that in `demand`.
+
+        Only heavy transactions are ever excluded, in the epochs that the master chooses.
+        """
         is_put_off = kind is Kind.HEAVY and not self._takes_heavy
         if is_put_off:
             self.demand = max(self.demand, Demand.PUT_OFF)
         return is_put_off
 
     def has_run_out(self, kind: Kind) -> bool:
-        """Return whether transactions of a kind have used up their time, as far as is known."""
+        """Return whether the budget of `kind` is used up by the time charged so far, and if so record that in
+        `demand`.
+
+        The first transaction of a kind may always start.
+        """
         has_run_out = self._left_ms[kind] <= 0 and kind in self._begun
         # Nobody may have paid for an escalation, so it mustn't raise the base fee.
         if has_run_out and kind is not Kind.IN_TURN:
@@ -136,7 +152,9 @@ class BlockTime:
         return has_run_out
 
     def is_up_for(self, kind: Kind) -> bool:
-        """Return whether a transaction of a kind must wait for another block. If not, its time starts now."""
+        """Return whether the block has no time for another transaction of `kind`. If it has, start timing that
+        transaction.
+        """
         if not self._takes_heavy and self.puts_off(kind):
             return True
         self.switch_to(kind)
@@ -146,7 +164,7 @@ class BlockTime:
         return False
 
     def charge_unpaid(self) -> None:
-        """Count the run that has just been undone against the lane's share for such runs."""
+        """Charge the run that has just been undone to the lane's budget for runs without a fee."""
         self._unpaid_ms += self.run_ms
 
     def switch_to(self, kind: Kind) -> None:

@@ -1,4 +1,4 @@
-"""The key that a transaction's frames must have. A producer asks this after each run, and so do its followers.
+"""The shard key under which a transaction's call frames must run. Producer and followers check it after each run.
 
 Gateways only guess a key, and a leg of sums takes any of its shard. A key can change a result in three ways: new
 contracts get it, under `same_key` it says what can be called, and it decides in which shard a named account is found.
@@ -38,21 +38,21 @@ from quarkparsec.wire.borrowing import Need
 
 
 class FrameKeys:
-    """The keys of the transactions of one block."""
+    """Determines the shard keys under which the transactions of one block must run."""
 
     def __init__(self, draft: BlockDraft) -> None:
         self._draft: Final = draft
         self._contract_keys: Final[dict[Recipient, ShardKey]] = {}
-        """The keys of the called contracts whose code runs where they live. Neither code nor key can change."""
+        """A cache of the shard keys of called contracts that run only where they live. Neither their code nor their
+        key can change."""
 
     def true_key(self, transaction: Transaction, frame_key: ShardKey) -> ShardKey:
-        """Return the key of the transaction's target if this shard knows it to be a contract; otherwise
-        `frame_key`.
+        """Correct `frame_key`, the gateway's guess of the shard key for `transaction`, before the transaction runs.
 
-        The contract may have been created while the transaction was on its way. Under the contract rule, a key that
-        the sender has signed is never changed: it decides what the transaction can call.
-
-        Portable code runs in its caller's shard, so the key is the sender's.
+        If this shard knows the target to be a contract, return that contract's key; the contract may have been
+        created after the guess. For portable code, which runs in its caller's shard, return the sender's key.
+        Otherwise return `frame_key`. Under `same_key`, a key that the sender has signed is never changed: it decides
+        what the transaction can call.
         """
         to, context, shard = transaction.to, self._draft.context, self._draft.state.shard
         is_fixed = transaction.to_key is not None and not context.any_key
@@ -78,10 +78,12 @@ class FrameKeys:
         usual_key: ShardKey | None = None,
         lender: Lender | None = None,
     ) -> ShardKey | None:
-        """Return the key that the last run should have had, if another one can change its result. Raises
-        KeysNeeded.
+        """Return the shard key under which `transaction` must run again; None if the run that has just ended may
+        stand.
 
-        `usual_key`: its key before a shard of release 0.10.0 sent it elsewhere. `lender`: that of the run.
+        A run may stand if it had the required key, or if no key could change its result. `usual_key`: the
+        transaction's key before a shard of release 0.10.0 sent it elsewhere. `lender` supplies copies of other
+        shards' accounts, as it did for the run. Raises KeysNeeded.
         """
         state, context, had = self._draft.state, self._draft.context, self._draft.journal.frame_key
         if (
@@ -90,7 +92,7 @@ class FrameKeys:
             and transaction.to_key is None
             and transaction.to
         ):
-            return None  # most transactions, so they are spared the rest
+            return None  # the common case: any key will do
         state.borrowed.missing.begin(is_reconnaissance=False)
         state.borrowed.begin_loan((), lender)
         try:
@@ -105,14 +107,19 @@ class FrameKeys:
 
 
 def can_run_anywhere(transaction: Transaction, block: BlockContext) -> bool:
-    """Return whether a transaction is a call that may run under any key, as long as no new contract gets that."""
+    """Return whether `transaction` is a call that may run in any shard, as long as no new contract inherits the shard
+    key under which it runs.
+    """
     return transaction.to is not None and transaction.from_key is None and block.runs_anywhere
 
 
 def _required_key(
     state: WorkingState, transaction: Transaction, block: BlockContext
 ) -> ShardKey | None:
-    """Return the key for the transaction that the journal has just run; None if any will do. Raises KeysNeeded."""
+    """Return the shard key under which `transaction`, which has just run, must run; None if any key will do.
+
+    This implements the table in the module's docstring. Raises KeysNeeded.
+    """
     journal, to, named = state.journal, transaction.to, transaction.to_key
     if named is not None and not (block.any_key and _calls_contract(state, transaction, block)):
         return named
@@ -132,8 +139,11 @@ def _required_key(
 def likely_lookups(
     shard: ShardReader, transaction: Transaction, block: BlockContext
 ) -> tuple[Need, ...]:
-    """Return the accounts that `_required_key` will probably want for a creation, so that its first run can have
-    them.
+    """Return the accounts that must probably be looked up in other shards to choose the shard key of the contract
+    that `transaction` creates.
+
+    Borrowing them in advance saves a second run. Empty for transactions that aren't creations or calls of a
+    deterministic deployer.
     """
     to, keys = transaction.to, block.contract_keys
     if not (block.checks_places and (to is None or to in keys.deployers)):
@@ -158,10 +168,11 @@ def likely_lookups(
 def _key_before_revision_4(
     state: WorkingState, transaction: Transaction, block: BlockContext, guess: ShardKey
 ) -> ShardKey | None:
-    """Return the required key under revisions before 4, which only keep a route from deciding where new contracts
-    live.
+    """Return the shard key under which `transaction` must run before revision 4 of the rules; None if any key will
+    do.
 
-    `guess`: the key that the transaction had before it took a route.
+    Those revisions only ensure that running a call in another shard doesn't change where its new contracts live.
+    `guess`: the key that the transaction had before it was sent there.
     """
     journal, to = state.journal, transaction.to
     if not (journal.newborn and to and transaction.from_key is None and block.runs_anywhere):
@@ -174,8 +185,9 @@ def _key_before_revision_4(
 
 
 def _calls_contract(state: WorkingState, transaction: Transaction, block: BlockContext) -> bool:
-    """Return whether the target of a transaction with explicit keys is a contract, which is the same under every
-    key.
+    """Return whether the target of `transaction`, which names explicit shard keys, is an ordinary contract.
+
+    Unlike a user's account, a contract is the same under every key.
     """
     to = transaction.to
     if to is None or to in block.everywhere or _is_built_in(to, block):
@@ -184,6 +196,11 @@ def _calls_contract(state: WorkingState, transaction: Transaction, block: BlockC
 
 
 def _chosen_key(state: WorkingState, transaction: Transaction, block: BlockContext) -> ShardKey:
+    """Return the shard key that `chain.contract_keys` chooses for the contracts that `transaction` creates.
+
+    The choice depends on the existing contracts that its access list and its data mention. Raises KeysNeeded with all
+    of those that must be borrowed first.
+    """
     lacking: list[Need] = []
     listed = contract_keys.listed(transaction.access_list)
 
@@ -214,11 +231,15 @@ def _chosen_key(state: WorkingState, transaction: Transaction, block: BlockConte
 
 
 def _is_stationary_contract(state: WorkingState, contract: Recipient) -> bool:
-    """Return whether an account with code only runs where it lives. Raises KeysNeeded."""
+    """Return whether `contract` runs only in its own shard: its code is neither portable nor a delegation. Raises
+    KeysNeeded.
+    """
     return not (state.runs_with_caller(contract) or delegate_of(state.journal.code(contract)))
 
 
 def _is_built_in(recipient: Recipient, block: BlockContext) -> bool:
-    """Return whether the node itself provides the contract, in every shard. None of them calls or creates another."""
+    """Return whether `recipient` is a precompile or the history contract. These exist in every shard, and never call
+    or create contracts.
+    """
     is_history = recipient == HISTORY_ADDRESS and block.history_since > 0
     return is_history or recipient in PRECOMPILES[block.fork]

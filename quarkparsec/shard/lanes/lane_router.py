@@ -30,7 +30,8 @@ class LaneRouter(NamedTuple):
     shard_count: int
     present: frozenset[ShardId]
     asks_homes: bool = False
-    """Whether money under an explicit key needs confirmation from its payee's home (`runners.named_targets`)."""
+    """Whether a transfer under an explicit shard key needs its recipient's home to confirm that the recipient is no
+    contract (`runners.named_targets`)."""
     permissions: Permissions = USUAL_PERMISSIONS
 
     def shard_of_key(self, key: ShardKey) -> ShardId:
@@ -42,7 +43,7 @@ class LaneRouter(NamedTuple):
         return shard_of(candidate.frame_key, self.shard_count)
 
     def can_serve(self, candidate: Candidate) -> bool:
-        """Return whether all shards are present that the transaction is known to need."""
+        """Return whether all shards that `candidate` is known to need are present in this round."""
         if len(self.present) == self.shard_count:
             return True
         is_there = self.destination_of(candidate) in self.present
@@ -53,25 +54,28 @@ class LaneRouter(NamedTuple):
         return all(self.shard_of_key(need.shard_key) in self.present for need in needs)
 
     def elsewhere(self, needs: Iterable[Need]) -> tuple[Need, ...]:
-        """Return the `needs` that other present shards own. No transaction waits for an absent shard because of a
-        guess.
+        """Return the `needs` that belong to other shards which are present.
+
+        Those of absent shards are dropped: no transaction should wait for an absent shard because of a guess.
         """
         return tuple([need for need in needs if self.is_other(self.shard_of_key(need.shard_key))])
 
     def is_other(self, shard_id: ShardId) -> bool:
-        """Return whether a shard is present, and isn't this one."""
+        """Return whether `shard_id` is present in this round, and isn't this shard."""
         return shard_id != self.shard_id and shard_id in self.present
 
     def is_local(self, candidate: Candidate) -> bool:
-        """Return whether lane 1 can try the transaction."""
+        """Return whether `candidate` runs in this shard and is not known to need any other, so that lane 1 can try
+        it.
+        """
         here = self.destination_of(candidate) == self.shard_id
         return here and not self.needs_of(candidate)
 
     def is_transfer(self, candidate: Candidate) -> bool:
-        """Return whether the transaction only moves money, as far as this shard knows. Lane 3 asks the
-        destination.
+        """Return whether `candidate` only moves money, as far as this shard knows. In lane 3, the destination
+        confirms that.
 
-        One with data may be a call, unless it is for another account of its sender.
+        A transaction with data may be a call, so it only counts if it pays another account of its own sender.
         """
         transaction = candidate.transaction
         return not (
@@ -82,12 +86,19 @@ class LaneRouter(NamedTuple):
         )
 
     def crosses(self, candidate: Candidate) -> bool:
-        """Return whether the transaction is a transfer for which lane 3 needs another shard."""
+        """Return whether `candidate` is a plain transfer that involves another shard: its destination, or its
+        recipient's home.
+        """
         is_far = self.destination_of(candidate) != self.shard_id
         return (is_far or self.home_to_ask(candidate) is not None) and self.is_transfer(candidate)
 
     def home_to_ask(self, candidate: Candidate) -> ShardId | None:
-        """Return the shard besides its destination that has to confirm that a transfer's payee is no contract."""
+        """Return the recipient's home shard, if that must confirm that the recipient of the transfer `candidate` is
+        no contract.
+
+        That is needed if the transfer names an explicit shard key in another shard than the home. Otherwise return
+        None.
+        """
         transaction = candidate.transaction
         to = transaction.to
         if transaction.to_key is None or to is None or to == transaction.sender:
@@ -96,10 +107,11 @@ class LaneRouter(NamedTuple):
         return home if self.asks_homes and home != self.destination_of(candidate) else None
 
     def may_follow_transfer(self, candidate: Candidate) -> bool:
-        """Return whether lane 3 can take the transaction after a transfer of the same sender.
+        """Return whether lane 3 can take `candidate` after a transfer of the same sender.
 
-        If it needs no other shard, only a payment to a home account qualifies. That must be somebody else's, because
-        the sender's next transaction wouldn't see the credit yet.
+        It can take transfers that involve another shard, and local payments to somebody else's home account. A
+        payment to the sender itself doesn't qualify, because the sender's next transaction wouldn't see the credit
+        yet.
         """
         transaction = candidate.transaction
         is_for_home = transaction.to_key is None and not candidate.needs
@@ -108,7 +120,9 @@ class LaneRouter(NamedTuple):
         return self.crosses(candidate)
 
     def needs_of(self, candidate: Candidate) -> tuple[Need, ...]:
-        """Return what the transaction needs outside the shard that executes it, as far as this shard knows."""
+        """Return the keys that `candidate` is known to need outside the shard that executes it: those found by
+        earlier runs, and `first_needs_of`.
+        """
         if not candidate.needs:
             return self.first_needs_of(candidate)
         destination = self.destination_of(candidate)
@@ -118,7 +132,9 @@ class LaneRouter(NamedTuple):
         return (*known, *self.first_needs_of(candidate))
 
     def first_needs_of(self, candidate: Candidate) -> tuple[Need, ...]:
-        """Return what a transaction needs outside the shard that executes it, whatever it does there."""
+        """Return the keys outside its executing shard that `candidate` needs whatever its code does: the sender's
+        account, the sender's roles, and for a creation the entry at the new contract's home.
+        """
         transaction, destination = candidate.transaction, self.destination_of(candidate)
         origin, needs = transaction.origin_key, tuple[Need, ...]()
         if self.shard_of_key(origin) != destination:

@@ -38,7 +38,9 @@ from quarkparsec.wire.borrowing import EntryCopy
 
 
 def sweep(draft: BlockDraft, state: ShardState) -> None:
-    """Add the next piece of garbage collection after a split to the draft. Sealing writes it."""
+    """Run lane 0: add the next piece of the garbage collection after a split to `draft`, if any is left. Sealing
+    writes it.
+    """
     if state.sweep:
         draft.swept = state.next_piece()
 
@@ -52,9 +54,10 @@ def run_in_leg(
     *,
     lender: Lender | None = None,
 ) -> Outcome:
-    """Execute a transaction, with these copies and those that its leg has already. `rollback(0)` can undo it.
+    """Execute `transaction` in the open execution leg, on the `borrowed` copies and those that the leg already has.
 
-    `lender` gives further copies when the run asks for them.
+    `lender` supplies further copies on demand. The transaction isn't included yet, and the journal's `rollback(0)`
+    undoes it.
     """
     return execute_ticketed(
         draft.state, transaction, frame_key, draft.context, draft.gas_left, borrowed, trial, lender
@@ -62,33 +65,42 @@ def run_in_leg(
 
 
 def include_in_leg(draft: BlockDraft, transaction: Transaction, done: Done) -> None:
-    """Keep an executed transaction in the block. The next one belongs to the same leg, unless that is ended."""
+    """Include `transaction`, which `run_in_leg` has just executed, in the block. Its leg stays open for the next
+    transaction.
+    """
     draft.state.keep_for_leg()
     draft.include(transaction, draft.journal.frame_key, done)
 
 
 def can_share_leg(draft: BlockDraft, transaction: Transaction) -> bool:
-    """Return whether a transaction may be in a leg with others. One with explicit keys sees other accounts than
-    they do.
+    """Return whether `transaction` may share an execution leg, and so its borrowed accounts, with other transactions.
+
+    A transaction with explicit shard keys may not, because it sees other accounts than they do.
     """
     return transaction.from_key is None and draft.context.revision >= SHARED_CALLS
 
 
 def end_leg(draft: BlockDraft, leg: ExecutionLeg) -> None:
-    """Record the leg of the transactions that were included last. The state still says what they have returned."""
+    """Close the open execution leg, and record it in `draft` as `leg`. Its changes to borrowed accounts stay readable
+    (`state.borrowed.returned`).
+    """
     draft.state.end_leg(leg.borrowed, refers_to_all=draft.context.runs_anywhere)
     draft.ticket_legs.append(leg)
 
 
 def apply_write_set(draft: BlockDraft, leg: WriteSet) -> None:
-    """Adopt what an execution leg in another shard has changed about entries of this shard."""
+    """Apply and record `leg`: the changes that a transaction in another shard has made to accounts that this shard
+    had lent.
+    """
     for copy in leg.returned:
         draft.state.take_back(copy)
     draft.ticket_legs.append(leg)
 
 
 def intervene(draft: BlockDraft, leg: Intervention) -> None:
-    """Give accounts the values that the user of a development chain has chosen. The supply changes with them."""
+    """Set the accounts in `leg` to the values that the user of a development chain has chosen. Changes of balances
+    count as minted or burned.
+    """
     for copy in leg.returned:
         before = draft.state.shard.lend(
             Address(copy.recipient, home_key(copy.recipient)), (), with_code=False
@@ -105,7 +117,9 @@ def _balance(copy: EntryCopy) -> int:
 
 
 def apply_credits(draft: BlockDraft) -> None:
-    """Add what lane 3 of all shards has sent here to accounts and rows."""
+    """Run lane 4: add the payments and row credits that lane 3 has delivered to this shard, in the order of their
+    source shards.
+    """
     for source in sorted(draft.credits):
         for credit in draft.credits[source]:
             if isinstance(credit, Credit):

@@ -27,7 +27,7 @@ from quarkparsec.types import Slot
 
 
 class SpreadingRun:
-    """The step of one block in one shard."""
+    """One shard's work in one block towards spreading an existing contract's storage over its storage partitions."""
 
     def __init__(
         self, step: Spreading, committed: ShardState, working: WorkingState, context: BlockContext
@@ -38,15 +38,21 @@ class SpreadingRun:
         self._context: Final = context
         self._has_contract: Final = committed.place.owns(step.shard_key)
         self.sends_words: Final = self._has_contract and step.is_plain
-        """Whether the block needs lane 3."""
+        """Whether this block may copy words to the partitions, for which it needs lane 3."""
 
     @property
     def row_credits(self) -> Counter[bytes]:
-        """What the step adds to words, by account ‖ slot. All calls of the block must have run."""
+        """The amounts that this block adds to words of the partitions and the outbox, by account ‖ slot. Read this
+        only after the block's last call.
+        """
         return self._copy[0] if self.sends_words else Counter()
 
     def finish(self) -> Spreading | None:
-        """End the step in lane 4. Returns the new progress if the contract lives in this shard."""
+        """Finish the block's step in lane 4: mark the contract as spread, or clear more of its old words, if that is
+        due.
+
+        Return the new progress if the contract lives in this shard, and otherwise None.
+        """
         step = self.step
         if step.switches:
             self._switch()
@@ -58,7 +64,11 @@ class SpreadingRun:
 
     @cached_property
     def _copy(self) -> tuple[Counter[bytes], Spreading]:
-        """The row credits that copy the next words and mirror this block's changes, and the progress after them."""
+        """The row credits for this block's copying, and the progress after them.
+
+        They copy the contract's next words to the partitions, empty the outbox, and repeat this block's changes to
+        words up to the cursor. While the step is paused (no quota), those changes go to the outbox instead.
+        """
         step, amounts = self.step, Counter[bytes]()
         if not (step.cursor or self._can_spread()):
             return amounts, step._replace(stage=Stage.REFUSED)
@@ -74,7 +84,7 @@ class SpreadingRun:
             )
             return amounts, step._replace(stage=Stage.COPYING) if amounts else step
         unsent = self._committed.words_after(outbox, b"", step.quota)
-        # Otherwise a contract that grows fast enough would never be copied.
+        # New slots don't count towards the quota. Otherwise a contract that grows fast enough would never be copied.
         new_count = sum([slot > step.cursor and not row.loaded[slot] for slot in changes])
         words, cursor = self._next_words(step.quota - len(unsent) + new_count)
         mirrored = {slot: change for slot, change in changes.items() if slot <= cursor}
@@ -85,6 +95,7 @@ class SpreadingRun:
         return amounts, step._replace(stage=stage, cursor=cursor, copied=step.copied + len(words))
 
     def _can_spread(self) -> bool:
+        """Return whether the step's contract exists under the step's shard key, and may be spread."""
         step, context = self.step, self._context
         account = self._committed.account(step.contract)
         if account is None or account.shard_key != step.shard_key or not context.any_key:
@@ -93,7 +104,9 @@ class SpreadingRun:
         return why_unspreadable(step.contract, account.spread, code, context.everywhere) is None
 
     def _switch(self) -> None:
-        """Mark the contract as spread, or this shard's forwarding pointer to it. Calls trust a forwarding pointer."""
+        """Mark this shard's entry of the contract as spread. That includes a forwarding pointer, because calls rely
+        on its flag.
+        """
         if (row := self._working.shard.contract(self.step.contract)) is not None:
             self._working.journal.overwrite(
                 row, row.to_account()._replace(spread=Spread.STORAGE), {}
@@ -107,6 +120,8 @@ class SpreadingRun:
         return self.step._replace(stage=stage, cursor=cursor)
 
     def _next_words(self, count: int) -> tuple[dict[Slot, int], bytes]:
-        """Return the contract's next words as they were before this block, and the cursor after them."""
+        """Return up to `count` of the contract's words after the cursor, as they were before this block, and the new
+        cursor.
+        """
         words = self._committed.words_after(self.step.contract, self.step.cursor, count)
         return words, LAST_SLOT if len(words) < count else max(words, default=self.step.cursor)

@@ -50,7 +50,7 @@ class Opening(NamedTuple):
 def open_block(
     genesis: Genesis, parent_hash: Hash32, message: wire.Open, block_hash: BlockHash
 ) -> Opening:
-    """Return the opening that the master's `Open` describes."""
+    """Return the parents and the execution context of the new block that the master's `message` opens."""
     rules, seed = decode_rules(message.rules), Hash32(message.seed)
     context = _context(genesis, rules, message.shard_count, block_hash)._replace(
         number=message.round.epoch,
@@ -70,7 +70,9 @@ def open_block_again(
     shard_count: int,
     block_hash: BlockHash,
 ) -> Opening:
-    """Return the opening of an existing block, in whose epoch there were `shard_count` shards."""
+    """Reconstruct the parents and the execution context of the existing `block`, whose epoch had `shard_count`
+    shards.
+    """
     header = block.header
     context = _context(genesis, block.rules, shard_count, block_hash)._replace(
         number=header.number,
@@ -91,7 +93,9 @@ def open_block_again(
 def _context(
     genesis: Genesis, named: ChainRules | None, shard_count: int, block_hash: BlockHash
 ) -> BlockContext:
-    """Return what all blocks with these rules have in common."""
+    """Return a block context for the rules `named`. The caller fills in number, timestamp, base fee and
+    prevrandao.
+    """
     rules = rules_in_force(named, genesis.rules)
     return BlockContext(
         chain_id=genesis.chain_id,

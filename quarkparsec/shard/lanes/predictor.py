@@ -1,4 +1,7 @@
-"""Access prediction from learned patterns. A call gets the pattern of the most similar studied call, which has
+"""Access prediction from learned patterns. A *pattern* predicts which keys a call uses, and comes from a *study*,
+which profiles one call.
+
+A call gets the pattern of the most similar studied call, which has
 
 1. the same *function*, and the same contracts in its data;
 2. the same function: the same contract and layout;
@@ -20,25 +23,26 @@ from quarkparsec.types import RECIPIENT_BYTES, SELECTOR_BYTES, WORD_MAX, LockTyp
 from quarkparsec.wire.borrowing import Need, code_key_of
 
 NAMES_MAX: Final = 4_096
-"""The kinds of calls whose patterns a shard keeps. A swap's pattern takes 10 KB, and most kinds share one."""
+"""The most kinds of calls whose patterns a shard caches. A swap's pattern takes 10 KB, and most kinds share a
+pattern."""
 
 VARIANTS_MAX: Final = 4
-"""The patterns of a layout that are tried before a call is studied."""
+"""The most patterns that are kept for one layout. They are tried before a call is studied."""
 
 STUDIES_MAX: Final = 4
-"""The studies of a shard in a block."""
+"""The most studies that a shard makes in one block."""
 
 STUDY_RUNS: Final = 16
-"""A study costs about so many runs, and so does a miss under a ticket."""
+"""A study costs about as much as this many runs, and so does a miss under a ticket."""
 
 
 class Predictor:
-    """Finds patterns, and learns new ones."""
+    """Caches the access patterns of calls, and learns new patterns from calls that were mispredicted."""
 
     def __init__(self) -> None:
         self._patterns: Final = Cache[bytes, Pattern](NAMES_MAX)
         self._variants: Final = Cache[bytes, list[Pattern]](NAMES_MAX // VARIANTS_MAX)
-        """By layout, the newest first."""
+        """By layout, the patterns learned for it, newest first."""
         self._misses: Final = Cache[bytes, int](NAMES_MAX)
         self._studies = 0
 
@@ -49,12 +53,14 @@ class Predictor:
         self._misses.share(NAMES_MAX, sharers)
 
     def begin_block(self) -> None:
-        """Allow further studies."""
+        """Reset the count of studies, which is limited for each block."""
         self._studies = 0
 
     def match(self, call: Transaction) -> tuple[Pattern | None, bool]:
-        """Return a call's pattern, and whether that is its function's own. Another contract may have other
-        conflict keys.
+        """Return the access pattern for `call`, or None; and whether it was learned from the same contract's
+        function.
+
+        If not, it comes from another contract with the same layout, whose conflict keys may differ.
         """
         function = function_of(call)
         if (pattern := self._patterns.get(function)) is None:
@@ -68,7 +74,11 @@ class Predictor:
         return _name(call, self._patterns.get(function_of(call)))
 
     def is_due(self, call: Transaction, runs: int = STUDY_RUNS) -> bool:
-        """Count mispredicted runs. Returns whether they are worth a study, and have doubled since the last one."""
+        """Count `runs` mispredicted runs for calls like `call`, and return whether to study such a call now.
+
+        That is so when the count reaches the cost of a study, and each time it doubles, unless the block has had
+        STUDIES_MAX.
+        """
         if self._studies >= STUDIES_MAX:
             return False
         name = self.name_of(call)
@@ -79,7 +89,12 @@ class Predictor:
     def learn(
         self, samples: Sequence[Sample], study: Study, *, lacks_conflict_key: bool = False
     ) -> None:
-        """Give calls like these the pattern that fits their runs best: a known one, or else a new one."""
+        """Store for calls like `samples` the pattern that predicts their runs best: a known pattern, or a new one
+        from `study`.
+
+        The study is only made if every known pattern has errors, or with `lacks_conflict_key`: the calls have kept
+        changing each other's results, so a pattern with conflict keys is preferred.
+        """
         call, function = samples[0][0], function_of(samples[0][0])
         variants = self._variants.get(layout_of(call)) or []
         errors = {
@@ -104,7 +119,9 @@ class Predictor:
             self._patterns.put(_name(call, general), pattern)
 
     def learn_before_run(self, call: Transaction, table: WordTable, draft: BlockDraft) -> None:
-        """Learn from a call that is about to run outside a leg of sums, if that is due."""
+        """Count a misprediction for `call`, which is about to run outside a leg of sums. If a study is due, profile
+        the call on `table` and learn its pattern.
+        """
         if (
             call.to is not None
             and call.from_key is None
@@ -118,15 +135,20 @@ class Predictor:
             draft.journal.faults.extend(study.faults)
 
     def forget(self, call: Transaction) -> None:
-        """Drop the pattern of `call`, which used nothing that was borrowed for it, so that the next such call may
-        take lane 1.
+        """Drop the pattern of `call`, because the call used nothing that was borrowed for it. The next such call may
+        then try lane 1.
         """
         for name in self.name_of(call), function_of(call):
             self._patterns.pop(name)
             self._misses.pop(name)
 
     def needs(self, call: Transaction, table: WordTable) -> list[Need]:
-        """Return what a call will probably borrow if it runs here under a ticket. The table's counters continue."""
+        """Predict which accounts, slots and codes `call` must borrow from other shards if it runs here; [] without a
+        pattern.
+
+        Counters that the call increments are advanced in `table`, so that the prediction for the next call continues
+        from there.
+        """
         pattern, is_own = self.match(call)
         if pattern is None:
             return []
@@ -136,7 +158,7 @@ class Predictor:
             return word
 
         values, needs = pattern.formulas.values(call, read), []
-        # The accounts that another contract always uses say nothing about this one.
+        # If the pattern is another contract's, ignore its fixed addresses: they say nothing about this contract.
         is_alien = (lambda _: False) if is_own else pattern.formulas.is_constant
         for callee in [
             Recipient(values[number]) for number in pattern.callees if not is_alien(number)
@@ -152,15 +174,20 @@ class Predictor:
 
 
 def layout_of(call: Transaction) -> bytes:
-    """Return a call's selector, and the length of its data, because arrays shift the arguments."""
+    """Return the *layout* of `call`: its selector ‖ the length of its data. The length matters because arrays shift
+    the arguments.
+    """
     return call.data[:SELECTOR_BYTES] + len(call.data).to_bytes(4)
 
 
 def function_of(call: Transaction) -> bytes:
-    """Return a call's contract ‖ layout."""
+    """Return the key that identifies the function of `call`: its target ‖ its selector ‖ the length of its data."""
     return (call.to or b"") + call.data[:SELECTOR_BYTES] + len(call.data).to_bytes(4)
 
 
 def _name(call: Transaction, general: Pattern | None) -> bytes:
+    """Return the cache key for `call`: its function, and the contracts that its data names where the pattern
+    `general` expects them.
+    """
     named = [call.data[at : at + RECIPIENT_BYTES] for at in general.named] if general else ()
     return b"".join([function_of(call), *named])

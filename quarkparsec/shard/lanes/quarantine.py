@@ -30,20 +30,20 @@ from quarkparsec.types import Hash32, ShardId
 from quarkparsec.wire.epoch import Round
 
 WEIGHT_MAX: Final = 8.0
-"""The weight at which a suspect is refused. One that is alone has 2 after its first failure."""
+"""The weight at which a suspect is refused. A transaction that was alone in a failed round starts with 2."""
 
 EMPTY_FAILURES_MAX: Final = 3
-"""Failed rounds in a row without any transaction. Then the fault is the shard's own, and it stops."""
+"""After this many failed rounds in a row without any transaction, the fault is the shard's own, and it stops."""
 
 SHARED_FAILURES_MAX: Final = 32
-"""Failed rounds in a row for which a shard accuses others, before it stops. Bisection takes half as many at most.
-Each costs all shards a round, and new transactions may keep arriving for a shard that can't make any block."""
+"""The most failed rounds in a row for which a shard accuses others, before it stops. Bisection takes half as many at
+most. Each costs all shards a round, and new transactions may keep arriving for a shard that can't make any block."""
 
 RECENT_ROUNDS: Final = 4
 """The rounds whose transactions a shard remembers. An accusation may arrive after the master has opened the next."""
 
 SUSPICION_BLOCKS_MAX: Final = 1_000
-"""Blocks without a failure after which all suspects are forgotten. Some never come again."""
+"""After this many blocks without a failure, all suspects are forgotten. Some of them are never tried again."""
 
 ALWAYS_FAILS: Final = "dropped unpaid: this node fails whenever it makes a block with it"
 
@@ -57,7 +57,10 @@ class Ruling(Enum):
 
 
 class Probation:
-    """The transactions of one round. Its jobs use it, while the quarantine stays with the shard's machine."""
+    """Decides which suspects one round may try, and records all transactions that it has tried.
+
+    The round's jobs use this object, while the `Quarantine` stays with the shard's machine.
+    """
 
     def __init__(
         self,
@@ -70,7 +73,8 @@ class Probation:
         self.tried: Final[set[Hash32]] = set()
         self.weights: Final = weights or {}
         self.witnesses: Set[ShardId] = frozenset()
-        """The shards that must take part in the block, because it refuses what they have failed on."""
+        """The accusers that must take part in the epoch, because this block refuses a transaction that they have
+        failed on."""
         self._accusers: Final = accusers
         self._takes_suspects: Final = takes_suspects
         self._may_refuse: Final = may_refuse
@@ -78,8 +82,9 @@ class Probation:
         """The total weight of the suspects tried. Invariant: ≤ 1, unless there is only one."""
 
     def rule(self, transaction_hash: Hash32) -> Ruling:
-        """Decide whether this round tries a transaction, postpones it or refuses it. Call this before any work on
-        it.
+        """Decide whether this round tries a transaction, postpones it or refuses it, by its weight as a suspect.
+
+        Call this before any work on the transaction: TRY records it as tried.
         """
         if self.weights and transaction_hash not in self.tried:
             weight = self.weights.get(transaction_hash, 0.0)
@@ -97,11 +102,12 @@ class Probation:
 
 
 class Quarantine:
-    """The suspects of one shard."""
+    """The transactions that one shard suspects of making rounds fail, with their weights."""
 
     def __init__(self) -> None:
         self._weights: Mapping[Hash32, float] = {}
-        """Replaced and never changed, because the job of an aborted round may still read it."""
+        """The weight of each suspect. Replaced and never changed in place, because the job of an aborted round may
+        still read it."""
         self._accusers = frozenset[ShardId]()
         """The shards, this one included, whose rounds have failed after they had received work from others."""
         self._recent: Final = deque[tuple[Round, Probation]](maxlen=RECENT_ROUNDS)
@@ -111,14 +117,20 @@ class Quarantine:
 
     @property
     def is_hopeless(self) -> bool:
-        """Whether rounds fail even without transactions, or whatever the other shards leave out."""
+        """Whether so many rounds in a row have failed that leaving transactions out won't help, and the shard should
+        stop.
+        """
         return (
             self._empty_failures >= EMPTY_FAILURES_MAX
             or self._shared_failures >= SHARED_FAILURES_MAX
         )
 
     def probation(self, epoch_round: Round, router: LaneRouter) -> Probation:
-        """Return the record for a new round."""
+        """Create and remember the `Probation` of the new round `epoch_round`.
+
+        While there are accusers, the shards try their suspects in different rounds, and refuse a suspect only if all
+        accusers are present.
+        """
         accusers, number = self._accusers, epoch_round.epoch + epoch_round.attempt
         probation = Probation(
             self._weights,
@@ -130,8 +142,10 @@ class Quarantine:
         return probation
 
     def suspect(self, probation: Probation, accuser: ShardId | None = None) -> None:
-        """Raise the weights of what a failed round of this shard has tried. `accuser` is this shard, if it accuses
-        others.
+        """Record a failed round of this shard, and raise the weights of the transactions that its `probation` has
+        tried.
+
+        `accuser` is this shard's id if it also accuses other shards, and otherwise None.
         """
         self._raise_weights(probation, accuser)
         is_empty = accuser is None and not probation.tried
@@ -139,8 +153,8 @@ class Quarantine:
         self._shared_failures += accuser is not None
 
     def receive(self, accuser: ShardId, epoch_round: Round) -> None:
-        """Raise the weights of what this shard tried in `epoch_round`, which failed in `accuser` after work from
-        here.
+        """Handle the accusation that `epoch_round` failed in the shard `accuser` after work from here: raise the
+        weights of the transactions that this shard tried in that round.
         """
         for recent_round, probation in self._recent:
             if recent_round == epoch_round:
@@ -161,7 +175,10 @@ class Quarantine:
             self._accusers = frozenset()
 
     def _raise_weights(self, probation: Probation, accuser: ShardId | None) -> None:
-        """Double the weights that a round had. So it counts once, however many shards have failed in it."""
+        """Give each transaction that `probation` has tried twice the weight that it had when that round began.
+
+        So a round counts only once, however many shards have failed in it. A new suspect gets 2 / the number tried.
+        """
         tried, had, now = frozenset(probation.tried), probation.weights, self._weights
         doubled = {suspect: 2 * had.get(suspect, 1 / len(tried)) for suspect in tried}
         self._weights = {

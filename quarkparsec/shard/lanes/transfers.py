@@ -8,8 +8,8 @@ call, and waits for another epoch. Then the shard makes a new plan with a higher
 destinations of the old one. No refusal is ever forgotten, so the plans come to an end. When all destinations have
 accepted the last version, the lane has ended here, and the plan is carried out.
 
-A credit under an explicit key also goes to its recipient's home, as a question: only that knows of every contract
-(`runners.named_targets`). It refuses in the same way, and otherwise takes nothing.
+A credit under an explicit key also goes to its recipient's home, as a question: only the home knows whether the
+address is a contract (`runners.named_targets`). The home refuses in the same way, but never takes the money.
 
 Debits and credits are only drafts until the root block of the epoch is durable. So both happen, or neither does.
 
@@ -63,15 +63,19 @@ class _Planned(Struct, frozen=True, gc=False):
 
 
 class CreditKeys:
-    """The keys under which one block finds the recipients of its credits."""
+    """Resolves the shard keys of the recipients that one block credits. A shard has only one account
+    for a recipient.
+    """
 
     def __init__(self, shard: ShardReader) -> None:
         self._shard: Final = shard
         self._first: Final[dict[Recipient, ShardKey]] = {}
-        """The first key of each recipient that was sent a credit. An account has only one key."""
+        """The shard key in the first credit to each recipient. A new account gets that key."""
 
     def of(self, recipient: Recipient, key: ShardKey) -> ShardKey:
-        """Return the key of the account that would get money which is sent to this one."""
+        """Return the shard key of the account in this shard that would receive money sent to
+        `recipient` under `key`.
+        """
         return self._shard.key_of(Address(recipient, self._first.setdefault(recipient, key)))
 
 
@@ -97,7 +101,7 @@ class TransferLane:
         self._gas_planned = 0
         self._invalid: list[Invalid] = []
         self._calls: Final[dict[Hash32, Candidate]] = {}
-        """Refused transfers: they are calls, because their recipient is a contract."""
+        """By hash, the transfers that turned out to be calls, because their recipient is a contract."""
         self._awaited: set[ShardId] = set()
         """The other shards in `_plan` that haven't accepted this version. The lane ends here when a plan leaves it
         empty."""
@@ -127,7 +131,9 @@ class TransferLane:
         return self._sent_ms + RESEND_MS if self._awaited else None
 
     def step(self, now_ms: int, items: Iterable[tuple[ShardId, LaneItem]]) -> list[Outgoing]:
-        """Process messages from other shards, and return messages for them."""
+        """Take one step of lane 3: make the first plan, process other shards' `items`, and resend unanswered credits.
+        Return the messages to send.
+        """
         outgoing: list[Outgoing] = []
         if not self._version:
             self._sort_row_credits()
@@ -147,6 +153,9 @@ class TransferLane:
         return self._take_answer(now_ms, source, item) if is_current else []
 
     def _take_credits(self, source: ShardId, item: Credits) -> list[Outgoing]:
+        """Store the credits that `source` has sent, in place of its earlier version, and answer with those that this
+        shard refuses. Ignore an outdated version.
+        """
         if item.version < self._incoming.get(source, 0):
             return []
         self._incoming[source] = item.version
@@ -161,8 +170,10 @@ class TransferLane:
         return [(source, CreditsResponse(item.version, tuple(refused)))]
 
     def _refusal(self, recipient: Recipient, key: ShardKey) -> ShardKey | None:
-        """Return the key under which a credit's transfer has to run as a call; None if this shard accepts the
-        credit.
+        """Return None if this shard accepts a credit to `recipient` under `key`.
+
+        It refuses if the recipient runs code, or has another key here. Then return the shard key under which the
+        transfer must run as a call.
         """
         state = self._draft.state
         if not state.shard.owns(key):
@@ -175,6 +186,9 @@ class TransferLane:
         return found if runs_code or found != key else None
 
     def _take_answer(self, now_ms: int, source: ShardId, item: CreditsResponse) -> list[Outgoing]:
+        """Handle the answer of `source` to the current plan. If it refuses credits, make a new plan without those
+        transfers.
+        """
         if item.refused and source in self._awaited:
             for refusal in item.refused:
                 self._reclassify_as_call(
@@ -191,6 +205,9 @@ class TransferLane:
     # --- the plan
 
     def _sort_row_credits(self) -> None:
+        """Group the block's row credits by destination. Each other shard that must take part as a witness gets at
+        least an empty list.
+        """
         lane_router = self._lane_router
         for key in sorted(self._work.witnesses):
             if lane_router.is_other(witness := lane_router.shard_of_key(key)):
@@ -201,7 +218,9 @@ class TransferLane:
             self._row_credits.setdefault(destination, []).append(credit)
 
     def _make_plan(self, now_ms: int) -> list[Outgoing]:
-        """Debit all senders that can pay. The journal can undo the debits for the next plan."""
+        """Make the next version of the plan: undo the last one, debit all transfers that are valid, and return the
+        credits to send.
+        """
         earlier = self._plan.keys() | self._row_credits.keys()
         journal = self._draft.journal
         if self._version:
@@ -226,7 +245,9 @@ class TransferLane:
         return self._send_credits(now_ms)
 
     def _plan_transfer(self, candidate: Candidate) -> bool:
-        """Debit a transfer. Returns whether the sender's next one can follow."""
+        """Validate and debit the transfer `candidate`, and add its credit to the plan. Return False if it is left
+        out, and with it the sender's later transfers.
+        """
         transaction, frame_key = candidate.transaction, candidate.frame_key
         recipient = transaction.to
         home = None if transaction.to_key is None else self._lane_router.home_to_ask(candidate)
@@ -250,10 +271,11 @@ class TransferLane:
         return True
 
     def _admit(self, candidate: Candidate, recipient: Recipient, home: ShardId | None) -> bool:
-        """Return whether this shard has nothing against a transfer. One that it finds to be a call is kept as
-        such.
+        """Return whether `candidate` may enter the plan as a plain transfer to `recipient`, as far as this shard can
+        tell.
 
-        `home`: the shard that is asked about the recipient.
+        `home` is the shard that must confirm that the recipient is no contract, if any. If this shard is asked and
+        refuses, the transaction is reclassified as a call.
         """
         transaction, lane_router = candidate.transaction, self._lane_router
         if transaction.hash in self._calls or not lane_router.is_transfer(candidate):
@@ -269,7 +291,7 @@ class TransferLane:
             return True
         try:
             return is_transfer(self._draft.journal, transaction, recipient, self._draft.context)
-        except KeysNeeded:  # the recipient's home doesn't know of it what this shard was told
+        except KeysNeeded:  # only another shard could tell whether it is a call
             return False
 
     def _send_credits(self, now_ms: int) -> list[Outgoing]:
@@ -281,7 +303,9 @@ class TransferLane:
         return Credits(self._version, money, tuple(self._row_credits.get(shard, ())))
 
     def _end_if_taken(self) -> None:
-        """Carry out the plan once all destinations have accepted it."""
+        """End the lane if all destinations have accepted the plan: include its transfers in the draft, and keep this
+        shard's own credits for lane 4.
+        """
         if self._awaited or self._has_ended:
             return
         self._has_ended = True
