@@ -126,8 +126,8 @@ class ReadAccountInfos(
 ):
     """Read the balances and nonces of accounts in one shard; None for contracts that live elsewhere.
 
-    An account's home has a forwarding pointer to such a contract
-    (`state/visibility.py`), so the caller needn't query the directory first.
+    An account's home has a forwarding pointer to such a contract (`state/visibility.py`), so the caller needn't query
+    the directory first.
     """
 
     def handle(self, shard: Shard) -> list[SentAccountInfo | None]:
@@ -368,7 +368,7 @@ class ProveBeforeSplit(Prove, frozen=True, kw_only=True):
 
 
 class FindNonce(StateQuery[int | None, Epoch | None], frozen=True):
-    """Find by binary search the epoch in which an account used `nonce`; None if not by `epoch`.
+    """Find by binary search the epoch in which an account used `nonce`; None if it hadn't used it by `epoch`.
 
     Raises PrunedHistory.
     """

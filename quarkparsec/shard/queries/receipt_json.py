@@ -74,9 +74,10 @@ class RenderReceipts(BlockQuery[list[bytes | Unrendered], list[bytes | Unrendere
 
 
 def start_after(shift: Offsets, position: int, logs_before: int, receipt: Receipt) -> Offsets:
-    """Return the transactions, logs and gas that the root block has before one transaction.
+    """Return how many transactions, logs and gas the root block has before one transaction.
 
-    `shift` is the share of other shards. `position`, `logs_before` and `receipt` give that of its own shard.
+    `shift` has the other shards' totals before it. Its own shard's follow from its `position`, `logs_before` and
+    `receipt`.
     """
     gas_before = receipt.cumulative_gas_used - receipt.gas_used
     return Offsets(shift.transactions + position, shift.logs + logs_before, shift.gas + gas_before)

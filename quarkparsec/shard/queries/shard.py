@@ -95,7 +95,11 @@ class Shard:
         return changes_bytes(self._store, epoch, None, size_bytes) > size_bytes
 
     def changed_lists(self, after: Epoch, until: Epoch) -> list[bytes] | None:
-        """Return `few_changed_lists` for this shard. Raises Elsewhere after a split."""
+        """Return the encoded list of changed keys for each block after `after`, up to `until`; None if they are too
+        many or pruned.
+
+        Raises Elsewhere after a split.
+        """
         snapshot = self._store.snapshot()
         if read_place(snapshot).shard_count != self._shard_count:
             raise Elsewhere(f"shard {self._shard_id} has been split")
