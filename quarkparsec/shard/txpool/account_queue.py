@@ -66,7 +66,9 @@ class AccountQueue:
 
     @property
     def has_unsecured(self) -> bool:
-        """Whether one call could make several pending transactions unpayable at once."""
+        """Whether the account has a delegation and several pending transactions, which one call of somebody else
+        could make unpayable.
+        """
         return self.is_delegated and len(self.pending) > 1
 
     @property
@@ -84,7 +86,7 @@ class AccountQueue:
         return None
 
     def cost_before(self, nonce: int) -> int:
-        """Return the highest cost of the pending transactions, without the one that has this nonce."""
+        """Return the total maximum cost of the pending transactions, without the one that has `nonce`, if any."""
         held = self.find(nonce) if nonce < self.next_nonce else None
         return self.pending_cost - (held.cost if held else 0)
 
@@ -99,7 +101,9 @@ class AccountQueue:
             self._promote()
 
     def append(self, item: Pooled) -> bool:
-        """Add a transaction after all others, if it is pending there. Returns whether it is."""
+        """Append `item` to the pending transactions if it has the next nonce, the balance covers it, and none is
+        queued. Return whether it was added.
+        """
         count, cost = len(self.pending), self.pending_cost + item.cost
         if item.nonce != self.nonce + count or cost > self.balance or self.queued:
             return False
@@ -108,12 +112,16 @@ class AccountQueue:
         return True
 
     def insert(self, item: Pooled) -> None:
-        """Add a transaction with an unused nonce. It is pending if it continues the nonces."""
+        """Add `item`, whose nonce must be unused. It becomes pending, with any that follow it, if there is no gap and
+        the balance suffices.
+        """
         self.queued.insert(self._queued_index(item.nonce), item)
         self._promote()
 
     def remove(self, item: Pooled) -> list[Pooled]:
-        """Remove `item`. The transactions after it become queued; return those that exceed the limit."""
+        """Remove `item`. If it was pending, the later transactions become queued. Remove and return those beyond
+        `queued_max`.
+        """
         index = item.nonce - self.nonce
         if index >= len(self.pending):
             del self.queued[self._queued_index(item.nonce)]
@@ -129,7 +137,9 @@ class AccountQueue:
         return items
 
     def advance(self, nonce: int, balance: int) -> list[Pooled]:
-        """Update nonce and balance after a commit. Returns the transactions that have to leave the pool."""
+        """Set the account's `nonce` and `balance` after a commit. Remove and return the transactions whose nonces are
+        used, that the account can't pay for, or that exceed `queued_max`.
+        """
         executed = nonce - self.nonce
         stale = self.pending[:executed]
         del self.pending[:executed]
@@ -145,7 +155,10 @@ class AccountQueue:
         return stale + self._trim_queued()
 
     def _drop_unpayable(self) -> list[Pooled]:
-        """Fit the pending transactions to the balance. Returns those that cost more than the whole balance."""
+        """Move pending transactions back to queued, from the last on, until the balance covers the rest.
+
+        If any was moved, remove and return the queued transactions that alone cost more than the balance.
+        """
         count = len(self.pending)
         cost = self.pending_cost
         while cost > self.balance:

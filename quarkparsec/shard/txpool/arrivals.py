@@ -48,9 +48,9 @@ class Arrivals:
             self._size_bytes -= len(self._arrivals.popleft().raw) + _OVERHEAD_BYTES
 
     def after(self, now_ms: int, number: int | None) -> ArrivalsResponse:
-        """Return the arrivals after this number, as far as they are remembered; none without a number.
+        """Return the remembered arrivals after `number`; none if it is None.
 
-        New ones are remembered for a while.
+        Each call also keeps the recording of new arrivals switched on for ARRIVALS_MS.
         """
         self._wanted_until_ms = now_ms + ARRIVALS_MS
         self._last = max(self._last, now_ms * 1000)

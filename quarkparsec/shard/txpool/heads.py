@@ -1,4 +1,4 @@
-"""An index of each sender's next transaction, its *head*. With it, no block and no timer looks at all senders.
+"""An index of each sender's next transaction, its *head*. It saves blocks and timers a scan of all senders.
 
 The pool says which queues have changed, and the index catches up when it is next asked. A change of the base fee
 concerns only the heads whose fee caps lie between the old one and the new. Those are found by a
@@ -22,24 +22,26 @@ from quarkparsec.wire.epoch import Work
 _NONE, _PATIENT, _STUCK, _HEAVY, _READY = Work
 
 _Counted = tuple[Pooled | None, Work, int, int, int]
-"""What the index has counted of a queue: its head, its work, its half, its pending transactions if the head can
-run, and its queued ones."""
+"""What the index has recorded for a queue: its head, its kind of work, its half of the shard after a split, the
+number of its pending transactions if the head can run, and that of its queued ones."""
 
 _UNCOUNTED: Final[_Counted] = None, _NONE, 0, 0, 0
 _NO_FEE_CAP: Final = 2**256
 
 
 class Heads:
-    """The heads of one pool. Its fields are valid after `catch_up`."""
+    """The index of each sender's next transaction in one pool. Its fields are valid after `catch_up`."""
 
     def __init__(self) -> None:
         self.stuck: Set[Hash32] = frozenset()
         """Transactions that the last block would have included if all shards had been present."""
         self.by_tip: Final = TipOrder()
+        """The queues whose heads pay the base fee, and are ordered by tip."""
         self.ranked: Final[dict[AccountQueue, None]] = {}
-        """The queues whose heads pay the base fee: the ordinary ones, and the ranked ones."""
+        """The queues whose heads pay the base fee, and are ordered by the fair queue (`ranking`)."""
         self.runnable: Final = OrderedDict[AccountQueue, int]()
-        """All of them, in the order in which their heads' waits have begun, each with a number that grows so."""
+        """All queues whose heads pay the base fee, longest waiting first. Each maps to the value of `wait_count` when
+        its wait began."""
         self.wait_count = 0
         self.work_counts: Final = [0] * len(Work)
         """The queues with each kind of work. The count for NONE means nothing."""
@@ -57,7 +59,7 @@ class Heads:
         self._fee_caps: Final[list[bytes]] = []
 
     def changed(self, queue: AccountQueue) -> None:
-        """Note that a queue has changed. An empty one has left the pool."""
+        """Mark `queue` as changed, so that `catch_up` indexes it again. An empty queue has left the pool."""
         if queue.pending or queue.queued or queue in self._counted:
             self._changed[queue] = None
         else:
@@ -90,7 +92,9 @@ class Heads:
                 self._reindex(queue)
 
     def work_of(self, queue: AccountQueue, base_fee: int) -> Work:
-        """Return the work that a sender's transactions are for a block with this base fee."""
+        """Classify the next transaction of `queue` for a block with `base_fee`: none, priced too low, stuck, heavy or
+        ready.
+        """
         if not queue.pending:
             return _NONE
         head = queue.pending[0]
@@ -130,6 +134,7 @@ class Heads:
             )
 
     def _index_fee_cap(self, queue: AccountQueue, old: Pooled | None, new: Pooled | None) -> None:
+        """Move `queue` in the index by fee cap from its `old` head to its `new` head. Either may be None."""
         if new is not None:
             if (
                 old is not None
@@ -150,7 +155,9 @@ class Heads:
     def _replace_runnable_head(
         self, queue: AccountQueue, old: Pooled | None, new: Pooled | None
     ) -> None:
-        """Follow a change of a queue's runnable head."""
+        """Update `by_tip`, `ranked` and `runnable` after the runnable head of `queue` has changed from `old` to
+        `new`. Either may be None.
+        """
         if old is not None:
             self.by_tip.remove(queue)
             if old.candidate.stage:
@@ -168,10 +175,12 @@ class Heads:
 
 
 def _key(fee: int) -> bytes:
-    """Return a fee in a form that sorts like the number."""
+    """Encode `fee` as bytes that sort like the number."""
     return fee.to_bytes(32)
 
 
 def _wait_of(head: Pooled) -> tuple[Hash32, int, int]:
-    """Return what a wait is about: a transaction, and the two counts of which every escalation changes one."""
+    """Return what identifies the wait of `head`: its hash, and two counters that a lock escalation changes. So each
+    escalation restarts the wait.
+    """
     return head.hash, head.candidate.progress, head.candidate.setbacks

@@ -4,7 +4,7 @@
     frames    length (4) ‖ CRC-32 (4) ‖ transactions that have come, and hashes of those that have left
 
 Only differences are appended. Once most of the log is about transactions that have left, it is written anew. So all
-writes together are a few times the size of what was saved, however long that waits.
+writes together are a few times the size of the saved transactions, however long those wait.
 
 A damaged frame costs only its own transactions. Nothing that is read is trusted: senders are recovered from their
 signatures, and a pool checks the rest (`stranded`).
@@ -37,7 +37,7 @@ JOURNAL_SLACK_BYTES: Final = 2**20
 _MARK: Final = b"quarkparsec txpool 1\n"
 _FRAME: Final = Layout(">II")
 _OVERHEAD_BYTES: Final = 80
-"""What a transaction takes besides itself: its other fields, and its hash once it leaves."""
+"""The bytes that a transaction takes besides its raw form: its other fields, and its hash once it leaves."""
 
 Waiting = Pooled | Stranded | TransactionCopy
 
@@ -64,10 +64,11 @@ _decoder: Final = msgpack.Decoder(_Change)
 
 
 class JournalWrite(NamedTuple):
-    """What brings a journal's file up to date."""
+    """The write that brings a journal's file up to date."""
 
     pieces: Iterable[bytes] | None
-    """Encoded as they are read, in any thread. None if nothing waits, and the file isn't needed."""
+    """The bytes to write, encoded lazily by whichever thread iterates. None if nothing waits, and the file isn't
+    needed."""
     is_whole: bool
     """Whether the pieces replace the file. Otherwise they are appended."""
 
@@ -96,10 +97,11 @@ class Journal:
     def update(
         self, waiting: Iterable[Waiting], due_ms: float, clock_ahead_ms: int
     ) -> JournalWrite | None:
-        """Return the write after which the file has what is `waiting`; None if it has that already.
+        """Return the write that makes the file hold exactly the transactions `waiting`; None if it does already.
 
-        What has arrived after `due_ms` isn't added yet: a block will probably take it first. `clock_ahead_ms` is the
-        wall clock minus the clock of arrivals.
+        The write appends the differences, or replaces the file if that is mostly outdated. Transactions that arrived
+        after `due_ms` aren't added yet: a block will probably take them first. `clock_ahead_ms` is the wall clock
+        minus the clock of arrivals.
         """
         saved = self._saved
         due = {
@@ -150,6 +152,9 @@ class Journal:
         return JournalContents(stranded, is_damaged)
 
     def _stranded(self, saved: _Saved, clock_ahead_ms: int, *, is_signed: bool) -> Stranded:
+        """Decode the transaction `saved`. If `is_signed`, verify its sender against its signature. Raises
+        InvalidInput, Rejected.
+        """
         sender = None if is_signed else Recipient(saved.sender)
         transaction = decode_transaction(saved.raw, sender, cluster=self._chain_id)
         if transaction.sender != saved.sender:
@@ -161,7 +166,9 @@ class Journal:
         )
 
     def _note(self, come: Sequence[Waiting], left: Sequence[Hash32]) -> int:
-        """Count the differences. Returns the size of what has come."""
+        """Record that the transactions `come` are added to the file, and those with the hashes `left` removed. Return
+        the size of the added ones.
+        """
         sizes = {item.hash: len(_raw(item)) + _OVERHEAD_BYTES for item in come}
         come_bytes = sum(sizes.values())
         self._waiting_bytes += come_bytes - sum(map(self._saved.pop, left))
@@ -172,6 +179,9 @@ class Journal:
 def _frames(
     header: bytes, come: Sequence[Waiting], left: Sequence[Hash32], clock_ahead_ms: int
 ) -> Iterator[bytes]:
+    """Yield `header`, then checksummed frames with the added transactions `come`. The first frame also has the hashes
+    that have `left`.
+    """
     yield header
     for start in range(0, len(come) or 1, FRAME_TRANSACTIONS_MAX):
         some = [
@@ -199,7 +209,7 @@ def _saved(waiting: Waiting, clock_ahead_ms: int) -> _Saved:
 
 
 def _changes(frames: memoryview) -> Iterator[_Change | None]:
-    """Return the contents of each frame; None for one that is damaged or incomplete."""
+    """Yield the decoded contents of each of `frames`; None for a frame that is damaged or incomplete."""
     while frames:
         size_bytes, checksum = _FRAME.unpack_from(frames) if len(frames) > _FRAME.size else (0, 0)
         if not size_bytes:  # a power cut may leave zeros

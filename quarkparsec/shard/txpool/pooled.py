@@ -7,8 +7,8 @@ The *label* declares, before the transaction runs, which keys of the shard's sta
     anything else               the whole shard
 
 A key is a recipient (its account and code) or recipient ‖ slot. The coinbase and the precompiled contracts are warm
-in every transaction, so the journal doesn't record access to them. One key represents all their accounts, and every
-transaction that runs code under a label of keys has that key.
+in every transaction, so the journal doesn't record access to them. One key represents all their accounts, and it is
+in the label of every transaction that may run code, unless that label is the whole shard.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from quarkparsec.state.journal import Journal
 from quarkparsec.types import Epoch, Hash32, Recipient
 
 NO_RANK: Final = 2**62
-"""Behind every place in line."""
+"""The priority of a transaction that isn't in the fair queue. It sorts after all real priorities."""
 
 ALWAYS_WARM: Final[Key] = b""
 """The accounts of the coinbase and of the precompiled contracts."""
@@ -37,7 +37,7 @@ class Pooled(TransactionCandidate, frozen=True, gc=False):
 
     candidate: Candidate
     transaction: Transaction
-    """The candidate's."""
+    """A shortcut for `candidate.transaction`."""
     cost: int
     """The most it can take from its sender, in wei."""
     arrived_ms: int
@@ -51,7 +51,8 @@ class Pooled(TransactionCandidate, frozen=True, gc=False):
     replaced: tuple[Hash32, ...] = ()
     """Earlier transactions with its nonce that were replaced without a higher price."""
     rank: int = NO_RANK
-    """The place in line with which a block is offered it, if it is ranked and its sender's first one (`ranking`)."""
+    """The fair-queue priority with which a block is offered the transaction, if it is ranked and its sender's first
+    (`ranking`)."""
 
     @classmethod
     def of(
@@ -63,7 +64,7 @@ class Pooled(TransactionCandidate, frozen=True, gc=False):
         epoch: Epoch,
         rank: int = NO_RANK,
     ) -> Pooled:
-        """Add to a candidate the label for its first run."""
+        """Build the pool's record of `candidate`, with its maximum cost and the label for its first run."""
         transaction = candidate.transaction
         return cls(
             transaction.hash,
@@ -89,12 +90,12 @@ class Pooled(TransactionCandidate, frozen=True, gc=False):
 
 
 def label_of(candidate: Candidate, rules: AdmissionRules) -> Label:
-    """Return the label for the next run of `candidate`.
+    """Return the label for the next run of `candidate`: the keys that it is expected to touch, or the whole shard.
 
-    It is made from nothing but the candidate and the chain's rules. So it is a guess, and a wrong guess isn't
-    punished: a transaction that touches more keys gets another place (R16), and so does a payment whose recipient
-    turns out to be a contract. As in Ethereum, an incomplete access list only costs more gas. A block may have
-    time for only one run, so a transaction that has missed keeps the whole shard as its label.
+    The label depends only on the candidate and `rules`. So it is a guess, and a wrong guess isn't punished: a
+    transaction that touches more keys is ordered again (R16), and so is a payment whose recipient turns out to be a
+    contract. As in Ethereum, an incomplete access list only costs more gas. A block may have time for only one run,
+    so a transaction that has missed keeps the whole shard as its label.
     """
     transaction, runs_code = candidate.transaction, candidate.runs_code
     to = transaction.to
@@ -111,12 +112,12 @@ def label_of(candidate: Candidate, rules: AdmissionRules) -> Label:
 
 
 def is_payment(label: Label) -> bool:
-    """Return whether no code may run under this label."""
+    """Return whether `label` is that of a plain payment, under which no code may run."""
     return not label.is_whole and ALWAYS_WARM not in label.may
 
 
 def keys_beyond(journal: Journal, label: Label) -> Keys:
-    """Return the keys outside its label that the last transaction touched."""
+    """Return the keys outside `label` that the last transaction in `journal` has touched."""
     if label.is_whole or not journal.accessed:
         return NO_KEYS
     return journal.accessed.difference(label.eager)

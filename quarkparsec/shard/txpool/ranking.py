@@ -1,12 +1,12 @@
-"""Fair queuing for transactions that may never pay, and so can offer any tip.
+"""Fair queuing for transactions whose runs may keep being undone without a fee, and so can offer any tip.
 
 Such a transaction is *ranked*. Nothing tells it from an honest one before it has run, so a heavy call that keeps
-missing gets all heavy calls of its pool ranked. Three orders give the places in line alternately:
+missing gets all heavy calls of its pool ranked. Three orders alternate in filling the line:
 
-- *by contract*: one call of each contract, first that of the contract which was served longest ago. So a crowd on
-  a few contracts has a few places, however large it is;
-- *oldest first*: no call waits for ever, and a crowd that comes after a call doesn't hold it up;
-- *newest first*: nor does a crowd that has come before it, whichever contracts that calls.
+- *by contract*: one call of each contract, first that of the contract which was served longest ago. So a flood of
+  calls to a few contracts gets only a few places, however large it is;
+- *oldest first*: no call waits for ever, and a flood that comes after a call doesn't hold it up;
+- *newest first*: nor does a flood that has come before it, whichever contracts it calls.
 
 A block may have time for only one call. So an order keeps the first place until the call in that place is served,
 and then the next order leads. Calls that want an escalation have a line of their own, because escalations are rarer
@@ -27,7 +27,7 @@ from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.types import Hash32, Recipient
 
 CONTRACTS_MAX: Final = 4_096
-"""A line remembers when it has served this many contracts. One that it has forgotten counts as new."""
+"""The most contracts for which a line remembers when they were last served. A forgotten contract counts as new."""
 
 
 class Line:
@@ -38,11 +38,14 @@ class Line:
         self._served: Final = OrderedDict[Recipient | None, int]()
         """When a call of each contract was last served, by that clock, and in that order."""
         self._lead = 0
-        """The order that gives the first place."""
+        """The index of the order that fills the first place."""
         self._first: Hash32 | None = None
 
     def arrange(self, waiting: Iterable[Pooled]) -> list[Hash32]:
-        """Return the transactions in the order in which the next block should try them."""
+        """Return the hashes of `waiting` in the order in which the next block should try them.
+
+        That interleaves three orders: round-robin by contract, newest first, and oldest first.
+        """
         orders = self._orders(sorted(waiting, key=lambda item: item.arrival))
         rows = zip(*orders[self._lead :], *orders[: self._lead], strict=True)
         line = list(dict.fromkeys([item.hash for item in chain.from_iterable(rows)]))
@@ -73,15 +76,17 @@ class Line:
 
 
 class Ranking:
-    """Gives the ranks of one pool."""
+    """Assigns the fair-queue priorities of one pool's ranked transactions."""
 
     def __init__(self) -> None:
         self._lines: Final = {False: Line(), True: Line()}
         """By whether their transactions want an escalation."""
 
     def ranks(self, ranked: Collection[Pooled], stuck: Set[Hash32]) -> dict[Hash32, int]:
-        """Return the priority of each of `ranked` in its line. The `stuck` ones come last, or they would keep the
-        first place.
+        """Return the priority of each of `ranked` in its line, by hash; 0 is first.
+
+        The `stuck` transactions, which wait for an unreachable shard, come last. Otherwise they would keep the first
+        place.
         """
         ranks = {item.hash: len(ranked) for item in ranked}
         free = [item for item in ranked if item.hash not in stuck]
@@ -96,8 +101,10 @@ class Ranking:
 
 
 def ranked_with(learned: Iterable[Candidate], firsts: Iterable[Candidate]) -> Iterator[Candidate]:
-    """Return the first transactions of senders that become ranked because of what a block has learned about
-    others.
+    """Yield the heavy calls among `firsts`, the senders' next transactions, moved to the fair queue, if any heavy
+    call in `learned` keeps missing or wants a lock escalation.
+
+    Before a run, nothing distinguishes them from that call.
     """
     if any(
         _is_heavy(candidate) and (candidate.keeps_missing or candidate.wants_turn)

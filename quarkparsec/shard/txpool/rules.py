@@ -59,8 +59,9 @@ class AdmissionRules(NamedTuple):
 def rules_of(
     genesis: Genesis, named: ChainRules | None = None, base_fee: int = 0
 ) -> AdmissionRules:
-    """Return the rules for a block that names these, or none. With its `base_fee`, they also know the usual lowest
-    one.
+    """Return the admission rules for a block with the chain rules `named`, or with those of `genesis` if None.
+
+    If the rules set no lowest base fee, the default bound is derived from the block's `base_fee`.
     """
     rules = rules_in_force(named, genesis.rules)
     return AdmissionRules(
@@ -79,8 +80,10 @@ def rules_of(
 
 
 def _asks_to_spread(transaction: Transaction) -> bool:
-    """Return whether `transaction` asks for a spread contract. Without that feature, a block would run it as an
-    ordinary transaction, and the contract couldn't be spread later.
+    """Return whether `transaction` asks for its new contracts to be spread.
+
+    On a chain without that feature, a block would run it as an ordinary transaction, and the contract couldn't be
+    spread later.
     """
     if transaction.to == SPREAD_ADDRESS and transaction.data == SWITCH_ON:
         return True
@@ -88,8 +91,10 @@ def _asks_to_spread(transaction: Transaction) -> bool:
 
 
 def _check_switch(transaction: Transaction) -> None:
-    """Raise Rejected unless `transaction` sets the switch for spread contracts. A block would take anything else
-    for a payment to an account without a key.
+    """Raise Rejected unless `transaction`, which is sent to SPREAD_ADDRESS, is a valid switch: data 0x01 or 0x00, and
+    no value.
+
+    A block would take anything else for a payment to an account that nobody controls.
     """
     if transaction.value or transaction.data not in (SWITCH_OFF, SWITCH_ON):
         raise Rejected("the switch for spread contracts takes the data 0x01 or 0x00, and no ether")
@@ -141,7 +146,11 @@ def check_admissible(transaction: Transaction, rules: AdmissionRules) -> None:
 
 
 def check_roles(transaction: Transaction, rules: AdmissionRules, state: StateSource) -> None:
-    """Raise Rejected if the sender lacks a role in its shard's committed state."""
+    """Raise Rejected if the chain has role lists, and the sender of `transaction` lacks a role that it needs in the
+    committed `state`.
+
+    Roles that may be stored in another shard are left for the block to check.
+    """
 
     def has_role(contract: Recipient, account: Recipient) -> bool:
         is_here = transaction.origin_key == home_key(account)  # otherwise, the block will find out
@@ -153,6 +162,9 @@ def check_roles(transaction: Transaction, rules: AdmissionRules, state: StateSou
 
 
 def _check_other_id(transaction: Transaction, rules: AdmissionRules) -> None:
+    """Check a `transaction` whose chain id isn't the cluster's. Raise Rejected unless the id belongs to one of the
+    cluster's shard keys, or it has none and `rules` allow that.
+    """
     if not transaction.is_protected:
         if not rules.takes_unprotected:
             raise Rejected(f"{UNPROTECTED} until the chain uses data format 6")
@@ -163,7 +175,9 @@ def _check_other_id(transaction: Transaction, rules: AdmissionRules) -> None:
 
 
 def check_key(transaction: Transaction, account: Account | None, cost: int) -> None:
-    """Raise Rejected if the transaction names another shard key than the account has."""
+    """Raise Rejected if `transaction` is signed for another shard key than its sender's `account` has. Under that
+    key, the sender has no money for `cost`.
+    """
     key = transaction.from_key
     if key is not None and account is not None and account.shard_key != key:
         raise Rejected(
@@ -179,7 +193,9 @@ def check_nonce(transaction: Transaction, account_nonce: int) -> None:
 
 
 def check_funds(cost: int, pending_cost: int, balance: int) -> None:
-    """Raise Rejected unless `balance` covers the transaction and the pending ones before it."""
+    """Raise Rejected unless `balance` covers a new transaction's `cost`, and the `pending_cost` of its sender's other
+    transactions.
+    """
     overshot = cost + pending_cost - balance
     if overshot > 0:
         queued = f"queued cost {pending_cost}, " if pending_cost else ""
@@ -196,10 +212,11 @@ def check_replacement(
     earlier: tuple[Hash32, ...],
     limits: Limits,
 ) -> tuple[Hash32, ...]:
-    """Raise Rejected unless fee cap and tip are high enough to replace `held`.
+    """Raise Rejected unless the fee cap and the tip of `transaction` are high enough to replace `held`.
 
     Where gas is free, the same price is enough, as in Besu: an account without ether can't offer more. `earlier` has
-    the transactions with this nonce that were replaced in that way. Returns them as they are afterwards.
+    the hashes of the transactions with this nonce that were replaced in that way. Return `earlier`, with `held` added
+    if this is such a replacement.
     """
     if is_raised(held, transaction, limits):
         return earlier
@@ -219,7 +236,9 @@ def check_replacement(
 
 
 def is_raised(held: Transaction, transaction: Transaction, limits: Limits) -> bool:
-    """Return whether a transaction offers so much more than `held` that it replaces it on any chain."""
+    """Return whether `transaction` raises both the fee cap and the tip of `held` by the price bump in `limits`. That
+    is enough to replace it on any chain.
+    """
     factor = 100 + limits.price_bump_percent
     return (
         transaction.max_fee_per_gas * 100 >= held.max_fee_per_gas * factor

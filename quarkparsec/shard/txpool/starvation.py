@@ -27,12 +27,14 @@ class StarvationDetector:
     def __init__(self, pool: Pool) -> None:
         self._pool: Final = pool
         self._samples: Final = deque[tuple[int, int]]()
-        """For each sample that has seen new waits: the highest number of a wait then, and when those have begun."""
+        """For each sample that has seen new waits: the highest wait number at that time, and the time from which
+        those waits count."""
         self.longest_ms = 0
         """The longest wait at the last sample."""
 
     def look(self, now_ms: int, base_fee: Wei, next_block_ms: int) -> Starving | None:
-        """Sample the pool. Returns the transaction that has waited longest, if it starves.
+        """Sample the pool, and update `longest_ms`. Return the runnable transaction that has waited longest, if that
+        is at least STARVING_MS.
 
         `next_block_ms`: the chain's settings allow no block before this time, so no wait begins earlier.
         """

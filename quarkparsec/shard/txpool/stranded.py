@@ -1,7 +1,7 @@
 """Transactions that were accepted, and have lost their pool: its process has stopped, or its shard is elsewhere now.
 
-Each is checked like a new one when it enters a pool again. But it is older than whatever waits there, so it can't
-undo a replacement.
+Each is checked like a new one when it enters a pool again. But it counts as older than any transaction that waits
+there, so it can't undo a replacement.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ class Stranded(NamedTuple):
 
 
 def copy_of(waiting: Pooled | Stranded) -> TransactionCopy:
-    """Return the form in which a transaction is kept outside a pool, and sent."""
+    """Convert `waiting` into the form in which transactions are stored outside a pool, and sent to other replicas."""
     candidate = waiting.candidate
     transaction = candidate.transaction
     return TransactionCopy(
@@ -49,16 +49,17 @@ def copy_of(waiting: Pooled | Stranded) -> TransactionCopy:
 
 
 def stranded_of(copy: TransactionCopy, chain_id: int) -> Stranded:
-    """Decode a copy."""
+    """Decode `copy` into a transaction that can re-enter a pool. Its recorded sender is trusted."""
     transaction = decode_transaction(copy.raw, copy.sender, cluster=chain_id)
     candidate = Candidate(transaction, copy.frame_key, copy.runs_code)
     return Stranded(candidate, copy.arrived_ms, copy.replaced)
 
 
 def in_nonce_order(stranded: Iterable[Stranded]) -> list[Stranded]:
-    """Sort each sender's transactions, and leave the senders in their places.
+    """Return `stranded` with each sender's transactions sorted by nonce, in the positions that the sender had.
 
-    A replacement arrives after the later nonces. In that order, they would exceed the limit for queued transactions.
+    A replacement arrives after the sender's later nonces. Re-added in order of arrival, those would wait behind a
+    gap, and exceed the limit for queued transactions.
     """
     senders: list[Recipient] = []
     by_sender = defaultdict[Recipient, list[Stranded]](list)
@@ -71,12 +72,17 @@ def in_nonce_order(stranded: Iterable[Stranded]) -> list[Stranded]:
 
 
 def is_new_to(pool: Pool, copy: TransactionCopy | Stranded) -> bool:
-    """Return whether a pool neither has a transaction, nor has dropped it. Several slaves may bring copies."""
+    """Return whether `pool` neither has the transaction `copy`, nor has recently dropped it. Several slaves may bring
+    the same copy.
+    """
     return pool.find(copy.hash) is None and pool.refusals.find(copy.hash) is None
 
 
 def is_superseded(stranded: Stranded, pool: Pool) -> bool:
-    """Return whether the pool has another transaction with this nonce, and that one isn't known to be the earlier."""
+    """Return whether `pool` has another transaction with the sender and nonce of `stranded`, which should stay.
+
+    It stays unless `stranded` has replaced it before, or outbids it by the price bump.
+    """
     transaction = stranded.candidate.transaction
     held = pool.with_nonce(transaction.sender, transaction.nonce)
     if held is None or held.hash in (transaction.hash, *stranded.replaced):

@@ -1,10 +1,11 @@
 """The order in which a block is offered transactions, from priority queues that last from block to block.
 
-A *line* has the heads of one kind, and is two heaps. The effective tip is the lower of the tip and of what the base
-fee leaves of the fee cap. So one heap is ordered by tips, and the other by fee caps, and neither order changes with
-the base fee. A head that is in the wrong heap is too high there, and moves when it reaches the top.
+A *head* is a sender's next transaction. A *line* holds the heads of one kind (payment, light or heavy) in two heaps.
+The effective tip is the lower of the tip and of what the base fee leaves of the fee cap. So one heap is ordered by
+tips, and the other by fee caps, and neither order changes with the base fee. A head in the wrong heap ranks too high
+there, so it is moved when it reaches the top.
 
-A contract whose calls have once filled half a block gets lines of its own. So later blocks pass all of its calls at
+A contract whose calls have once filled half a block gets lines of its own. So later blocks skip all of its calls at
 once to reach the others.
 """
 
@@ -22,7 +23,7 @@ from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.types import Recipient
 
 _LAST: Final = 2**62
-"""More than any number of arrivals."""
+"""Added to a sequence number to put an offer last among equal tips. It exceeds any real sequence number."""
 _BEFORE_ALL_TIPS: Final = -(2**257)
 _STALE_ENTRIES_MAX: Final = 1_024
 """The heaps are cleaned when they have more outdated entries than this, plus one for each head."""
@@ -54,7 +55,7 @@ class _Line:
 
 
 class TipOrder:
-    """The ordinary heads that pay the base fee."""
+    """The senders' next transactions that pay the base fee and aren't ranked, ordered by effective tip."""
 
     def __init__(self) -> None:
         self._lines: Final[dict[tuple[Kind, bytes | None], _Line]] = {}
@@ -63,6 +64,7 @@ class TipOrder:
         self._stale_count = 0
 
     def add(self, queue: AccountQueue, head: Pooled) -> None:
+        """Insert `head`, the next transaction of `queue`. Any earlier entry of that queue becomes outdated."""
         self._stamp = self._stamps[queue] = self._stamp + 1
         transaction = head.transaction
         kind = kind_by_gas(transaction.gas_limit)
@@ -71,7 +73,9 @@ class TipOrder:
         heappush(line.by_tip, (-tip, head.sequence, self._stamp, queue, head))
 
     def remove(self, queue: AccountQueue) -> None:
-        """Forget a queue's head, if it has one here."""
+        """Mark the entry of `queue` as outdated, if it has one. Rebuild the heaps once most of their entries are
+        outdated.
+        """
         self._stale_count += self._stamps.pop(queue, None) is not None
         if self._stale_count > len(self._stamps) + _STALE_ENTRIES_MAX:
             self._stale_count, stamp_of = 0, self._stamps.get
@@ -83,10 +87,12 @@ class TipOrder:
     def choose(
         self, base_fee: int, ranks: Mapping[AccountQueue, int], left: list[int], share_gas: int
     ) -> list[Pooled]:
-        """Return the transactions for a block in their order (`Pool.candidates`). They stay in the order.
+        """Return the transactions to offer a block, in the order that `Pool.candidates` describes. None is removed
+        from the index.
 
-        `ranks`: the queues with ranked heads. `left`: how many of each kind are wanted. `share_gas`: after so much
-        gas, the calls of a contract come last among equal tips.
+        `ranks`: the fair-queue priorities of the queues with ranked heads, which come first. `left`: how many more of
+        each kind are wanted; it is counted down. `share_gas`: after this much gas, a contract's calls come last among
+        equal tips.
         """
         taken, chosen = _Taken(), list[Pooled]()
         firsts = [self._next_offer(line, base_fee, taken) for line in self._lines.values()]
@@ -127,7 +133,11 @@ class TipOrder:
     def _put_last(
         self, offers: list[_Offer], base_fee: int, taken: _Taken, crowded: set[AccountQueue]
     ) -> None:
-        """Put the best offer behind all others with its tip, because its contract has had its share of the block."""
+        """Move the top of `offers` behind all others with the same tip, because its contract has had its share of the
+        block.
+
+        If it came from a line shared by all contracts, add its queue to `crowded`, and offer that line's next head.
+        """
         tip, sequence, queue, index, kind, line = offers[0]
         is_shared = line is not None and line.contract == _ANY_CONTRACT
         heapreplace(
@@ -139,7 +149,12 @@ class TipOrder:
                 heappush(offers, offer)
 
     def _next_offer(self, line: _Line, base_fee: int, taken: _Taken) -> _Offer | None:
-        """Take a line's best head out of its heap, and note that in `taken`."""
+        """Pop the head with the highest effective tip at `base_fee` from `line`, and return it as an offer; None if
+        the line is empty.
+
+        Its entry is appended to `taken`, to be put back. On the way, outdated entries are dropped, and heads in the
+        wrong heap are moved.
+        """
         by_tip, by_fee_cap, stamp_of = line.by_tip, line.by_fee_cap, self._stamps.get
         while by_tip or by_fee_cap:
             is_by_tip = not by_fee_cap or (
@@ -171,7 +186,9 @@ class TipOrder:
         return None
 
     def _put_back(self, taken: _Taken, crowded: set[AccountQueue]) -> None:
-        """Return the heads to their heaps. Those of the `crowded` queues go to their contracts' own lines."""
+        """Push the `taken` entries back onto their heaps. Those of the `crowded` queues move to their contracts' own
+        lines.
+        """
         for heap, entry in taken:
             if entry[3] in crowded:
                 call = entry[4].transaction
@@ -191,7 +208,9 @@ class TipOrder:
 
 
 def _later_offer(queue: AccountQueue, index: int, base_fee: int) -> _Offer | None:
-    """Return a sender's transaction behind its head; None if that doesn't pay the base fee."""
+    """Return the offer for the pending transaction at `index` of `queue`, which is behind its head; None if it
+    doesn't pay `base_fee`.
+    """
     item, head = queue.pending[index], queue.pending[0].candidate
     transaction = item.transaction
     if transaction.max_fee_per_gas < base_fee:
