@@ -36,7 +36,7 @@ class RunsUndone(NamedTuple):
 
 
 class RoundFailed(NamedTuple):
-    """An error of this node has ended a round. Nothing of it is kept, and the shard joins again."""
+    """An internal error has ended a round (an attempt at an epoch). Its work is discarded, and the shard rejoins."""
 
     error: Exception
     suspects: frozenset[Hash32]

@@ -52,7 +52,7 @@ class RestartPolicy(Enum):
 
 
 class ShardFailure(NamedTuple):
-    """Why a shard has stopped."""
+    """Why a shard has stopped, and when it may be reopened."""
 
     restart_policy: RestartPolicy
     reason: str
@@ -62,9 +62,10 @@ class ShardFailure(NamedTuple):
     """How many times in a row the shard has been reopened after a delay."""
 
     def is_over(self, now_ms: int, *, has_room: bool, is_replaced: bool) -> bool:
-        """Return whether the shard can be reopened.
+        """Return whether the condition of the restart policy is met, so that the shard can be reopened.
 
-        `is_replaced`: its database has been replaced since the failure.
+        `has_room`: its disk has free space and accepts writes. `is_replaced`: its database has been replaced since
+        the failure.
         """
         match self.restart_policy:
             case RestartPolicy.ROOM:
@@ -82,10 +83,10 @@ def judge(
     *,
     has_others: bool = False,
 ) -> ShardFailure:
-    """Classify `error`, and return the failure with its restart policy. `before` is the shard's last failure, if
-    any.
+    """Classify the `error` that has stopped a shard, and return the failure with its restart policy.
 
-    `has_others`: there are other replicas. One of them takes over, and a damaged one is copied anew.
+    `before` is the shard's previous failure, if any. `has_others`: the shard has other replicas, so another takes
+    over, and a damaged replica is copied anew.
     """
     if isinstance(error, OSError) and error.errno in (ENOSPC, EDQUOT):
         error = DiskFull(f"the disk is full: {error}")

@@ -1,10 +1,11 @@
 """Lazy commits: the last root blocks, which a slave keeps once for all its dormant shards.
 
-The master sends a dormant shard nothing (`root.orders`). When a client needs one at the head, its slave makes the
-Commit from this log. That takes no round trip, and works while the master is disconnected.
+The master sends a dormant shard nothing (`root.orders`). When a client needs such a shard at the head, its slave
+makes the Commit from this log. That takes no round trip, and works while the master is disconnected.
 
 The log can advance a shard only if it has every root block since the shard's own head, and the shard has a block in
-none of them. After a gap it begins anew. Gaps come from broken connections, and then the master wakes the shards.
+none of them. After a gap the log starts over. Gaps come from broken connections, and then the master wakes the
+shards.
 """
 
 from __future__ import annotations
@@ -39,7 +40,9 @@ class HeadLog:
         return 0 if self._last is None else self._last.first_kept
 
     def take(self, news: HeadAdvanced) -> None:
-        """Add the master's latest blocks."""
+        """Append the root blocks that the master reports in `news`. After a gap or a new term, clear
+        the log first.
+        """
         commit, last = news.commit, self._last
         parent = commit.epoch - len(commit.skipped) - 1
         if last is None or (last.term, last.epoch) != (commit.term, parent):
@@ -50,7 +53,11 @@ class HeadLog:
         self._last_blocks.update(dict.fromkeys(news.participants, commit.epoch))
 
     def epoch_of(self, machine: ShardMachine) -> Epoch:
-        """Return the last root block up to which a shard is known to have all its blocks."""
+        """Return the latest root block for which the shard of `machine` is known to be up to date.
+
+        That is the log's last block if the shard is idle, and made no block in any of the root blocks that it has
+        missed. Otherwise it is the last root block that the shard has applied.
+        """
         last, applied = self._last, machine.root_head.epoch
         if last is None or last.term != machine.term or not isinstance(machine.state, Idle):
             return applied
@@ -59,8 +66,9 @@ class HeadLog:
         return last.epoch if is_covered and is_complete else applied
 
     def commit_for(self, machine: ShardMachine) -> Commit | None:
-        """Return the Commit that brings a dormant shard to the head; None if it is there, or if only the master
-        can do that.
+        """Build the Commit that advances the dormant shard of `machine` to the log's last block.
+
+        Return None if the shard is there already, or if only the master can advance it.
         """
         lag = self.epoch_of(machine) - machine.root_head.epoch
         if self._last is None or not lag:

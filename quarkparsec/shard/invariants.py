@@ -1,6 +1,6 @@
 """The numbered rules of the shard's machine (`machine`), as checks after every step.
 
-They look only at what the step has done, not at how. A broken one stops the shard before its effects are carried
+The checks look only at what the step has done, not at how. A violation stops the shard before its effects are carried
 out. Rule 6 is about liveness, so only the simulator can check it.
 """
 
@@ -43,7 +43,7 @@ def check_place(state: State, chain: ShardChain, term: int) -> None:
 
 
 def check_promises(before: State, event: Event, after: State, effects: Sequence[Effect]) -> None:
-    """Check rule 2: nothing is promised before it is durable."""
+    """Check rule 2: the shard sends Join and Sealed only after the synced write that they depend on."""
     if isinstance(before, Absent | Storing) and isinstance(after, Joining | InDoubt):
         is_durable = isinstance(event, Persisted) and event.token == before.token
         is_dropped = isinstance(before, Storing) and isinstance(after, Joining)
@@ -56,7 +56,9 @@ def check_promises(before: State, event: Event, after: State, effects: Sequence[
 
 
 def check_commit(before: State, event: Event, after: State) -> None:
-    """Check rule 3: the master names every block that is applied."""
+    """Check rule 3: the shard commits its block only if the master's Commit or Welcome has named that
+    block's hash.
+    """
     if isinstance(after, Committing) and after is not before and after.built is not None:
         is_named = isinstance(event, Commit | Welcome) and event.block_hash == after.built.hash
         invariant(
@@ -66,8 +68,9 @@ def check_commit(before: State, event: Event, after: State) -> None:
 
 
 def check_pool(before: State, removed: int) -> None:
-    """Check rule 4: transactions stay in the pool until a commit, a split or a rewind. `removed` omits expired
-    ones.
+    """Check rule 4: transactions leave the pool only in a commit or a split.
+
+    `removed` is how many have left in this step, not counting expired transactions.
     """
     invariant(
         removed <= 0 or isinstance(before, Committing | Settling),

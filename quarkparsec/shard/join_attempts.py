@@ -3,8 +3,8 @@
 A Welcome answers exactly one attempt. It names the shard's last committed block. So the
 shard learns whether its sealed block was committed: if it isn't the one named, it never will be.
 
-It also has the hashes of the last 256 root blocks. The history contract needs more, which a shard usually has. If it
-doesn't, it treats the Welcome as lost, and repeats its Join with the first block whose hash it lacks.
+A Welcome also has the hashes of the last 256 root blocks. The history contract needs more, which a shard usually has.
+If not, the shard treats the Welcome as lost, and repeats its Join with the first block whose hash it lacks.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from quarkparsec.wire import epoch as wire
 
 
 class JoinAttempts:
-    """The join attempts of one incarnation."""
+    """Sends the Join messages of one incarnation (one start of the shard), and evaluates the master's Welcome."""
 
     def __init__(
         self,
@@ -41,12 +41,16 @@ class JoinAttempts:
         """The latest attempt. Invariant: (incarnation, number) only grows, also across restarts."""
 
     def begin(self, now_ms: int, record: SealedRecord | None, built: BuiltBlock | None) -> Joining:
-        """Begin a new join attempt. `record` is a sealed block that may have been committed."""
+        """Send the Join of a new attempt, and return the state Joining.
+
+        `record` is a sealed block that may have been committed, and `built` that block with its state, if still in
+        memory.
+        """
         self.last = wire.JoinAttempt(self.last.incarnation, self.last.number + 1)
         return self.request(now_ms, Joining(self.last, record, built))
 
     def request(self, now_ms: int, joining: Joining) -> Joining:
-        """Send the Join, and repeat it until it is answered."""
+        """Send the Join for the attempt `joining`, set a timer for resending it, and return `joining`."""
         sealed = joining.record.to_message(self._shard_id) if joining.record else None
         head, block_hash = self._chain.state.head, self._chain.block_hash
         self._effects.send(
@@ -64,14 +68,18 @@ class JoinAttempts:
         return joining
 
     def ask_for_hashes(self, now_ms: int, joining: Joining, since: Epoch) -> Joining:
-        """Ask for a Welcome with the hashes of the root blocks from `since` on, unless that has been done."""
+        """Resend the Join, asking for the hashes of the root blocks from `since` on. Do nothing if the attempt has
+        asked for those already.
+        """
         if joining.hashes_since is not None and joining.hashes_since <= since:
             return joining
         return self.request(now_ms, joining._replace(hashes_since=since))
 
     def committed(self, joining: Joining, welcome: wire.Welcome) -> SealedRecord | None:
-        """Return the sealed block, if it was committed. Raises Corrupt if the last committed block is missing
-        here.
+        """Return the shard's sealed block if `welcome` names it as committed; None if the shard has no block to
+        commit.
+
+        Raises Corrupt if `welcome` names a block that the shard doesn't have.
         """
         if welcome.block_hash == self._chain.block_hash:
             return None

@@ -1,6 +1,6 @@
 """One shard in the epoch protocol: step(now, event) → effects.
 
-`states` draws the states, `wire.epoch` defines the messages, and `effects` says what the driver must do. The table
+`states` draws the states, `wire.epoch` defines the messages, and `events` says what the driver must do. The table
 TRANSITIONS at the end of this file lists which states react to which event. All other states ignore the event: it is
 late, repeated, or its answer is already on the way.
 
@@ -14,7 +14,7 @@ Rules that hold everywhere, and that `invariants` checks:
    answers the shard's latest join attempt and names its last committed block. If that block is neither our last one
    nor the sealed one, this disk has lost acknowledged data: Corrupt.
 4. Transactions leave the pool when a block commits, not earlier. Then those leave, too, that the next block's rules
-   don't admit, and after a split those of the other half. Expired ones leave whenever no round has them.
+   don't admit, and after a split those of the other half. Expired transactions leave only between rounds.
 5. A shard that has been split takes part in nothing until its other half exists and is durable. From then on, each
    half ignores the other's entries.
 6. If the master repeats a message while a job or a write is under way, or while tickets make progress, the answer is
@@ -101,7 +101,7 @@ from quarkparsec.wire import epoch as wire
 from quarkparsec.wire.lanes import LaneMessages
 
 _NO_ROUND: Final = wire.Round(Epoch(0), 0, 0)
-"""Earlier than any other."""
+"""A placeholder that sorts before every real round."""
 
 
 class ShardMachine:
@@ -116,7 +116,9 @@ class ShardMachine:
         clock_ms: int = 0,
         limits: Limits = DEFAULT_LIMITS,
     ) -> None:
-        """`clock_ms`: the wall clock. A shard whose database may get lost needs it for its incarnation."""
+        """`clock_ms` is the wall clock. It keeps the incarnation number growing even if the database
+        has been lost.
+        """
         self.shard_id: Final = shard_id
         self._genesis: Final = genesis
         self._chain: Final = ShardChain(genesis, store, shard_state)
@@ -132,13 +134,13 @@ class ShardMachine:
         self._next_open: wire.Open | None = None
         """An Open that waits until the shard has caught up."""
         self._early: Final = deque[LaneMessages](maxlen=EARLY_MESSAGES_MAX)
-        """What other shards have sent about rounds that aren't open here yet."""
+        """Messages from other shards about rounds that aren't open here yet."""
         self._state: State = Absent(0)
         self._now_ms = 0
         self._effects: Final = Effects[Told]()
         self.incarnation: Final = max(self.blocks.incarnation() + 1, clock_ms)
-        """The number of this start. It is greater than any earlier one, even if the database was lost since: the
-        clock went on."""
+        """The number of this start of the shard. It is greater than that of any earlier start, even if the database
+        was lost since, because it is at least the wall clock."""
         self._join_attempts: Final = JoinAttempts(
             shard_id, genesis.hash, self._chain, self._effects, self.incarnation
         )
@@ -160,7 +162,9 @@ class ShardMachine:
 
     @property
     def coming_head(self) -> RootHead:
-        """The last root block, or the one to which the shard is catching up without a block of its own."""
+        """The last applied root block. While the shard is committing root blocks in which it has no block, the last
+        of those.
+        """
         if isinstance(now := self._state, Committing) and now.built is None:
             return now.head._replace(since_ms=self._now_ms)
         return self.root_head
@@ -206,10 +210,13 @@ class ShardMachine:
     def admit(
         self, now_ms: int, candidates: Iterable[Candidate]
     ) -> tuple[list[str], list[Effect]]:
-        """Add transactions to the pool. Returns for each why it is refused, in geth's words, or else ""."""
+        """Add `candidates` to the pool, and report any new work to the master.
+
+        Return for each candidate why it was refused, in geth's words, or "" if it was admitted; and the effects.
+        """
         self._now_ms = now_ms
         pool, state, epoch = self.pool, self.shard_state, self.coming_head.next_epoch
-        if isinstance(self._state, Idle):  # otherwise, a block may have them
+        if isinstance(self._state, Idle):  # during a round, its block may include them
             pool.expire(now_ms)
         refusals, senders = [], []
         for candidate in candidates:
@@ -229,7 +236,9 @@ class ShardMachine:
         return refusals, self._effects.take()
 
     def _check_keys(self, transaction: Transaction) -> None:
-        """Raise Rejected if the sender is in another shard, or the target can't have the key that is named."""
+        """Raise Rejected if the sender of `transaction` is in another shard, or if its target can't have the shard
+        key that the transaction names.
+        """
         if not self.shard_state.place.owns(transaction.origin_key):
             raise Rejected(f"the account 0x{transaction.sender.hex()} is in another shard")
         check_admissible(transaction, self.pool.rules)  # a wrong chain id is the better reason
@@ -238,8 +247,8 @@ class ShardMachine:
     # --- joining
 
     def _on_incarnation_stored(self, absent: Absent, event: Persisted) -> State:
-        """Begin to join once the incarnation is durable (rule 2), with any sealed block that may have been
-        committed.
+        """Send the first Join, now that the incarnation is durable (rule 2). It reports any sealed block that may
+        have been committed.
         """
         if event.token != absent.token:
             return absent
@@ -249,7 +258,10 @@ class ShardMachine:
         return self._join_attempts.begin(self._now_ms, record, None)
 
     def _on_invite(self, now: State, event: wire.Invite) -> State:
-        """Join again, unless the invitation is older than our last join attempt in the same term."""
+        """Adopt the term of the master's Invite and join again, dropping any round that isn't sealed.
+
+        Ignore an Invite of an older term, or one that this term's master sent before it saw the latest join attempt.
+        """
         known = event.term == self._term and event.after < self._join_attempts.last
         if event.term < self._term or known:
             return now
@@ -281,6 +293,7 @@ class ShardMachine:
         return Replaying(head, hashes, job_id)
 
     def _finish_replay(self, replaying: Replaying, event: JobDone) -> State:
+        """Commit the sealed block, now that the replay job has rebuilt its state."""
         if event.job_id != replaying.job_id:
             return replaying
         built: BuiltBlock = event.result
@@ -316,8 +329,9 @@ class ShardMachine:
         return self._send_working(committing)
 
     def _begin_round(self, event: wire.Open) -> State:
-        """Open the round, and start its first job: lane 1, a follower's import, or the lane for which the shard is
-        enlisted late.
+        """Open the round of `event`, and start its first job: lane 1, or a follower's import of the producer's block.
+
+        A shard that the master adds in the middle of the round starts directly with lane 2 or 3.
         """
         self._round = event.round
         self.pool.expire(self._now_ms)
@@ -330,7 +344,7 @@ class ShardMachine:
             work = self._imports.first_job(open_round, given)
             return Executing(open_round, self._run(open_round, work))
         if event.late is not None:
-            # no job, because it has no candidates
+            # Run inline instead of as a job: a shard that is added late has no candidates.
             run_first(self.shard_state, open_round, STOPPED)
             run = LaneRun(self._now_ms, open_round, event.late, self._effects)
             return Crossing(open_round, run, None)
@@ -338,14 +352,18 @@ class ShardMachine:
         return Executing(open_round, self._run(open_round, job))
 
     def _run(self, open_round: OpenRound, job: Job) -> int:
+        """Start `job` for `open_round`, with unexpected errors caught (`guarded`), and return the job's id."""
         is_short = open_round.is_small and not self.shard_state.sweep
         return self._effects.run(guarded(open_round, job), is_short=is_short)
 
     def _handle_job_faults(
         self, now: State, job_id: int, faulty: FaultyResult, transition: _Transition | None
     ) -> State:
-        """Announce a job's errors, even if its round is over. If an error has ended the open round's job, drop the
-        round and join again (rule 7).
+        """Announce the internal errors of the job `job_id`, even if its round is over.
+
+        If the job has a result nevertheless, pass that to `transition`. If an error has ended the open round's job,
+        suspect the round's transactions, drop the round and join again (rule 7). Raise the error if leaving
+        transactions out can't help.
         """
         if faulty.undone:
             self._effects.announce(RunsUndone(faulty.undone))
@@ -365,6 +383,9 @@ class ShardMachine:
         return self._join_attempts.begin(self._now_ms, None, None)
 
     def _repeat_answer(self, now: InRound) -> State:
+        """Answer a repeated order of the master: resend LaneEnded or Sealed, or send Working during a
+        job or a write.
+        """
         match now:
             case AtBarrier():
                 self._effects.send(now.ended)
@@ -380,6 +401,7 @@ class ShardMachine:
         return now
 
     def _end_first_lane(self, executing: Executing, event: JobDone) -> State:
+        """Report the end of lane 1, or of a follower's import job, to the master, and wait at the barrier."""
         if event.job_id != executing.job_id:
             return executing
         open_round, result = executing.open_round, event.result
@@ -430,7 +452,9 @@ class ShardMachine:
         return now
 
     def _on_lane_messages(self, now: AtBarrier | Crossing, event: LaneMessages) -> State:
-        """Take messages from another shard, for the current lane or for one that hasn't opened here yet."""
+        """Pass another shard's messages to the running lane, or buffer them if their lane or round isn't open here
+        yet.
+        """
         open_round = now.open_round
         lane = now.run.number if isinstance(now, Crossing) else Lane.IN_SHARD
         if event.round != open_round.round or event.lane < lane:
@@ -442,7 +466,9 @@ class ShardMachine:
         return now
 
     def _buffer_early_messages(self, now: State, event: LaneMessages) -> State:
-        """Keep messages that have overtaken the Open with which the master enlists this shard."""
+        """Buffer messages about a later round. They can overtake the master's Open that adds this shard
+        to the round.
+        """
         if event.round > self._round:
             self._early.append(event)
         return now
@@ -478,7 +504,7 @@ class ShardMachine:
         return InDoubt(storing.open_round, storing.record, storing.built)
 
     def _abort(self, now: Idle | InRound | Committing, event: wire.Abort) -> State:
-        """Drop the round. Its transactions are still in the pool."""
+        """Drop the open round, unless it is later than the aborted one. Its transactions are still in the pool."""
         self._round = max(self._round, event.round)
         if isinstance(now, Idle | Committing) or event.round < now.open_round.round:
             return now
@@ -509,6 +535,9 @@ class ShardMachine:
     def _commit(
         self, head: RootHead, hashes: tuple[Hash32, ...], built: BuiltBlock | None
     ) -> State:
+        """Start writing the root blocks up to `head`, and this shard's block `built`, if any. Return the state
+        Committing.
+        """
         batch = self._chain.batch(head, hashes, built)
         return Committing(head, built, self._effects.persist(batch, sync=False))
 
@@ -533,15 +562,15 @@ class ShardMachine:
         return self._split() if self._chain.must_split else self._be_at_the_head()
 
     def _be_at_the_head(self) -> State:
-        """Finish a commit: apply the next block's rules to the pool, begin any deferred round, and report to the
-        master.
+        """Finish a commit: apply the next block's rules to the pool, begin the round of any deferred Open, and report
+        the commit to the master.
         """
         head = self.root_head
         self.pool.change_rules(rules_of(self._genesis, head.rules, head.base_fee))
         self.pool.expire(self._now_ms)
         order, self._next_open = self._next_open, None
         after = Idle() if order is None else self._open(Idle(), order)
-        # The answer to an Open with a Commit stands for both.
+        # If the Open carried the Commit, the shard's answer to the Open acknowledges both.
         if isinstance(after, Idle) or order is None or order.commit is None:
             self._report.committed(self._now_ms, self._term)
         return after
@@ -549,7 +578,9 @@ class ShardMachine:
     # --- a split
 
     def _split(self) -> State:
-        """Ask for the other half's database. Nothing is written here until it exists (rule 5)."""
+        """Ask the driver to create the database of the new half. Nothing is written here until that
+        exists (rule 5).
+        """
         child = self._chain.child_id
         self._effects.announce(SplitDatabase(child, self.root_head.epoch))
         return Splitting(child)

@@ -56,7 +56,7 @@ class Joining(NamedTuple):
     built: BuiltBlock | None
     """The sealed block together with its state, unless a crash has lost that."""
     hashes_since: Epoch | None = None
-    """The first root block whose hash it has asked for, because a Welcome had too few."""
+    """The first root block whose hash the shard has asked for, because a Welcome had too few."""
 
 
 class Replaying(NamedTuple):
@@ -81,7 +81,7 @@ class AtBarrier(NamedTuple):
     open_round: OpenRound
     ended: wire.LaneEnded
     imported: BuiltBlock | Divided | None = None
-    """The producer's block, if it is valid or waits for excerpts."""
+    """In a follower, the producer's block: executed and valid, or still waiting for the other shards' excerpts."""
 
 
 class Crossing(NamedTuple):

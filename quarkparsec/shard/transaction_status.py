@@ -1,4 +1,4 @@
-"""How far a transaction has come in one shard, as the state of the shard's machine shows it.
+"""The status of a transaction in one shard, derived from the state of the shard's machine.
 
     refusals  REFUSED, if neither the pool nor a block has it
     pool      ADMITTED
@@ -61,10 +61,10 @@ def acknowledge(
 def status_of(
     machine: ShardMachine, blocks: BlockStore, transaction_hash: Hash32
 ) -> FoundStatus | None:
-    """Return how far a transaction has come in this shard; None if the shard doesn't know it.
+    """Return the status of a transaction in the shard of `machine`, including its open round; None if it is unknown.
 
-    Ask only after the shard has been welcomed and has finished any replay. Before that, it can't know whether its
-    last block was committed.
+    Call this only after the shard has been welcomed and has finished any replay. Before that, the shard can't know
+    whether its last block was committed.
     """
     seen = _in_round(machine.state, transaction_hash)
     if seen is None or blocks.place(transaction_hash) is not None:
@@ -76,7 +76,9 @@ def status_of(
 def settled_status(
     shard_id: ShardId, pool: Pool, blocks: BlockStore, transaction_hash: Hash32
 ) -> FoundStatus | None:
-    """Return how far a transaction has come that isn't in the open round; None if the shard doesn't know it."""
+    """Return the status of a transaction from the committed `blocks`, the `pool` or its recent refusals, ignoring any
+    open round; None if it is unknown.
+    """
     if (place := blocks.place(transaction_hash)) is not None:
         return FoundStatus(
             shard_id, Stage.COMMITTED, place.epoch, blocks.fingerprint(place), place.position
@@ -103,6 +105,7 @@ class _Seen(NamedTuple):
 
 
 def _in_round(state: State, transaction_hash: Hash32) -> _Seen | None:
+    """Return the transaction's stage and place in the uncommitted block of `state`; None if it isn't part of that."""
     match state:
         case Executing():
             return _in_first_lane(state.open_round, transaction_hash)
@@ -168,7 +171,7 @@ def find_transaction(
 def to_found(
     shard_id: ShardId, place: TransactionPlace, found: StoredTransaction
 ) -> FoundTransaction:
-    """Encode a committed transaction for a message."""
+    """Convert the committed transaction `found`, which is at `place`, into its wire form."""
     return FoundTransaction(
         shard_id,
         place.epoch,

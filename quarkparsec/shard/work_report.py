@@ -28,7 +28,9 @@ class WorkReport:
         self._reported = Work.NONE
 
     def admitted(self, now_ms: int, term: int, senders: Iterable[Recipient]) -> None:
-        """Report new transactions of these senders, if they mean more work than the master knows of."""
+        """Send HasWork if the newly admitted transactions of `senders` are more urgent than the work
+        last reported.
+        """
         for sender in senders:
             if self._reported == Work.READY:
                 break
@@ -37,7 +39,7 @@ class WorkReport:
                 self._report(now_ms, term, work)
 
     def repeat(self, now_ms: int, term: int) -> None:
-        """Report the waiting work of an idle shard, if there is any."""
+        """Send HasWork again if the idle shard has any work, and set a timer for the next repetition."""
         self._report(now_ms, term, self._work())
 
     def committed(self, now_ms: int, term: int) -> None:
@@ -49,6 +51,9 @@ class WorkReport:
             self._effects.wake_at(now_ms + RESEND_MS)
 
     def _work(self) -> Work:
+        """Return the most urgent work that waits here: transactions in the pool, or garbage collection
+        after a split.
+        """
         state = self._chain.state
         if state.sweep != SWEPT:
             return Work.READY
