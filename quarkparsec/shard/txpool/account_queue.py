@@ -54,7 +54,7 @@ class AccountQueue:
         """Invariant: sorted by nonce, and every nonce ≥ `next_nonce`."""
         self.queued_max = queued_max
         self.version = 0
-        """Counts changes, for the pool's eviction order."""
+        """The number that the pool's eviction order gave to this queue's last change."""
 
     def __len__(self) -> int:
         return len(self.pending) + len(self.queued)

@@ -294,6 +294,18 @@ def test_a_full_pool_of_small_accounts_only_admits_a_higher_price() -> None:
     assert chosen(pool) == [(BOB, 0), (CAROL, 0)]
 
 
+def test_a_sender_that_returns_to_a_full_pool_is_ranked_by_its_new_price() -> None:
+    pool = Pool(RULES, Limits(pool_transactions=2))
+    add(pool, signed(ALICE, price=20))
+    add(pool, signed(BOB, price=30))
+    with pytest.raises(Rejected, match="underpriced"):
+        add(pool, signed(CAROL, price=10))
+    pool.update(ALICE, Nonce(1), RICH)
+    add(pool, signed(ALICE, price=90))
+    add(pool, signed(CAROL, price=50))
+    assert chosen(pool) == [(ALICE, 0), (CAROL, 0)]
+
+
 def add_delegated(pool: Pool, sender: Recipient, nonces: Iterable[int]) -> None:
     for nonce in nonces:
         pool.add(Candidate(signed(sender, nonce, price=9_999), KEY), DELEGATED, 0, Epoch(1))
