@@ -139,10 +139,10 @@ class Sequencer:
                 if isinstance(outcome, Failed)
                 else Failed("its accounts aren't under the keys that it names", True)
             )
-        if (due_key := FrameKeys(draft).due_key(transaction, lender=lender)) is not None:
+        if (required_key := FrameKeys(draft).required_key(transaction, lender=lender)) is not None:
             draft.journal.rollback(0)
             del self._printed[printed:]
-            return self._run(transaction, due_key)
+            return self._run(transaction, required_key)
         self._position += 1
         include_in_leg(draft, transaction, outcome)
         end_leg(draft, ExecutionLeg(self._position, self._position, lender.borrowed()))
@@ -189,13 +189,13 @@ class Sequencer:
         Its target may be newer than it, so the home is checked, too.
         """
         key = candidate.frame_key
-        better = FrameKeys(self._draft_at(key)).true_key(candidate.transaction, key)
+        better = FrameKeys(self._draft_at(key)).corrected_key(candidate.transaction, key)
         if (
             better == key
             and candidate.transaction.to is not None
             and not candidate.transaction.named
         ):
-            return FrameKeys(self._draft_at(home_key(candidate.transaction.to))).true_key(
+            return FrameKeys(self._draft_at(home_key(candidate.transaction.to))).corrected_key(
                 candidate.transaction, key
             )
         return better

@@ -14,7 +14,7 @@ for which its long calls have recently had places.
 - Long calls never take all places, so quick calls start soon, however many clients have long ones. The calls of a
   client with much use are assumed to be long, and those of other clients to be quick.
 - A call that turns out to be long continues if a place for long calls is free, or while no quick call waits.
-  Otherwise it is aborted, waits for a place for long calls, and restarts. It is charged the full time limit of a
+  Otherwise it is aborted, waits for a place for long calls, and restarts. It is charged the default time limit of a
   call, or its client could repeat this at once.
 - One of the long-running calls keeps its CPU priority, so it progresses however busy the cores are: the call whose
   client had the least use when it started, and among equals the oldest. The others only get idle CPU time.

@@ -129,7 +129,7 @@ class BlockTime:
             self.switch_to(Kind.PAYMENT)
             self._stopwatch, self._since_ms = STOPPED, 0.0
 
-    def puts_off(self, kind: Kind) -> bool:
+    def excludes(self, kind: Kind) -> bool:
         """Return whether this block excludes all transactions of `kind`, and if so record that in `demand`.
 
         Only heavy transactions are ever excluded, in the epochs that the master chooses.
@@ -151,11 +151,11 @@ class BlockTime:
             self.demand = Demand.UNMET
         return has_run_out
 
-    def is_up_for(self, kind: Kind) -> bool:
+    def must_wait(self, kind: Kind) -> bool:
         """Return whether the block has no time for another transaction of `kind`. If it has, start timing that
         transaction.
         """
-        if not self._takes_heavy and self.puts_off(kind):
+        if not self._takes_heavy and self.excludes(kind):
             return True
         self.switch_to(kind)
         if self.has_run_out(kind):

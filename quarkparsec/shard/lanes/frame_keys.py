@@ -46,7 +46,7 @@ class FrameKeys:
         """A cache of the shard keys of called contracts that run only where they live. Neither their code nor their
         key can change."""
 
-    def true_key(self, transaction: Transaction, frame_key: ShardKey) -> ShardKey:
+    def corrected_key(self, transaction: Transaction, frame_key: ShardKey) -> ShardKey:
         """Correct `frame_key`, the gateway's guess of the shard key for `transaction`, before the transaction runs.
 
         If this shard knows the target to be a contract, return that contract's key; the contract may have been
@@ -72,7 +72,7 @@ class FrameKeys:
             self._contract_keys[to] = contract.shard_key
         return contract.shard_key
 
-    def due_key(
+    def required_key(
         self,
         transaction: Transaction,
         usual_key: ShardKey | None = None,

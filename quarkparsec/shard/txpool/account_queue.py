@@ -85,7 +85,7 @@ class AccountQueue:
             return self.queued[index]
         return None
 
-    def cost_before(self, nonce: int) -> int:
+    def cost_without(self, nonce: int) -> int:
         """Return the total maximum cost of the pending transactions, without the one that has `nonce`, if any."""
         held = self.find(nonce) if nonce < self.next_nonce else None
         return self.pending_cost - (held.cost if held else 0)

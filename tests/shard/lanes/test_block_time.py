@@ -43,19 +43,19 @@ def test_each_kind_has_its_own_time_across_all_jobs_of_a_lane(kind: Kind) -> Non
     clock, time = Clock(), BlockTime()
     for _ in range(2):
         with time.job(clock.watch()):
-            assert not time.is_up_for(kind)
+            assert not time.must_wait(kind)
             clock.pass_ms(BLOCK_TIME_MS / 2)
         clock.pass_ms(1_000)  # time between jobs doesn't count
     with time.job(clock.watch()):
-        assert time.is_up_for(kind)
+        assert time.must_wait(kind)
         assert time.demand == Demand.UNMET
         others = {PAYMENT, LIGHT, HEAVY} - {kind}
-        assert not any(time.is_up_for(other) for other in others)
+        assert not any(time.must_wait(other) for other in others)
 
 
 def test_the_demand_is_met_while_no_transaction_has_to_wait() -> None:
     time = BlockTime()
-    assert not any(time.is_up_for(each) for each in (PAYMENT, LIGHT, HEAVY))
+    assert not any(time.must_wait(each) for each in (PAYMENT, LIGHT, HEAVY))
     assert time.demand == Demand.MET
 
 
@@ -63,18 +63,18 @@ def test_the_next_lane_has_new_time_except_for_heavy_transactions() -> None:
     clock, time = Clock(), BlockTime()
     with time.job(clock.watch()):
         for kind in (PAYMENT, LIGHT, HEAVY):
-            assert not time.is_up_for(kind)
+            assert not time.must_wait(kind)
             clock.pass_ms(BLOCK_TIME_MS)
     time.renew()
     with time.job(clock.watch()):
-        assert [time.is_up_for(each) for each in (PAYMENT, LIGHT, HEAVY)] == [False, False, True]
+        assert [time.must_wait(each) for each in (PAYMENT, LIGHT, HEAVY)] == [False, False, True]
 
 
 def test_the_next_lane_is_shorter() -> None:
     clock, time = Clock(), BlockTime()
     time.renew()
     with time.job(clock.watch()):
-        assert not time.is_up_for(LIGHT)
+        assert not time.must_wait(LIGHT)
         clock.pass_ms(LATER_LANE_TIME_MS)
     assert time.demand == Demand.MET
     assert [time.has_run_out(each) for each in (PAYMENT, LIGHT)] == [False, True]
@@ -83,8 +83,8 @@ def test_the_next_lane_is_shorter() -> None:
 
 def test_an_epoch_may_postpone_heavy_transactions() -> None:
     time = BlockTime(takes_heavy=False)
-    assert not time.is_up_for(LIGHT)
-    assert time.is_up_for(HEAVY)
+    assert not time.must_wait(LIGHT)
+    assert time.must_wait(HEAVY)
     assert time.demand == Demand.PUT_OFF
 
 
@@ -93,16 +93,16 @@ def test_the_first_transaction_of_a_kind_begins_however_long_the_job_has_taken()
     for _ in range(2):
         with time.job(clock.watch()):
             clock.pass_ms(100 * BLOCK_TIME_MS)
-            assert [time.is_up_for(PAYMENT), time.is_up_for(PAYMENT)] == [False, True]
+            assert [time.must_wait(PAYMENT), time.must_wait(PAYMENT)] == [False, True]
         time.renew()
 
 
 def test_a_turn_that_runs_out_of_time_does_not_raise_the_base_fee() -> None:
     clock, time = Clock(), BlockTime()
     with time.job(clock.watch()):
-        assert not time.is_up_for(Kind.IN_TURN)
+        assert not time.must_wait(Kind.IN_TURN)
         clock.pass_ms(BLOCK_TIME_MS)
-        assert time.is_up_for(Kind.IN_TURN)
+        assert time.must_wait(Kind.IN_TURN)
     assert time.demand == Demand.MET
 
 
@@ -110,7 +110,7 @@ def test_only_the_time_of_heavy_transactions_is_reported_as_heavy() -> None:
     clock, time = Clock(), BlockTime()
     with time.job(clock.watch()):
         for kind, took_ms in ((LIGHT, 30), (HEAVY, 700), (PAYMENT, 9)):
-            assert not time.is_up_for(kind)
+            assert not time.must_wait(kind)
             clock.pass_ms(took_ms)
     assert time.heavy_ms == 700
 
@@ -122,6 +122,6 @@ def test_at_a_slow_pace_a_lane_has_all_the_time_between_two_blocks(is_later_lane
         time.renew()
     with time.job(clock.watch()):
         for _ in range(10):
-            assert not time.is_up_for(LIGHT)
+            assert not time.must_wait(LIGHT)
             clock.pass_ms(100)
-        assert time.is_up_for(LIGHT)
+        assert time.must_wait(LIGHT)

@@ -150,7 +150,7 @@ class _Mover(Sequencer):
         if not isinstance(outcome, Done):
             raise Rejected("it doesn't run")
         # borrows what a follower will ask for
-        FrameKeys(draft).due_key(transaction, lender=lender)
+        FrameKeys(draft).required_key(transaction, lender=lender)
         self._position = 1
         include_in_leg(draft, transaction, outcome)
         end_leg(draft, ExecutionLeg(1, 1, lender.borrowed()))

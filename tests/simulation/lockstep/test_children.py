@@ -156,7 +156,7 @@ def test_a_child_with_another_key_ends_in_evidence(monkeypatch, lie, name):
 def test_a_call_that_creates_children_runs_in_any_shard_without_going_back(key, monkeypatch):
     scene = scenes_of(CHAIN)["siblings"]
     producer, number = Cluster(scene.genesis, scene.producer_disks), scene.block.root.number
-    monkeypatch.setattr(FrameKeys, "true_key", lambda *_: key)
+    monkeypatch.setattr(FrameKeys, "corrected_key", lambda *_: key)
     producer.send(scene.candidates)
     assert [entry.frame_key for entry, _ in producer.results(number)] == [key]
     assert ForgeryChecker(scene).verdict(producer.block(number)) == "harmless"

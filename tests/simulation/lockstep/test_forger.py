@@ -135,7 +135,7 @@ def test_the_scenes_of_a_router_run_in_the_shards_that_their_names_say():
 def test_a_producer_may_move_a_call_to_another_shard_unless_it_creates(monkeypatch, name, verdict):
     scene = scenes()[name]
     with monkeypatch.context() as patch:
-        patch.setattr(FrameKeys, "due_key", lambda *_: None)
+        patch.setattr(FrameKeys, "required_key", lambda *_: None)
         producer = Cluster(scene.genesis, scene.producer_disks)
         producer.send([each.pinned(3) for each in scene.candidates])
     number = scene.block.root.number

@@ -232,7 +232,7 @@ class Source:
                 or size > FRAME_BYTES_MAX // 4
                 or (call.access_list and requested_key(call) is not None)
                 or (barred and (call.sender in barred or function_of(call) in barred))
-                or self._time.puts_off(kind_of(call))
+                or self._time.excludes(kind_of(call))
                 or not self._lane_router.can_serve(candidate)
             ):
                 del last[call.sender]

@@ -95,7 +95,7 @@ class Decider:
         for it.
         """
         time = self._time
-        if time.puts_off(task.kind):
+        if time.excludes(task.kind):
             return Obstacle.NO_ROOM
         is_out = time.has_run_out(task.kind) or (
             task.is_likely_unpaid and not time.has_unpaid_time
@@ -147,7 +147,7 @@ class Decider:
         """
         if task.submitted.usual_key is not None:
             return False
-        key = self._work.keys.true_key(task.transaction, task.submitted.frame_key)
+        key = self._work.keys.corrected_key(task.transaction, task.submitted.frame_key)
         if key != task.submitted.frame_key:
             task.refuse(Obstacle.ELSEWHERE, key=key)
         return key != task.submitted.frame_key
@@ -171,7 +171,7 @@ class Decider:
             self._time.switch_to(task.kind)
             return False
         is_unpaid = task.is_likely_unpaid and not self._time.has_unpaid_time
-        return is_unpaid or self._time.is_up_for(task.kind)
+        return is_unpaid or self._time.must_wait(task.kind)
 
     def end_leg(self, loan: Loan) -> None:
         """Close the open execution leg, if any: record it in the draft with the copies that it has used, and write
@@ -207,16 +207,16 @@ class Decider:
             )
             return Decision.REFUSED
         if isinstance(outcome, Done):
-            due_key, lacking = self._check_run(task, outcome, loan)
-            if due_key is None and not lacking:
+            required_key, lacking = self._check_run(task, outcome, loan)
+            if required_key is None and not lacking:
                 return self._judge(task, ticket, loan, outcome, wounds)
         else:
-            due_key, lacking = None, outcome.needs
+            required_key, lacking = None, outcome.needs
         self._draft.journal.rollback(0)
         if task.is_likely_unpaid:
             self._time.charge_unpaid()
-        if due_key is not None:
-            task.refuse(Obstacle.ELSEWHERE, key=due_key)
+        if required_key is not None:
+            task.refuse(Obstacle.ELSEWHERE, key=required_key)
             return Decision.REFUSED
         # Callers of a popular contract change what the next caller needs. That is no reason to escalate, because each
         # gets to be first. So a repeated miss counts only for the first of a batch.
@@ -262,7 +262,7 @@ class Decider:
         Return the shard key under which it must run instead, or None; and the keys that it still lacks, if any.
         """
         try:
-            key = self._work.keys.due_key(task.transaction, task.submitted.usual_key, loan)
+            key = self._work.keys.required_key(task.transaction, task.submitted.usual_key, loan)
         except KeysNeeded as needed:
             return None, needed.needs
         return key, self._lacking(task, done, loan)

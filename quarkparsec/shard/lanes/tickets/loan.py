@@ -150,15 +150,13 @@ class Loan:
         """Return whether the leg has taken the account of any of `needs`."""
         return any(need.recipient in self._taken for need in needs)
 
-    def used(
-        self, accessed: Iterable[bytes], locks: Mapping[bytes, LockType] | None = None
-    ) -> Needs:
+    def used(self, accessed: Iterable[bytes]) -> Needs:
         """Return the locks that the last transaction would need to borrow the same state again.
 
         They cover what it has taken itself, and the keys in `accessed` that earlier transactions of the leg had
-        taken. Each lock has the type in `locks`, by default that in this loan.
+        taken. Each lock has the type that it has in this loan.
         """
-        taken, locks = self._taken, self._writable if locks is None else locks
+        taken, locks = self._taken, self._writable
         own = [*islice(reversed(taken), len(taken) - self._kept)][::-1]
         shared = sorted(taken.keys() & accessed)
         keys = dict.fromkeys([*own, *[key[:RECIPIENT_BYTES] for key in shared], *shared])

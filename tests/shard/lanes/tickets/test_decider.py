@@ -186,7 +186,7 @@ def test_the_balance_of_a_precompiled_contract_is_read_under_the_locks() -> None
 def test_nothing_runs_after_the_block_time_is_used_up() -> None:
     shard, now_ms = Shard(), [0.0]
     with shard.time.job(Stopwatch(lambda: now_ms[0], lambda: 0.0)):
-        assert not shard.time.is_up_for(Kind.LIGHT)
+        assert not shard.time.must_wait(Kind.LIGHT)
         now_ms[0] += BLOCK_TIME_MS
         assert shard.execute(COUNTING, gas_limit=100_000) == refused(Obstacle.OUT_OF_TIME)
     assert shard.is_untouched()
