@@ -36,23 +36,24 @@ _LANDMARK: Final = b"\2"
 _SUMMARIES: Final = 6
 _RULES: Final = 7
 _NUMBER: Final = 8
-"""The positions of two fields in a block, and of one in a header."""
+"""The indexes of the summaries and the rules in a block's RLP list, and of the block number in a header's."""
 
 _HEADER_BYTES_MAX: Final = 1_024
-"""A header, with the prefix of the block's list."""
+"""The maximum size of an encoded header, including the RLP prefix of the block that it starts."""
 
 _DICTIONARY: Final = b"\xa0".join((b"", EMPTY_OMMERS_HASH, EMPTY_REQUESTS_HASH, EMPTY_TRIE_ROOT))
-"""What all headers have in common. It is part of the data format."""
+"""The preset dictionary for deflate: hashes that most headers contain. It is part of the data format."""
 
 _DEFLATE: Final = -15
 _FASTEST: Final = 1
 
 ReadRow = Callable[[int], bytes | None]
-"""The row of a block."""
+"""Returns the stored row of the root block with the given number, or None."""
 
 
 def encode_row(block: RootBlock) -> bytes:
-    """Return the row of a block."""
+    """Encode `block` for the database: compress it, and replace the fields that only repeat an earlier block by that
+    block's number. Blocks from before data format 6 are stored as plain RLP."""
     if block.rules is None:
         return block.encode()
     if outlasts_pruning(block):
@@ -66,7 +67,8 @@ def encode_row(block: RootBlock) -> bytes:
 
 
 def decode_row(row: bytes, read: ReadRow) -> RootBlock:
-    """Return the block in a row. Raises InvalidInput, also if a row that it refers to is missing."""
+    """Decode the stored `row` of a block, using `read` to fetch the earlier rows that it refers to. Raises
+    InvalidInput, also if such a row is missing."""
     if row[:1] not in (EMPTY, _BUSY):
         return RootBlock.decode(unpack(row))
     fields = _fields(row)
@@ -78,17 +80,17 @@ def decode_row(row: bytes, read: ReadRow) -> RootBlock:
 
 
 def header_in(row: bytes) -> bytes:
-    """Return the encoded header in a row, which is much faster to get than the block. Raises InvalidInput."""
+    """Return the encoded header from a block's `row`, without inflating or decoding the rest. Raises InvalidInput."""
     start = unpack(row, _HEADER_BYTES_MAX)
     at = rlp.list_payload_offset(start) if start and start[0] >= 0xC0 else 0
     if not at or start[at : at + 1] != b"\xf9":
-        # with its bloom, a header always has such a length
+        # With its logs bloom, a header is always long enough for a two-byte RLP length.
         raise InvalidInput("a root block must begin with its header")
     return start[at : at + 3 + int.from_bytes(start[at + 1 : at + 3], "big")]
 
 
 def number_in(header: bytes) -> Epoch:
-    """Return the number in an encoded header. Raises InvalidInput."""
+    """Return the block number from the encoded `header`. Raises InvalidInput."""
     fields = rlp.split_list(header)
     if len(fields) <= _NUMBER:
         raise InvalidInput("a header must have 21 fields")
@@ -96,10 +98,10 @@ def number_in(header: bytes) -> Epoch:
 
 
 def base_of(row: bytes) -> Epoch | None:
-    """Return the block whose summaries one without participants repeats, or None for any other. Raises
-    InvalidInput.
+    """Return the number of the base of the empty block in `row`: the last block in which any shard took part, whose
+    summaries the empty block repeats. Return None for any other block. Raises InvalidInput.
 
-    A landmark needs no base itself, but the empty blocks after it do.
+    An empty landmark is stored in full, but its base is returned too, because the empty blocks after it need that.
     """
     if row[:1] == _LANDMARK:
         block = RootBlock.decode(unpack(row))
@@ -112,20 +114,22 @@ def base_of(row: bytes) -> Epoch | None:
 
 
 def own_rules(row: bytes) -> ChainRules | None:
-    """Return the rules in a row that refers to no other, such as the first one with them. Raises InvalidInput."""
+    """Return the chain rules from a `row` that is stored in full, as is the first block with new rules. Return None
+    for any other row, or if the block has no rules. Raises InvalidInput."""
     fields = [] if row[:1] in (EMPTY, _BUSY) else _fields(row)
     return ChainRules.from_item(rlp.decode(fields[_RULES])) if len(fields) > _RULES else None
 
 
 def is_landmark(row: bytes) -> bool:
-    """Return whether a row outlasts pruning. Raises InvalidInput."""
+    """Return whether `row` holds a landmark, a block that pruning keeps. Raises InvalidInput."""
     if row[:1] in (EMPTY, _BUSY, _LANDMARK):
         return row[:1] == _LANDMARK
     return outlasts_pruning(RootBlock.decode(row))
 
 
 def unpack(row: bytes, bytes_max: int = FRAME_BYTES_MAX) -> bytes:
-    """Return the body of a row, or its beginning. Raises InvalidInput."""
+    """Inflate `row`, and return at most `bytes_max` bytes of it. An uncompressed row is returned whole. Raises
+    InvalidInput."""
     if row[:1] not in (EMPTY, _BUSY, _LANDMARK):
         return row
     try:
@@ -139,11 +143,12 @@ _shard_number_in: Final = lru_cache(maxsize=2 * SHARDS_MAX)(number_in)
 
 
 def _base(block: RootBlock) -> Epoch:
+    """Return the number of the last block in which any shard took part, as of `block`."""
     return max(_shard_number_in(summary.header) for summary in block.summaries)
 
 
 def _with_reference(body: bytes, position: int, number: Epoch) -> bytes:
-    """Return the body with the number of another block in place of a field."""
+    """Return the encoded block `body` with its field at `position` replaced by the block number `number`."""
     fields = rlp.split_list(body)
     fields[position] = rlp.encode_scalar(number)
     return rlp.encode_sequence(fields)
@@ -155,7 +160,8 @@ def _pack(kind: bytes, body: bytes) -> bytes:
 
 
 def outlasts_pruning(block: RootBlock) -> bool:
-    """Return whether a block is a landmark."""
+    """Return whether `block` is a landmark, which pruning keeps: block 0, or a block that creates contracts, splits
+    the shards, or is the first or last under a set of rules."""
     rules = block.rules
     if block.begins_rules or block.next_rules != rules:
         return True
@@ -172,6 +178,7 @@ def _fields(row: bytes) -> list[bytes]:
 
 
 def _referred(field: bytes, read: ReadRow) -> bytes:
+    """Return the row of the block whose number is encoded in `field`. Raises InvalidInput if that row is missing."""
     number = rlp.scalar(rlp.decode(field), bits=64)
     row = read(number)
     if row is None:
@@ -181,7 +188,8 @@ def _referred(field: bytes, read: ReadRow) -> bytes:
 
 @lru_cache(maxsize=4)
 def _carried_over(base: bytes) -> bytes:
-    """Return the summaries of the empty blocks after a base. Cached, because there are many."""
+    """Return the encoded summaries of an empty block, derived from the row `base` of the last block with
+    participants. Cached, because many empty blocks share a base."""
     items = rlp.decode_list(_fields(base)[_SUMMARIES])
     return rlp.encode_sequence(
         [ShardSummary.from_item(item).carried_over().encode() for item in items]

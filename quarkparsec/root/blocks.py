@@ -45,7 +45,7 @@ from quarkparsec.wire.epoch import Sealed
 
 
 def coinbase_home(parent: RootBlock) -> ShardId:
-    """Return the home of the coinbase of the epoch after `parent`."""
+    """Return the home shard of the coinbase address for the epoch after `parent`."""
     coinbase = (parent.next_rules or parent.header).coinbase
     return shard_of(home_key(coinbase), parent.shard_count)
 
@@ -53,7 +53,8 @@ def coinbase_home(parent: RootBlock) -> ShardId:
 def read_summary(
     sealed: Sealed, plan: EpochPlan, parent: RootBlock, tips: Wei, outline: bytes = b""
 ) -> ShardSummary:
-    """Return the summary of a shard's sealed block. Raises InvalidInput unless the block belongs to this plan."""
+    """Decode and return the summary in a shard's `sealed` message. Raises InvalidInput unless it matches `plan`,
+    `parent`, and the `tips` and `outline` (order metadata) that the shard reported when its lanes ended."""
     summary = ShardSummary.decode(sealed.summary)
     if summary.shard_id != sealed.shard_id:
         raise InvalidInput("its summary belongs to another shard")
@@ -66,7 +67,8 @@ def read_summary(
 
 
 def check_summary(summary: ShardSummary, plan: EpochPlan, parent: RootBlock, tips: Wei) -> None:
-    """Raise InvalidInput unless the summarized block belongs to this plan."""
+    """Raise InvalidInput unless the shard block that `summary` describes continues from root block `parent`, has the
+    header fields that `plan` prescribes, and has collected exactly `tips`."""
     header = summary.shard_header()
     previous = parent.summaries[summary.shard_id]
     step, progress = plan.spreading, summary.spreading
@@ -103,11 +105,12 @@ def build_root_block(
     roots: ListRoots = EMPTY_LISTS,
     upcoming: tuple[RuleChange, ...] | None = None,
 ) -> RootBlock:
-    """Return the block after `parent` that commits the summaries of all participants.
+    """Build the root block after `parent`, which commits the summaries that the participants have `reported`.
 
     `fees` is what the coinbase was credited in this epoch, and `demand` the highest of any shard. `splits` doubles
-    the number of shards. A block in execution order has the `roots`, and the `upcoming` changes if those aren't
-    its parent's. `load`: what `block_load` gives, if shards had no time for some transactions.
+    the number of shards. `roots` are the roots of the transactions and receipts, for a block in execution order.
+    `upcoming` are the scheduled rule changes; by default, those left from `parent`. `load` is the result of
+    `block_load`, and is needed if shards ran out of time for some transactions.
     """
     invariant(tuple(sorted(reported)) == plan.participants, "every participant has sealed")
     summaries = tuple(
@@ -136,7 +139,8 @@ def build_root_block(
 
 
 def still_upcoming(parent: RootBlock) -> tuple[RuleChange, ...]:
-    """Return the changes of rules that are still to come in the block after `parent`."""
+    """Return the rule changes scheduled in `parent` that take effect later than the next block, which therefore lists
+    them again."""
     return tuple([change for change in parent.upcoming if change.block > parent.number + 1])
 
 
@@ -146,7 +150,8 @@ def block_load(
     summaries: Mapping[ShardId, ShardSummary] | Sequence[ShardSummary],
     demands: Mapping[ShardId, Demand],
 ) -> int:
-    """Return the load of the block after `parent` if its base fee follows time; else 0."""
+    """Return the load (`chain.load`) of the block after `parent`, from the participants' headers and `demands`.
+    Return 0 unless the rules have a time-based base fee, which is the only use of the load."""
     if not (plan.rules and plan.rules.base_fee_doubling_s):
         return 0
     headers = {shard_id: summaries[shard_id].shard_header() for shard_id in plan.participants}
@@ -164,7 +169,8 @@ def root_header(
     demand: Demand = Demand.MET,
     load: int | None = None,
 ) -> Header:
-    """Return the sum of the epoch's work. Shards that didn't take part contribute only their state."""
+    """Compute the header of the root block after `parent` from `plan` and the shards' `summaries`. Gas and bloom add
+    up the participants' blocks; the other shards contribute only to the state root."""
     headers = [summaries[shard_id].shard_header() for shard_id in plan.participants]
     if plan.rules is None:
         roots = ListRoots(
@@ -221,7 +227,8 @@ def check_split(head: RootBlock, shard_count: int) -> None:
 
 
 def divide(summaries: tuple[ShardSummary, ...]) -> tuple[ShardSummary, ...]:
-    """Return the summaries of twice as many shards, each at the start of its sweep."""
+    """Return the summaries after a split: shard s of N becomes the shards s and s + N, and each half starts to
+    garbage-collect the other half's entries."""
     children = [
         summary.carried_over()._replace(shard_id=ShardId(summary.shard_id + len(summaries)))
         for summary in summaries
@@ -231,7 +238,8 @@ def divide(summaries: tuple[ShardSummary, ...]) -> tuple[ShardSummary, ...]:
 
 
 def undivided(block: RootBlock, parent: RootBlock) -> tuple[ShardSummary, ...]:
-    """Return the summaries of the shards that ran the epoch of `block`, before a possible split."""
+    """Return the summaries of `block` as they were before its split, one for each shard of `parent`. If `block`
+    doesn't split the shards, return its summaries unchanged."""
     if block.shard_count == parent.shard_count:
         return block.summaries
     wholes = [half._replace(sweep=SWEPT) for half in block.summaries[: parent.shard_count]]
@@ -241,7 +249,8 @@ def undivided(block: RootBlock, parent: RootBlock) -> tuple[ShardSummary, ...]:
 def _with_spreading(
     summaries: Sequence[ShardSummary], sources: Sequence[ShardSummary]
 ) -> tuple[ShardSummary, ...]:
-    """Return `summaries` with the progress of spreading from `sources`, in the shard that has the contract."""
+    """Return `summaries` with the record of the contract that is being spread taken from `sources`, and attached to
+    the shard that holds the contract at the new shard count."""
     found = filter(None, [source.spreading for source in sources])
     by_shard = {progress.shard(len(summaries)): progress for progress in found}
     return tuple(
@@ -250,8 +259,8 @@ def _with_spreading(
 
 
 def swept_percent(sweep: bytes) -> int:
-    """Return the progress of garbage collection at the cursor `sweep`. Recipients are hashes, so they are evenly
-    distributed."""
+    """Estimate in percent how far garbage collection has come, from its cursor `sweep`. The cursor is an address, and
+    addresses are evenly distributed."""
     if sweep == SWEPT:
         return 100
     return int.from_bytes(sweep, "big") * 100 >> 8 * RECIPIENT_BYTES

@@ -39,7 +39,8 @@ STEP_MS_MAX: Final = 30_000
 """A larger change of the wall clock is a jump. NTP corrects a running host by far less."""
 
 STEP_RECOVERY: Final = 100
-"""Steps in a row count together, less a millisecond for each so many that pass. No working quartz is that wrong."""
+"""Consecutive steps add up towards STEP_MS_MAX, but 1 ms is forgiven for every so many ms that pass. No working
+quartz drifts that fast."""
 
 DRIFT_MS_MAX: Final = 2 * STEP_MS_MAX
 """How far a block may be ahead of a follower's clock. Both hosts may have taken a step."""
@@ -48,13 +49,14 @@ PAUSE_MS_MAX: Final = 180 * 86_400_000
 """The longest pause that a starting master accepts. Holidays are shorter, and a wrong year is longer."""
 
 SLOW_PERCENT: Final = 90
-"""The pace of a chain's time while it is ahead. Contracts' deadlines still come, and the lead shrinks."""
+"""The speed of the chain's time while it is ahead of the clock, in percent of real time. So contracts' deadlines
+still arrive, and the lead shrinks."""
 
 CONFIRMED_MS_MAX: Final = 600_000
-"""How far the clock may be from the time that an operator has seen and confirms."""
+"""How far the wall clock may differ from the time that an operator confirms."""
 
 _REPORTED_MS_MAX: Final = 2**64 - 1
-"""The largest number in a message. A producer can sign a time of as many seconds."""
+"""The largest integer that a message can carry. A timestamp may be that many seconds, so milliseconds are capped."""
 
 _ROUNDING_MS: Final = 1_000
 """Timestamps are whole seconds."""
@@ -71,23 +73,24 @@ _UNITS_S: Final = ((86_400, "days"), (3_600, "hours"), (60, "minutes"))
 
 
 class StoredClock(msgspec.Struct, frozen=True):
-    """What a restart must not forget."""
+    """The part of the clock's state that is persisted, so that it survives a restart."""
 
     jump_ms: int = 0
     """By how much the wall clock has jumped ahead, while that is unconfirmed."""
     lead_ms: int = 0
-    """By how much the chain is known to be ahead of the clock. A follower allows that beside the drift."""
+    """By how much the chain is known to be ahead of the clock. A follower tolerates that in addition to
+    DRIFT_MS_MAX."""
     is_lead_confirmed: bool = False
 
     @classmethod
     def read(cls, reader: Reader) -> StoredClock:
-        """Return the row of a root chain. Raises Corrupt."""
+        """Load the clock's state from the root chain's database. Raises Corrupt."""
         with malformed_as(Corrupt, "the state of the chain's clock"):
             return read_typed_json(reader.get(CLOCK_ROW) or b"{}", cls)
 
 
 class ChainClock:
-    """The time of one leading master. Until the clocks have been read, that is the machine's own."""
+    """The source of block timestamps in the leading master. Until the first `read`, the time is simply `now_ms`."""
 
     def __init__(
         self, genesis: Genesis, reader: Reader, importer: Importer, effects: Effects[Any]
@@ -102,18 +105,22 @@ class ChainClock:
         self._wall = 0
         """The offset of the wall clock."""
         self._trusted: int | None = 0
-        """The offset that is trusted; None while no reading has fitted the head."""
+        """The offset from which the chain's time is derived; None while no reading has been plausible for the head's
+        timestamp."""
         self._base = 0
-        """The offset from which steps are measured."""
+        """The offset against which a change of the wall clock is judged to be a step or a jump. It slowly follows
+        `_trusted`."""
         self._slow_since: tuple[int, int] | None = None
-        """A time of the chain that was ahead, and the monotonic time then."""
+        """While the chain's time is ahead and runs slowly: its value at some moment, and the monotonic time of that
+        moment."""
         self._head_ms = self._head_number = 0
         self._follows = False
 
     # --- what can be read
 
     def time_ms(self, now_ms: int) -> int:
-        """Return the time of a block that is made now, unless its parent is later."""
+        """Return the chain's current time, in milliseconds since 1970: the trusted clock or, while the chain is ahead
+        of that, a slowed time. A new block gets this time, unless its parent's is later."""
         monotonic_ms = now_ms + self._asleep_ms
         time_ms = 0 if self._trusted is None else monotonic_ms + self._trusted
         if self._slow_since is None:
@@ -135,7 +142,7 @@ class ChainClock:
         wall_ms = self._wall_ms(now_ms)
         is_unsure = self._trusted is None and self._follows and wall_ms > self._head_ms
         chain_ms = wall_ms if is_unsure else max(self.time_ms(now_ms), self._head_ms)
-        if (early := self._importer.early) is not None:  # what a confirmation would accept
+        if (early := self._importer.early) is not None:  # the time that `confirm` would accept
             chain_ms = 1_000 * early.header.timestamp
         chain_ms = min(chain_ms, _REPORTED_MS_MAX)
         return ClockStatus(max(0, wall_ms), chain_ms, self._warning(wall_ms - chain_ms))
@@ -154,7 +161,12 @@ class ChainClock:
     # --- what changes it
 
     def read(self, now_ms: int, reading: ClockRead, head: RootBlock, *, follows: bool) -> None:
-        """Judge a reading of the clocks."""
+        """Update the trusted time from a new `reading` of the wall clock: follow a small step, and ignore but record
+        a jump.
+
+        `follows`: this cluster is a follower. It also trusts its wall clock if that agrees with `head`, provided that
+        `head` has just arrived and is the newest known block.
+        """
         self._asleep_ms, self._wall = reading.asleep_ms, reading.ahead_ms - reading.asleep_ms
         monotonic_ms, is_first = now_ms + reading.asleep_ms, self._read_ms is None
         is_fresh = not is_first and head.number != self._head_number
@@ -172,7 +184,9 @@ class ChainClock:
         self._note_jump()
 
     def confirm(self, now_ms: int, seen_ms: int | None) -> None:
-        """Trust the wall clock, on which an operator has seen `seen_ms`. Raises Rejected."""
+        """Trust the wall clock from now on, because an operator has confirmed it, and accept that the chain is ahead
+        of it, if it is. Raises Rejected if `seen_ms`, the time shown to the operator, is too far from the wall
+        clock."""
         wall_ms = self._wall_ms(now_ms)
         if seen_ms is not None and abs(seen_ms - wall_ms) > CONFIRMED_MS_MAX:
             raise Rejected(other_time(wall_ms - seen_ms))
@@ -180,7 +194,8 @@ class ChainClock:
         self._advance_from_head(now_ms)
         lead_ms = self._head_ms - wall_ms
         if (early := self._importer.early) is not None:
-            # The block may be old. When it was made, it was ahead by at most its distance from its parent.
+            # The waiting block may be old by now. When it was made, it added to the lead at most the time between its
+            # parent and itself.
             leap_ms = 1_000 * early.header.timestamp - self._head_ms
             last_ms = 1_000 * self._importer.tip(early).header.timestamp
             lead_ms = max(last_ms - wall_ms, self._stored.lead_ms + leap_ms)
@@ -192,7 +207,7 @@ class ChainClock:
 
     @property
     def _is_dated(self) -> bool:
-        """Whether a clock has given the head its time. That of a genesis file may be any."""
+        """Whether the head's timestamp came from a clock, and not from the genesis file, which may name any time."""
         return self._head_ms > self._genesis_ms
 
     def _wall_ms(self, now_ms: int) -> int:
@@ -204,12 +219,14 @@ class ChainClock:
             self._slow_since = None
 
     def _first_offset(self, monotonic_ms: int, inherited: int | None) -> int | None:
-        """Return the offset to begin with, or None if the wall clock doesn't fit the head."""
+        """Choose the offset that a starting master trusts. Prefer the offset `inherited` from the previous leading
+        master, then the wall clock without its unconfirmed jump, then the wall clock itself. Return None if none of
+        them is plausible for the head's timestamp."""
         stored, head = self._stored, self._head_ms - monotonic_ms
         earliest = head - DRIFT_MS_MAX - (stored.lead_ms if stored.is_lead_confirmed else 0)
         if inherited is not None and inherited >= earliest:
             return inherited
-        # If the clock has been set back meanwhile, this is before the head by about the jump.
+        # If the jump has been reverted meanwhile, `unjumped` lies before the head by about the jump.
         unjumped = self._wall - stored.jump_ms
         if (
             stored.jump_ms
@@ -234,15 +251,16 @@ class ChainClock:
             self._trusted = self._wall
 
     def _advance_from_head(self, now_ms: int) -> None:
-        """Let the chain's time advance slowly from a head that is ahead of it."""
+        """If the head's timestamp is ahead of the chain's time, continue from that timestamp at SLOW_PERCENT of real
+        time."""
         if self._is_dated and self._head_ms > self.time_ms(now_ms):
             self._slow_since = self._head_ms, now_ms + self._asleep_ms
 
     def _note_lead(self, now_ms: int, *, is_first: bool, may_end: bool) -> None:
-        """Store by how much the head is ahead of the clock when the master starts, and clear that once it no
-        longer is.
+        """Persist by how much the head is ahead of the clock at the first reading (`is_first`), and reset that lead
+        once the clock has caught up.
 
-        `may_end`: the head is the newest block, or the clock has just been set right.
+        `may_end` allows the reset: the head is the newest block, or the clock has just been corrected.
         """
         lead_ms = self._head_ms - max(self._wall_ms(now_ms), self.trusted_ms(now_ms))
         if is_first and self._is_dated and lead_ms > self._stored.lead_ms + DRIFT_MS_MAX:
@@ -299,7 +317,7 @@ def other_time(by_ms: int) -> str:
 
 
 def duration(span_ms: int) -> str:
-    """Return the length of a span, rounded to the largest unit of which it has two."""
+    """Format `span_ms` as text such as "3 hours", without its sign, in the largest unit that fits at least twice."""
     seconds = round(abs(span_ms) / 1_000)
     size, unit = next(
         (candidate for candidate in _UNITS_S if seconds >= 2 * candidate[0]), (1, "seconds")

@@ -29,11 +29,11 @@ _GROWTH: Final = 8
 
 _BYTES_PER_CONTRACT: Final = 2
 _PROBES: Final = range(4)
-"""With so many bits for each contract, one in 400 other recipients passes a full filter."""
+"""The bits that are set for each contract. With four, a full filter has one false positive in 400."""
 
 
 class ContractFilter:
-    """Has every contract that root blocks up to `epoch` have registered."""
+    """A Bloom filter of the addresses of all contracts that root blocks up to `epoch` have registered."""
 
     def __init__(self, epoch: Epoch, bits: bytearray | None = None, count: int = 0) -> None:
         self.epoch = epoch
@@ -48,12 +48,12 @@ class ContractFilter:
         return cls(Epoch(message.epoch), bytearray(message.bits), message.count)
 
     def message(self) -> FilterOfContracts:
-        """Return the filter, for another process."""
+        """Return the filter as a message for another process."""
         return FilterOfContracts(self.epoch, bytes(self._bits), self._count)
 
     @property
     def is_outgrown(self) -> bool:
-        """Whether it is full, and there is a larger size."""
+        """Whether the filter holds more contracts than it is sized for, and hasn't reached FILTER_BYTES_MAX."""
         return len(self._bits) < min(FILTER_BYTES_MAX, self._count * _BYTES_PER_CONTRACT)
 
     def larger(self) -> ContractFilter:
@@ -62,7 +62,7 @@ class ContractFilter:
         return ContractFilter(self.epoch, bytearray(size_bytes))
 
     def add(self, recipients: Iterable[bytes]) -> None:
-        """Add contracts."""
+        """Add the contract addresses `recipients`."""
         bits, size = self._bits, 8 * len(self._bits)
         for recipient in recipients:
             if not self.may_have(recipient):
@@ -78,7 +78,7 @@ class ContractFilter:
         self.epoch = block.number
 
     def may_have(self, recipient: bytes) -> bool:
-        """False if the recipient wasn't added."""
+        """Return False if `recipient` was certainly never added. True may be a false positive."""
         bits, size = self._bits, 8 * len(self._bits)
         first, step = crc32(recipient), crc32(recipient[::-1]) | 1
         for probe in _PROBES:

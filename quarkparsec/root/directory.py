@@ -23,7 +23,7 @@ from quarkparsec.wire.root_queries import Location
 _KEY: Final = b"dk"
 """recipient → shard key, and the number of the root block that registered it."""
 _SUCCESSION: Final = b"dp"
-"""The numbers of the blocks that change the producer or the owner, which are landmarks, too."""
+"""The prefix of the numbers of the blocks that change the signers. Pruning keeps those blocks."""
 _HEAD: Final = b"dh"
 """The last root block that was applied."""
 
@@ -38,7 +38,7 @@ class Directory:
         self._genesis: Final = genesis
 
     def head(self) -> Epoch:
-        """Return the last root block that was applied; the next one to apply follows it."""
+        """Return the number of the last root block that was applied to the directory."""
         return Epoch(int.from_bytes(self._reader.get(_HEAD) or b"", "big"))
 
     def locate(self, recipient: Recipient) -> Location:
@@ -52,12 +52,14 @@ class Directory:
         return Location(allocated, True)
 
     def recipients(self, after: bytes, count: int) -> list[bytes]:
-        """Return the next registered recipients, in order. Those of the genesis file aren't among them."""
+        """Return up to `count` registered addresses that sort after `after`, in order. Contracts of the genesis file
+        aren't included."""
         rows = self._reader.scan(_KEY + after + b"\0", prefix_stop(_KEY))
         return [key[len(_KEY) :] for key, _ in islice(rows, count)]
 
     def missing(self, chain: RootStore) -> Iterator[RootBlock]:
-        """Yield the root blocks that haven't been applied and may create contracts, in order, and the last one."""
+        """Yield the blocks of `chain` that the directory still has to apply, in order: the landmarks, which include
+        all blocks that create contracts, and finally the head."""
         first, head = self.head() + 1, chain.head_number()
         if first < head:
             yield from (block for block in chain.landmarks(first) if block.number < head)
@@ -65,20 +67,22 @@ class Directory:
             yield chain.require(head)
 
     def take(self, block: RootBlock) -> WriteBatch:
-        """Return the rows to write when a root block is applied."""
+        """Return the rows that apply `block` to the directory: its new contracts, an entry if it changes the signers,
+        and the directory's new head."""
         created = (address for summary in block.summaries for address in summary.created)
         number = block.number.to_bytes(_EPOCH_BYTES, "big")
         succession = {_SUCCESSION + number: b"\1"} if is_succession(block) else {}
         return {**self._register(created, number), **succession, _HEAD: number}
 
     def successions(self, after: Epoch) -> Iterator[Epoch]:
-        """Yield the later blocks that change the producer or the owner, in order."""
+        """Yield the numbers of the blocks after block `after` that change the signers, in order."""
         start = _SUCCESSION + (after + 1).to_bytes(_EPOCH_BYTES, "big")
         for key, _ in self._reader.scan(start, prefix_stop(_SUCCESSION)):
             yield Epoch(int.from_bytes(key[len(_SUCCESSION) :], "big"))
 
     def forget(self, block: RootBlock, head: Epoch) -> WriteBatch:
-        """Return the rows to write when `block` is deleted, and `head` is the last one again."""
+        """Return the rows that remove the entries of `block` from the directory, when the chain is rewound to block
+        `head`. A contract that was registered up to `head` stays."""
         last = head.to_bytes(_EPOCH_BYTES, "big")
         batch: WriteBatch = {_HEAD: last}
         if is_succession(block):
@@ -99,6 +103,6 @@ class Directory:
         return batch
 
     def _is_known(self, recipient: Recipient) -> bool:
-        """Return whether a contract is registered there, or was there at genesis."""
+        """Return whether `recipient` is a registered contract, or a contract of the genesis file."""
         is_allocated = self._genesis.key_of_contract(recipient) is not None
         return is_allocated or self._reader.get(_KEY + recipient) is not None

@@ -68,25 +68,25 @@ class EpochPlan(NamedTuple):
     """The rules of the block; None before data format 6."""
 
     given: RootBlock | None = None
-    """The producer's block, which a follower's epoch must give."""
+    """In a follower: the producer's block, which this epoch must reproduce."""
 
     blocks: Mapping[ShardId, wire.GivenBlock] = {}
-    """The blocks of its participants."""
+    """In a follower: the shard block that each participant has to execute."""
 
     previews: tuple[wire.Preview, ...] = ()
-    """The participants' large blocks of the next epoch."""
+    """In a follower: shard blocks of the following epoch, which are sent ahead while this one executes."""
 
     turn: ShardId | None = None
     """The shard whose transactions get the epoch's lock escalation."""
 
     turn_gas: int = 0
-    """The gas that every shard keeps free for it."""
+    """The gas that every shard keeps free for the escalated ticket."""
 
     summed_calls_min: int = 0
-    """From so many calls on, lane 2 runs them by sums; 0 for never."""
+    """The fewest calls for which lane 2 uses speculative execution ("sums") instead of tickets; 0 for never."""
 
     spreading: Spreading | None = None
-    """The step in spreading an existing contract."""
+    """This epoch's step of the migration that spreads an existing contract's storage over all shards."""
 
     @property
     def is_true(self) -> bool:
@@ -95,7 +95,7 @@ class EpochPlan(NamedTuple):
 
     @property
     def enlists_late(self) -> bool:
-        """Whether shards can begin in lane 2 or 3."""
+        """Whether the rules let a shard be added to the epoch as late as lane 2 or 3."""
         return revision_of(self.rules) >= RUNS_ANYWHERE
 
     @property
@@ -105,12 +105,14 @@ class EpochPlan(NamedTuple):
 
     @property
     def lacks_participants(self) -> bool:
-        """Whether a shard of the given block has dropped out, so that the others can only refute it."""
+        """Whether a follower has lost a shard that the producer's block needs. The block can't be committed then, but
+        the other shards may still find it invalid."""
         return self.given is not None and not {*self.given.participants} <= {*self.participants}
 
     @property
     def needs_excerpts(self) -> bool:
-        """Whether the shards of the given block have to exchange excerpts before they can execute it."""
+        """Whether a follower's shards must first exchange excerpts, the parts of each other's legs that concern them,
+        before they can execute the producer's block."""
         return lack_excerpts(self.blocks)
 
     def under(self, rules: ChainRules | None, parent: RootBlock) -> EpochPlan:
@@ -122,8 +124,8 @@ class EpochPlan(NamedTuple):
     def legs(
         self, ended: Iterable[LaneEnded], missing: Iterable[ShardId]
     ) -> dict[ShardId, LegPlan]:
-        """Return the plans for the sums after these reports, by shard. `missing`: the shards that are enlisted
-        anyway."""
+        """Plan which shards execute which calls by sums (speculatively) in lane 2, from the counts of pending calls
+        in the reports `ended`. `missing`: the shards that will be added to the epoch in any case."""
         census = dict(
             sorted([(report.shard_id, report.census) for report in ended if report.census])
         )
@@ -131,7 +133,7 @@ class EpochPlan(NamedTuple):
         return plan_legs(census, taking_part, self.present, rotation, self.summed_calls_min)
 
     def splits(self, parent: RootBlock) -> bool:
-        """Return whether the given block splits the shards."""
+        """Return whether the producer's block, which a follower is importing after `parent`, splits the shards."""
         return self.given is not None and self.given.shard_count != parent.shard_count
 
     def outsiders(self, shards: Iterable[ShardId]) -> tuple[ShardId, ...]:
@@ -151,7 +153,8 @@ def plan_epoch(
     clock_ms: int,
     takes_heavy: frozenset[ShardId] = frozenset(),
 ) -> EpochPlan:
-    """Return the attempt `epoch_round` at the epoch after `parent`. `clock_ms`: milliseconds since 1970."""
+    """Return the plan for `epoch_round`, an attempt at the epoch after `parent`. The base fee, seed and rules follow
+    from `parent`, and the timestamp from `clock_ms`, in milliseconds since 1970."""
     return EpochPlan(
         epoch_round,
         max(clock_ms // 1_000, parent.header.timestamp),
@@ -170,7 +173,8 @@ def seed_after(parent_hash: Hash32) -> Hash32:
 
 
 def next_lane(lane: int, ended: Iterable[LaneEnded]) -> int | None:
-    """Return the lane after `lane`, or None if the blocks are to be sealed."""
+    """Return the lane that follows `lane`, given the lanes that the shards request in their reports `ended`, or None
+    if the blocks are to be sealed."""
     wanted = {number for report in ended for number in report.wants}
     if lane == Lane.IN_SHARD and Lane.TICKETS in wanted:
         return Lane.TICKETS
@@ -180,7 +184,8 @@ def next_lane(lane: int, ended: Iterable[LaneEnded]) -> int | None:
 
 
 def paid_shard(home: ShardId, ended: Mapping[ShardId, LaneEnded]) -> ShardId | None:
-    """Return the participant that credits the tips, or None if they stay pending, because a shard is absent."""
+    """Return the shard that credits the epoch's tips to the coinbase: its `home`, or the shard that `home` reports
+    the account to live in. Return None if either takes no part; the tips then stay pending."""
     if home not in ended:
         return None
     elsewhere = ended[home].coinbase_shard
@@ -190,7 +195,8 @@ def paid_shard(home: ShardId, ended: Mapping[ShardId, LaneEnded]) -> ShardId | N
 
 
 def missing_participants(plan: EpochPlan, ended: Iterable[LaneEnded]) -> tuple[ShardId, ...]:
-    """Return the shards that the lanes after lane 1 are known to need, in ascending order."""
+    """Return the joined shards that must be added to `plan`, in ascending order, because the reports `ended` from
+    lane 1 show that later lanes need them."""
     answers = tuple(ended)
     reached = {shard_id for report in answers for shard_id in report.reaches}
     reached |= {report.coinbase_shard for report in answers if report.coinbase_shard is not None}
@@ -200,7 +206,8 @@ def missing_participants(plan: EpochPlan, ended: Iterable[LaneEnded]) -> tuple[S
 
 
 def lack_excerpts(blocks: Mapping[ShardId, wire.GivenBlock]) -> bool:
-    """Return whether the blocks of an epoch's participants have neither each other's legs nor excerpts of them."""
+    """Return whether any shard's entry in `blocks` has neither all other shards' legs nor excerpts of them, so that
+    the shards must exchange excerpts first."""
     return any(
         len(block.legs) < len(blocks) and block.excerpts is None for block in blocks.values()
     )

@@ -16,18 +16,19 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.types import Epoch
 
 _NUMBER_BYTES: Final = 8
-"""No other extra data after block 0 has this length."""
+"""The size of the extra data that marks a block in a gap. No other block after block 0 has extra data of this
+size."""
 
 
 class Gap(NamedTuple):
-    """The blocks from `first` to `last`."""
+    """The empty blocks from `first` to `last`, `interval_s` seconds apart, which are derived on demand."""
 
     first: Epoch
     last: Epoch
     interval_s: int
 
     def block(self, before: RootBlock, number: int) -> RootBlock:
-        """One of its blocks. `before` is the block before the gap."""
+        """Derive block `number` of this gap from `before`, the last block before the gap."""
         header = replace(
             before.header,
             parent_hash=before.hash if number == self.first else ZERO_HASH,
@@ -40,7 +41,7 @@ class Gap(NamedTuple):
 
 
 def end_of_gap(header: Header) -> Epoch | None:
-    """Return the last block of the gap that a block is in, or None if it is in none."""
+    """Return the number of the last block of the gap that contains `header`, or None if the block isn't in a gap."""
     return (
         Epoch(int.from_bytes(header.extra_data, "big"))
         if header.number and len(header.extra_data) == _NUMBER_BYTES

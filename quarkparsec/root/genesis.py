@@ -24,7 +24,7 @@ from quarkparsec.types import Epoch, Gas, Hash32, ShardId, Wei
 from quarkparsec.versions import FIRST_MARK, FORMAT_ROW, check_format
 
 Roots = Mapping[ShardId, Hash32]
-"""The first state roots that are known. The others are computed from the genesis file."""
+"""The shards' genesis state roots that are already known. The others are computed from the genesis file."""
 
 _UNKNOWN: Final[Roots] = MappingProxyType({})
 
@@ -53,7 +53,7 @@ def open_root_chain(
 def first_batch(
     genesis: Genesis, slaves: tuple[SlavePlace, ...], replicas: int = 1, roots: Roots = _UNKNOWN
 ) -> WriteBatch:
-    """Return the first rows of a root chain."""
+    """Return the rows that initialize a root chain: block 0, the first topology, and the data format."""
     topology = first_topology(slaves, genesis.shard_count, replicas)
     rows = block_batch(genesis_root_block(genesis, roots)) | topology_batch(topology)
     return {**rows, FORMAT_ROW: FIRST_MARK}

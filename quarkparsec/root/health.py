@@ -65,7 +65,8 @@ class _Present:
     unreachable: tuple[str, ...] = ()
     lossy: tuple[str, ...] = ()
     behind_at: int | None = None
-    """The position of a standby or an etcd member that has work to finish."""
+    """For a standby or an etcd member with unfinished work: its position, which must advance, or it counts as
+    stalled."""
     epochs: dict[ShardId, int] = field(default_factory=dict)
     """The last root block that each working replica has applied."""
 
@@ -105,7 +106,8 @@ class HealthTracker:
         release: str = "",
         behind_at: int | None = None,
     ) -> None:
-        """Record that `process` is connected. `behind_at` is its position, if it has work to finish."""
+        """Record that `process` is connected, replacing its previous report. `behind_at` is its position in the log
+        if it has unfinished work; stalls are detected by that."""
         self._awaited.discard(process)
         self._present[process] = _Present(leads, lag, release, behind_at=behind_at)
 
@@ -145,7 +147,8 @@ class HealthTracker:
 
     def record_maintenance_report(self, name: str, upkeep: Upkeep) -> None:
         """Record the maintenance report of the process `name`."""
-        if upkeep.disk_fault and upkeep.free_bytes is None:  # the rest is on that disk
+        # The other fields couldn't be read from the failed disk, so their last values stay.
+        if upkeep.disk_fault and upkeep.free_bytes is None:
             upkeep = replace(self._upkeep.get(name, upkeep), disk_fault=upkeep.disk_fault)
         self._upkeep[name] = upkeep
 
@@ -160,14 +163,16 @@ class HealthTracker:
         processes: Mapping[ProcessId, Site],
         groups: Sequence[ShardGroup],
     ) -> ClusterHealth:
-        """Return the status of `processes` and of the replicas in `groups`. `now_s` is the wall clock."""
+        """Recompute `latest`, the status of `processes` and of the replicas in `groups`, and return it. `now_s` is
+        the wall clock."""
         if now_ms >= self._began_ms + RESPONSE_TIMEOUT_MS:
             while self._awaited:
                 self.lose(self._awaited.pop())
         before = {ProcessId(view.kind, view.name): view for view in self.latest.processes}
         for process, site in processes.items():
             if process in before and before[process].host not in ("", site.host):
-                del before[process]  # its absence and its disk were those of its old host
+                # It has moved, so its downtime and its disk report belong to the old host.
+                del before[process]
                 self._upkeep.pop(process.name, None)
         faults = self._faults(now_ms)
         self._stalled_replicas = self._replica_stalls.look(now_ms, self._behind(groups), STALL_MS)
@@ -201,14 +206,14 @@ class HealthTracker:
         return self.latest
 
     def _faults(self, now_ms: int) -> dict[str, str]:
-        """Return why processes make no progress, by their names."""
+        """Return an error text for each process that has stalled or has a disk fault, by process name."""
         behind = {
             process: present.behind_at
             for process, present in self._present.items()
             if present.behind_at is not None
         }
         stalled = self._process_stalls.look(now_ms, behind, STALL_MS)
-        # A new leading master keeps the verdict on an etcd member until that has committed something.
+        # An etcd member stays faulty until it has caught up, even if the leading master has changed.
         known = {ProcessId(view.kind, view.name) for view in self.latest.processes if view.fault}
         stalled |= {
             member for member in known & {*behind, *self._awaited} if member.kind == "etcd"
@@ -219,7 +224,7 @@ class HealthTracker:
         }
 
     def _behind(self, groups: Sequence[ShardGroup]) -> dict[tuple[ShardId, str], int]:
-        """Return the epochs of the attached secondaries that have applied less than their leaders."""
+        """Return the last applied block of each secondary that lags behind its leader, by shard and slave."""
         epochs = {
             (shard_id, process.name): epoch
             for process, present in self._present.items()
@@ -233,6 +238,8 @@ class HealthTracker:
         }
 
     def _process(self, now_s: int, process: ProcessId, before: ProcessView | None) -> ProcessView:
+        """Return the status of `process`. If it is disconnected, keep the start of that from its previous status,
+        `before`."""
         present = self._present.get(process)
         if present is not None:
             links = present.unreachable, present.lossy
@@ -250,6 +257,9 @@ class HealthTracker:
         slave: ProcessView,
         before: ReplicaView | None,
     ) -> ReplicaView:
+        """Return the status of the replica of `shard_id` on `slave`: its own report, downgraded if the slave is
+        disconnected or faulty, if `leader` doesn't list the replica as attached, or if it has stalled. `before` is
+        its previous status."""
         if slave.away_since_s is not None:
             return ReplicaView(slave.name, ReplicaStage.AWAY, 0, slave.away_since_s, "")
         view = self._present[ProcessId("slave", slave.name)].replicas.get(shard_id)

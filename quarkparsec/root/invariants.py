@@ -27,7 +27,7 @@ from quarkparsec.wire.epoch import Commit, Join, Welcome
 
 
 def check_new_head(before: State, event: Event) -> None:
-    """Rule 1: the head has changed, so its write has just become durable."""
+    """Check rule 1 after the head has changed: `event` must confirm that the write of that root block is durable."""
     invariant(
         isinstance(before, WritingRootBlock)
         and isinstance(event, Persisted)
@@ -37,7 +37,8 @@ def check_new_head(before: State, event: Event) -> None:
 
 
 def check_messages(event: Event, after: State, head: RootBlock, effects: Sequence[Effect]) -> None:
-    """Rules 1 and 3: what the master may tell the shards."""
+    """Check rules 1 and 3 on the messages in `effects`: none before the term is durable, no Commit beyond `head`, and
+    no Welcome for a shard whose sealed block is still undecided."""
     for message in [effect.message for effect in effects if type(effect) is Send]:
         invariant(not isinstance(after, Starting), "root rule 1: the term is durable first")
         if isinstance(message, Commit):
@@ -50,7 +51,7 @@ def check_messages(event: Event, after: State, head: RootBlock, effects: Sequenc
 
 
 def check_complete(head: RootBlock, join: Join) -> None:
-    """Rule 6: raise Corrupt if a shard has a block that the root chain lacks."""
+    """Raise Corrupt if the shard that sent `join` has applied a block beyond the root chain's `head` (rule 6)."""
     if join.head > head.number:
         raise Corrupt(
             f"shard {join.shard_id} has applied block {join.head}, but the root chain ends at block "
@@ -59,7 +60,8 @@ def check_complete(head: RootBlock, join: Join) -> None:
 
 
 def check_answers(state: State) -> None:
-    """Rules 2 and 5: which answers an open round has counted."""
+    """Check rules 2 and 5 on `state`: sealing needs every participant's report, and only reports of the current round
+    and lane are counted."""
     if isinstance(state, AwaitingSeals):
         invariant(
             state.tips.keys() >= set(state.plan.participants),
@@ -74,7 +76,8 @@ def check_answers(state: State) -> None:
 
 
 def check_promotion(state: State, shard_id: ShardId) -> None:
-    """Rule 7: the shard has just got another leader."""
+    """Check rule 7 after `shard_id` has got a new leader: no open round or pending root block may include that
+    shard."""
     is_written = isinstance(state, WritingRootBlock) and shard_id in state.block.participants
     invariant(
         not (is_written or takes_part(state, shard_id)),

@@ -20,17 +20,17 @@ from quarkparsec.root.store import EXEMPT_ROW
 from quarkparsec.types import RECIPIENT_BYTES, Address, Recipient, ShardId
 
 QUOTA_MIN: Final = 32
-"""The least quota beside transactions."""
+"""The fewest slots that a block copies or clears, even while the chain is busy with transactions."""
 
 SLOTS_PER_MS: Final = 0.6
-"""What one shard handles for each millisecond between two blocks. Among a million slots, one takes about 0.5 ms,
-with the compactions that it causes."""
+"""The slots that one shard may handle for each millisecond between two blocks. In a contract with a million slots,
+each takes about 0.5 ms, including the compactions that it causes."""
 
 GAS_PER_SLOT: Final = 25_000
 """A slot costs less time than so much gas of ordinary transactions, however slow the machine is."""
 
 IDLE_FACTOR: Final = 8
-"""A chain without transactions has so many times the least quota. That takes about as long as a busy epoch."""
+"""The factor by which the minimum quota grows on an idle chain. Such a step takes about as long as a busy epoch."""
 
 IDLE_MS: Final = 2_000
 """A chain is idle if it has had no transaction for this long."""
@@ -43,7 +43,8 @@ EXEMPT_MAX: Final = 256
 
 
 class Spreader:
-    """Chooses the steps of a producer."""
+    """Decides in a producer when an existing contract's storage is spread over all shards, and how many slots each
+    block moves."""
 
     def __init__(self, genesis: Genesis, reader: Reader, effects: Effects[Any]) -> None:
         self._genesis: Final = genesis
@@ -53,12 +54,14 @@ class Spreader:
         self.exempt = tuple([Recipient(row[start : start + RECIPIENT_BYTES]) for start in starts])
         self._writing: Final[set[int]] = set()
         self.wanted: Spreading | None = None
-        """What the next epoch with all shards begins."""
+        """A requested spreading that no block has begun yet. It begins with the next epoch in which all shards are
+        present."""
         self.full_slaves: Sequence[str] = []
-        """The slaves whose disks are full. They refuse transactions, and nothing else may fill their reserves
+        """The slaves whose disks are full. They refuse transactions, and spreading must not use up their reserves
         either."""
         self._busy_ms: int | None = None
-        """When the last block had transactions. A new master may face a backlog, so its first block counts, too."""
+        """The time of the last block with transactions. A new master may face a backlog, so its first block counts,
+        too."""
         self._committed_ms = 0
         self._interval_ms = 0
         """The time between the last two blocks."""
@@ -77,7 +80,8 @@ class Spreader:
         self.full_slaves = names
 
     def set_exempt(self, head: RootBlock, contract: Recipient, is_exempt: bool) -> None:
-        """Keep a contract from being spread, or allow that again. Raises Rejected."""
+        """Add `contract` to the stored set of contracts that are never spread, or remove it if `is_exempt` is false.
+        Raises Rejected."""
         progress = head.spreading_under_way or self.wanted
         if is_exempt and progress is not None and progress.contract == contract:
             raise Rejected(f"{data(contract)} is being spread already, which can't be undone")
@@ -102,7 +106,8 @@ class Spreader:
         return None
 
     def want(self, head: RootBlock, contract: Address) -> None:
-        """Spread a contract, unless that is under way already. Raises Rejected."""
+        """Request that `contract` be spread over all shards. Do nothing if that is under way already. Raises
+        Rejected."""
         name, other = data(contract.recipient), head.spreading_under_way or self.wanted
         if other is not None and other.contract == contract.recipient:
             return
@@ -121,8 +126,8 @@ class Spreader:
         self.wanted = Spreading(*contract)
 
     def can_go_on(self, head: RootBlock, shards: ShardTracker) -> bool:
-        """Return whether a contract waits for a step, and the shards that it needs have joined and have disk
-        space."""
+        """Return whether a spreading is requested or under way, and can advance now: no slave's disk is full, and the
+        shards that it needs have joined. Copying needs all shards, and clearing only the contract's own."""
         if (progress := head.spreading_under_way or self.wanted) is None or self.full_slaves:
             return False
         if progress.is_plain:
@@ -132,7 +137,11 @@ class Spreader:
     def next_step(
         self, head: RootBlock, shards: ShardTracker, *, has_room: bool
     ) -> Spreading | None:
-        """Return the step of the epoch after `head`. `has_room`: whether the master's disk has room."""
+        """Return the spreading step for the epoch after `head`, with its quota of slots. A spreading that can't
+        advance gets a quota of 0. Return None if none has begun or can begin, or if the contract's shard is absent.
+
+        `has_room`: whether the master's disk has free space.
+        """
         progress = head.spreading_under_way
         if has_room and self.can_go_on(head, shards) and (progress := progress or self.wanted):
             return progress._replace(quota=self._quota(head, progress))
@@ -140,7 +149,8 @@ class Spreader:
         return progress._replace(quota=0) if progress and is_present else None
 
     def committed(self, now_ms: int, block: RootBlock) -> None:
-        """Note a new root block."""
+        """Record the timing of the new root `block`, for the next quota. Drop the pending request if `block` has
+        begun a spreading, or its rules forbid one."""
         self._interval_ms, self._committed_ms = now_ms - (self._committed_ms or now_ms), now_ms
         if block.header.gas_used or self._busy_ms is None:
             self._busy_ms = now_ms
@@ -148,7 +158,8 @@ class Spreader:
             self.wanted = None
 
     def _quota(self, head: RootBlock, progress: Spreading) -> int:
-        """Return as many slots as leave the transactions more than half of the time.
+        """Return how many slots the next block may copy or clear, so that transactions keep more than half of the
+        time.
 
         All shards share the copying, but the contract's shard clears alone, while the others wait.
         """
@@ -171,7 +182,8 @@ def shards_of_step(step: Spreading | None, shard_count: int) -> list[ShardId]:
 
 
 def step_of(block: RootBlock, parent: RootBlock) -> Spreading | None:
-    """Return the step that a valid block has taken. Its producer chooses only the quota, and when to begin."""
+    """Reconstruct the spreading step that `block` must have executed: the progress in `parent`, with the quota in
+    `block`. Return None if there was none. A producer chooses only the quota, and when to begin."""
     before, after = parent.spreading_under_way, block.spreading
     if before is None and after and block.rules and block.rules.live_spreading:
         before = Spreading(after.contract, after.shard_key)

@@ -45,19 +45,22 @@ class RootLog(Protocol):
     """The log, as every master may read it."""
 
     def state(self) -> LogState:
-        """Return the present state."""
+        """Return the log's current leader and its first and last positions."""
 
     def batches_after(self, position: Position) -> Iterator[tuple[Position, WriteBatch]]:
-        """Return some of the next entries, with the position after each. None if they aren't kept, or don't fit."""
+        """Yield some of the entries after `position`, each with its own position. Yield nothing if the next entry has
+        been trimmed, or doesn't continue from `position`."""
 
 
 class LogReplayer:
-    """The copy of one master. Its database has a root chain, if only genesis."""
+    """Keeps one master's copy of the root chain up to date with the root log. `database` has at least the genesis
+    block."""
 
     def __init__(
         self, genesis: Genesis, name: str, database: Store, log: RootLog, *, is_first: bool
     ) -> None:
-        """`name`: the master's. `is_first`: whether it may begin the log."""
+        """`name`: this master's name. `is_first`: whether it is the configuration's first master, which alone may
+        create the log."""
         self._name: Final = name
         self._is_first: Final = is_first
         self._database: Final = database
@@ -71,7 +74,8 @@ class LogReplayer:
         return self._chain.head_number()
 
     def follow(self) -> tuple[LogState, Step]:
-        """Apply the entries that are there. Returns the state of the log, and what is left to do. Raises Corrupt."""
+        """Apply all available entries of the log to the database. Return the log's state, and the next step, which is
+        up to the caller: to lead, wait, create the log or copy the chain. Raises Corrupt."""
         while True:
             state, position = self._log.state(), read_position(self._database)
             step = next_step(position, self._database, state, is_first=self._is_first)
@@ -83,9 +87,10 @@ class LogReplayer:
                 return state, CopyChain()
 
     def may_lead(self, begin: Callable[[Position | None, Position], None]) -> bool:
-        """Return whether the master may lead, now that it owns the leader key.
+        """Catch up with the log once more, now that this master owns the leader key, and return whether it may lead.
 
-        `begin` begins a log. It gets the end of the last one, if there was one, and the position of the new one.
+        If this master has to create the log, call `begin` with the previous log's last position, if any, and the new
+        log's first position.
         """
         state, step = self.follow()
         if isinstance(step, BeginLog):
@@ -95,7 +100,8 @@ class LogReplayer:
         return isinstance(step, Lead)
 
     def take(self, part: RootChain) -> bool:
-        """Add a part of the leading master's chain. Returns whether more follow. Raises Corrupt."""
+        """Store `part`, a page of the root chain that is being copied from the leading master. Return whether more
+        pages follow. Raises Corrupt."""
         number = self._chain.head_number()
         if part.blocks:
             self._check_follows(part.blocks[0], number)
@@ -122,8 +128,8 @@ class LogReplayer:
             self._database.write(self._directory.take(block), sync=False)
 
     def _check_follows(self, row: bytes, number: Epoch) -> None:
-        """Raise Corrupt if the block in `row` should follow this copy's head but doesn't. After pruned blocks,
-        nothing links the two chains any more, so only the root log verifies the new one."""
+        """Raise Corrupt if the block in `row` has the number after `number`, this copy's head, but another parent. If
+        the blocks in between are pruned, no hash links the two chains, so only the root log verifies the copy."""
         try:
             header = Header.decode(header_in(row))
         except InvalidInput as error:
@@ -140,8 +146,11 @@ class LogReplayer:
 
 
 def chain_after(now: Reader, epoch: int, bytes_max: int) -> RootChain:
-    """Return what the leading master, with `now` in its database, sends to a copy that ends with root block
-    `epoch`."""
+    """Return the next page of the root chain in the database `now`, for a master whose copy ends with block `epoch`.
+
+    A page has about `bytes_max` bytes of blocks at most. Only the last page has the chain's other rows and its
+    position in the root log.
+    """
     blocks: list[bytes] = []
     signatures: list[bytes] = []
     chain, size_bytes = RootStore(now), 0

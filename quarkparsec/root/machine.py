@@ -154,7 +154,7 @@ class RootMachine:
 
     @property
     def is_rearranging(self) -> bool:
-        """Whether a split is due or a shard is held. Other changes of the topology are refused meanwhile."""
+        """Whether a split or a move of a shard is under way. Other splits and moves are refused meanwhile."""
         return bool(self._rearrangement.under_way)
 
     @property
@@ -178,7 +178,7 @@ class RootMachine:
         return self._shards
 
     def start(self, now_ms: int) -> list[Effect]:
-        """Return the first step, before any event."""
+        """Begin a new term, and return the effects that persist it. Call this once, before any event."""
         self._now_ms = now_ms
         self.window.begin(now_ms)
         self._tickets.reserve(len(self._shards))
@@ -211,7 +211,8 @@ class RootMachine:
     # --- operators' requests
 
     def request(self, now_ms: int, act: Callable[..., None], *arguments: Any) -> list[Effect]:
-        """Call a method of one of the machine's parts, such as `role`, as a step. Raises Rejected."""
+        """Call `act(*arguments)`, a method of a component such as `role`, as one step of the machine, and return the
+        step's effects. Raises Rejected."""
         self._now_ms = now_ms
         act(*arguments)
         return self._end_step()
@@ -219,16 +220,19 @@ class RootMachine:
     def queue_blocks(
         self, now_ms: int, blocks: Sequence[SignedBlock], highest: int
     ) -> list[Effect]:
-        """Queue authentic blocks for import. `highest` is the last block that their source claims to have."""
+        """Queue `blocks`, whose signature has been verified, for import. `highest` is the last block that their
+        source claims to have."""
         return self.request(now_ms, self.importer.add, self.head, blocks, highest)
 
     def learn(self, now_ms: int, succession: SignedBlock) -> list[Effect]:
-        """Admit the signer change `succession` if it leads to a higher tenure, and drop all work for a lower one."""
+        """Accept the signer change `succession` if it proves a later producer (a higher tenure), and then abort any
+        epoch or import that conflicts with it."""
         return self.hear(now_ms, self.role.learn, succession)
 
     def hear(self, now_ms: int, act: Callable[..., bool], *arguments: Any) -> list[Effect]:
-        """Like `request`. If `act` returns True, it has found a block that the chain must reach: drop all work
-        that can't lead there."""
+        """Call `act(*arguments)` as one step, like `request`. True from `act` means that it has learned of a block
+        that this chain must reach. Then abort the open round, and drop the import queue and pending requests, unless
+        this cluster was already importing blocks that lead there."""
         self._now_ms, has_produced = now_ms, not self.role.follows
         if act(*arguments) and (has_produced or not self.is_valid_continuation(())):
             self._rule_changes.wanted = self.spreader.wanted = None
@@ -248,7 +252,7 @@ class RootMachine:
         return self.request(now_ms, self._rearrangement.reshard, self._head, shard_count)
 
     def check_change(self, change: RuleChange) -> Outlook:
-        """Return what a change of rules would do if it were asked for now. Raises Rejected."""
+        """Validate the rule `change` without recording it, and return a forecast of its effect. Raises Rejected."""
         now, time_ms = self._state, self.clock.time_ms(self._now_ms)
         is_old = isinstance(now, InRound) and not now.plan.is_true
         return self._rule_changes.check(self.last_block, change, time_ms, is_old=is_old)
@@ -275,12 +279,14 @@ class RootMachine:
         return self.request(now_ms, self._rearrangement.set_autopilot, settings)
 
     def hold(self, now_ms: int, shard_id: ShardId) -> list[Effect]:
-        """Keep a shard out of new epochs; `Held` reports when it has left. Raises Rejected."""
+        """Pause a shard for a move or a leader transfer: keep it out of new epochs. `Held` is announced once its last
+        block is final. Raises Rejected."""
         self._rearrangement.hold(shard_id)
         return self.request(now_ms, self._orders.wake, now_ms, shard_id)
 
     def release(self, now_ms: int, shard_id: ShardId) -> list[Effect]:
-        """Let a held shard take part again where it is. Raises Rejected if it has moved."""
+        """End the pause that `hold` began, and leave the shard on its slave. Raises Rejected if it has moved
+        already."""
         return self.request(now_ms, self._rearrangement.release, now_ms, shard_id)
 
     def move(self, now_ms: int, move: Move) -> list[Effect]:
@@ -295,17 +301,18 @@ class RootMachine:
         replica: ReplicaState,
         deposes: bool = False,
     ) -> list[Effect]:
-        """Let another replica lead a shard that is absent or held, or any shard if it `deposes` the leader.
+        """Promote the replica on `slave`, whose state is `replica`, to leader of `shard_id`.
 
-        Raises Rejected, also if the replica lacks the last block.
+        The shard must be absent or held, unless `deposes` is set, which excludes the current leader and aborts its
+        round. Raises Rejected, also if the replica lacks the shard's last block.
         """
-        # The head may be about to name another block.
+        # The block that is being written may change which shard block the new leader must have.
         if isinstance(self._state, WritingRootBlock):
             raise Rejected("a root block is being written")
         if not has_block(replica, self._head.summaries[shard_id].block_hash):
             raise Rejected(f"{slave} lacks the last block of shard {shard_id}")
         shard = self._shards[shard_id]
-        # A shard that has sealed its block and started over isn't joined, but its round could still commit.
+        # A shard that has sealed its block and then restarted isn't joined, but its round could still commit.
         if deposes if shard.joined else takes_part(self._state, shard_id):
             self._now_ms = now_ms
             self._state = self._exclude(self._state, shard, f"{slave} takes over")
@@ -314,7 +321,7 @@ class RootMachine:
         return effects
 
     def prefer(self, now_ms: int, shard_id: ShardId, slave: str) -> list[Effect]:
-        """Choose the replica that should lead a shard. Raises Rejected."""
+        """Record `slave` as the preferred leader of `shard_id`. A leader transfer follows later. Raises Rejected."""
         return self.request(now_ms, self._rearrangement.prefer, shard_id, slave)
 
     def remove_secondaries(self, now_ms: int, shard_id: ShardId) -> list[Effect]:
@@ -343,6 +350,7 @@ class RootMachine:
     # --- shards come and go
 
     def _begin(self, starting: Starting, event: Persisted) -> State:
+        """Invite all shards to join, once the write of the new term is durable."""
         if event.token != starting.token:
             return starting
         self._shards.invite_all(self._now_ms)
@@ -358,17 +366,22 @@ class RootMachine:
         return self._exclude(now, self._shards[event.shard_id], "its connection broke")
 
     def _shard_down(self, now: State, event: Down) -> State:
+        """Exclude a shard that has stopped, and abort its round. In a follower, the other shards finish the lane
+        first."""
         is_needed = takes_part(now, event.shard_id)
         if is_needed:
             self.importer.fail(event)
         if isinstance(now, AwaitingLane) and now.plan.given and is_needed:
-            # A false copy may have stopped it, and then only its lender can tell. So the others continue.
+            # An invalid copy of a borrowed account may have stopped the shard. Only the account's own shard can
+            # detect that, so the others continue.
             self._shards.exclude(self._shards[event.shard_id], event.reason)
             return self._go_on(without_participant(now, event.shard_id))
         return self._exclude(now, self._shards[event.shard_id], event.reason)
 
     def _join(self, now: State, event: Join) -> State:
-        """Answer a join attempt; rule 3."""
+        """Handle a shard's Join: exclude it if its genesis differs, and ignore it if it is stale or the shard is
+        held. Otherwise send a Welcome, but not while the block that the shard has sealed may still be committed (rule
+        3)."""
         shard, sealed = self._shards[event.shard_id], event.sealed
         if event.genesis_hash != self._genesis.hash:
             return self._exclude(now, shard, "it has a different genesis file")
@@ -388,8 +401,8 @@ class RootMachine:
         return now
 
     def _on_restart(self, now: State, shard: TrackedShard, sealed: Sealed | None) -> State:
-        """Abort the round of a participant that has restarted, and so forgotten it, unless it has sealed its
-        block."""
+        """Handle a restart of `shard`, which has lost its work in the open round, if it had any: abort that round,
+        unless `sealed` shows that the shard made its block durable before."""
         if not takes_part(now, shard.shard_id):
             return now
         if isinstance(now, AwaitingSeals) and sealed and sealed.round == now.plan.round:
@@ -397,7 +410,8 @@ class RootMachine:
         return self._abort(now)
 
     def _exclude(self, now: State, shard: TrackedShard, reason: str) -> State:
-        """Continue without a shard until it joins again; rule 2."""
+        """Leave `shard` out of the epochs until it joins again, and abort the open round if the shard is in it (rule
+        2)."""
         self._shards.exclude(shard, reason)
         return self._abort(now) if takes_part(now, shard.shard_id) else now
 
@@ -408,7 +422,8 @@ class RootMachine:
         return now
 
     def _on_committed(self, now: State, event: Committed) -> State:
-        """Send a Commit again if the shard missed it while it was still applying an earlier one."""
+        """Record which root block a shard has applied. If that isn't the head, send the head's Commit, which the
+        shard may have missed while it applied an earlier one. A dormant shard without work isn't woken."""
         shard = self._shards.on_committed(self._now_ms, event)
         if shard is not None and (shard.work or not self._shards.is_dormant(shard.shard_id)):
             self._orders.catch_up(self._now_ms, shard)
@@ -423,7 +438,8 @@ class RootMachine:
     # --- an epoch
 
     def _open_if_due(self, between: Between) -> State:
-        """Open the next epoch if it is due. A follower writes empty blocks without an epoch."""
+        """Open the next epoch if it is due: by the schedule in a producer, or for the next queued block in a
+        follower. A follower writes empty blocks directly, without an epoch."""
         head, shards = self._head, self._shards
         self.importer.latest_s = self.clock.latest_s(self._now_ms)
         if not self.role.follows:
@@ -448,6 +464,8 @@ class RootMachine:
         return now
 
     def _enlist(self, now: AwaitingLane, event: wire.Enlist) -> State:
+        """Add the shards that `event` requests to the running lane. Abort the round if one of them is no longer
+        joined."""
         if (event.round, event.lane) != (now.plan.round, now.lane):
             return now
         missing = now.plan.outsiders(event.shards)
@@ -460,6 +478,7 @@ class RootMachine:
         return now
 
     def _count_lane(self, now: AwaitingLane, event: LaneEnded) -> State:
+        """Record a participant's report that it has ended the current lane, and advance if it was the last."""
         shard = self._shards.hear(self._now_ms, event)
         if shard is None or event.round != now.plan.round or event.lane != now.lane:
             return now
@@ -468,7 +487,8 @@ class RootMachine:
         return self._go_on(now)
 
     def _go_on(self, now: AwaitingLane) -> State:
-        """Once all participants have ended the lane: enlist missing ones, open the next lane, or seal."""
+        """Advance the epoch once all participants have ended the lane: add the shards that are still needed, open the
+        next lane, or seal. Abort if a needed shard is absent, or if a shard has found an imported block invalid."""
         if len(now.ended) < len(now.plan.participants):
             return now
         if (fault := find_reported_violation(now)) or now.plan.lacks_participants:
@@ -488,6 +508,8 @@ class RootMachine:
         return self._open(following, following.plan.participants)
 
     def _seal(self, now: AwaitingLane) -> State:
+        """Order all participants to seal their blocks. A follower first checks the credited fees, and rejects the
+        imported block if they are wrong."""
         self._schedule.lanes_ended(self._now_ms, now.ended.values())
         awaiting = awaiting_seals(self._head, now)
         if now.plan.given and (fault := find_lane_error(now, awaiting)):
@@ -503,6 +525,8 @@ class RootMachine:
         return self._count_sealed(now, shard, event)
 
     def _count_sealed(self, now: AwaitingSeals, shard: TrackedShard, event: Sealed) -> State:
+        """Record the sealed block that `shard` reports in `event`, and write the root block if it was the last.
+        Exclude the shard if its report is invalid."""
         tips, outline = now.tips[shard.shard_id], now.outlines.get(shard.shard_id, b"")
         try:
             summary = read_summary(event, now.plan, self._head, tips, outline)
@@ -550,6 +574,7 @@ class RootMachine:
         return Between()
 
     def _refute(self, now: InRound, fault: str) -> State:
+        """Reject the block that is being imported as invalid because of `fault`, and abort its round."""
         self.importer.refute(fault)
         return self._abort(now)
 
@@ -579,7 +604,8 @@ class RootMachine:
         return self._effects.take()
 
     def _wake(self) -> None:
-        """Ask for the next tick: when a message may have to be repeated, or an epoch opens."""
+        """Request the next Tick for when a message may have to be resent, or for when the next epoch is due, if that
+        is sooner."""
         at_ms = self._tick_ms
         if isinstance(self._state, Between) and not self.role.follows:
             due_ms = self._schedule.due_ms(self._head)

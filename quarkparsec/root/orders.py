@@ -73,7 +73,8 @@ def commit_order(
     skipped: tuple[Hash32, ...] = (),
     finalized: int | None = None,
 ) -> wire.Commit:
-    """Return the message that lets a shard commit. `head` is durable, and so are the `skipped` blocks before it."""
+    """Return the Commit that tells `shard_id` that root block `head` is durable. `skipped` are the hashes of the
+    blocks just before `head` that get no Commit of their own."""
     return wire.Commit(
         shard_id,
         term,
@@ -92,7 +93,8 @@ def commit_order(
 def welcome_order(
     head: RootBlock, hashes: Iterable[Hash32], term: int, shard: TrackedShard
 ) -> wire.Welcome:
-    """Return what the shard needs to know of the root chain. `hashes` are the last blocks', in ascending order."""
+    """Return the Welcome that answers the Join of `shard`: the root chain's `head`, and the shard's last committed
+    block. `hashes` are those of the most recent root blocks, in ascending order."""
     summary = head.summaries[shard.shard_id]
     return wire.Welcome(
         shard.shard_id,
@@ -109,7 +111,7 @@ def welcome_order(
 
 
 class Orders:
-    """Sends the messages of one term, and knows which ones to repeat."""
+    """Sends the master's messages to the shards during one term, and resends those that aren't answered."""
 
     def __init__(
         self, chain: RootStore, term: int, shards: ShardTracker, effects: Effects[Any]
@@ -123,10 +125,11 @@ class Orders:
         self._effects: Final = effects
         self._previews: Final[dict[ShardId, wire.Preview]] = {}
         self._opened: Final[set[ShardId]] = set()
-        """The shards of all attempts at the next epoch. If an Abort is lost, only a Commit ends their round."""
+        """The shards that took part in any attempt at the next epoch. All get its Commit, which ends their round even
+        if an Abort was lost."""
 
     def welcome(self, now_ms: int, shard: TrackedShard, join: wire.Join) -> None:
-        """Answer a Join."""
+        """Send `shard` the Welcome that answers its `join`, with the block hashes that it lacks."""
         hashes = self._hashes.since(join.hashes_since)
         self._shards.request(now_ms, welcome_order(self._head, hashes, self._term, shard))
 
@@ -139,7 +142,7 @@ class Orders:
             if (sent := self._previews.pop(shard_id, None)) and isinstance(order, wire.Open):
                 order = _without_previewed(order, sent)
             self._shards.request(now_ms, order)
-        # These leave while the shards execute, so nobody waits for them.
+        # Previews of the next block are sent while the shards execute this one, so they delay nothing.
         if now.lane != Lane.IN_SHARD or not now.plan.needs_excerpts:
             for preview in now.plan.previews:
                 self._previews[preview.shard_id] = preview
@@ -152,7 +155,7 @@ class Orders:
             self.catch_up(now_ms, self._shards[shard_id])
 
     def wake(self, now_ms: int, shard_id: ShardId) -> None:
-        """Bring a shard to the head if it is dormant."""
+        """Wake the shard `shard_id` if it is dormant, and send it the Commit of the head."""
         if self._shards.is_dormant(shard_id):
             self.catch_up(now_ms, self._shards[shard_id])
 
@@ -170,7 +173,11 @@ class Orders:
         topology: Topology,
         finalized: int | None,
     ) -> None:
-        """Announce a durable root block, and the `skipped` ones before it."""
+        """Send the Commit of the durable root block `head` to the shards that need it, and make the idle ones
+        dormant. Dormant shards are covered by one `HeadAdvanced` announcement.
+
+        `skipped` are the hashes of the empty blocks that were written together with `head`.
+        """
         parent, self._head, shards = self._head, head, self._shards
         self._finalized = finalized
         self._hashes.follow(head, skipped)
@@ -192,17 +199,19 @@ class Orders:
             self._effects.announce(wire.HeadAdvanced(commit, head.participants))
 
     def repeat(self, now_ms: int, now: State, shard: TrackedShard) -> bool:
-        """Repeat what a shard hasn't answered, not too often. Returns False if the time for its answer is up."""
+        """Resend the message that `shard` hasn't answered, at most every RESEND_MS. Return False if the shard has
+        timed out."""
         starting = now.late.difference(now.ended) if isinstance(now, AwaitingLane) else ()
         if starting and shard.shard_id not in starting:
             shard.working_ms = (
-                now_ms  # it may be waiting for a shard that has failed while dormant
+                now_ms  # no timeout: it may be waiting for a newly added shard that has failed
             )
         owed = self._owed(now, shard)
         return owed is None or self._shards.ask_again(now_ms, owed)
 
     def _owed(self, now: State, shard: TrackedShard) -> wire.FromMaster | None:
-        """Return the message that a shard hasn't answered, or may still be working on for other shards."""
+        """Return the message to resend to `shard` in the state `now`, or None if it owes no answer. The order for
+        lane 2 or 3 is resent even after the answer, because the shard may still be working for others."""
         shard_id = shard.shard_id
         if shard.is_held:
             return None
@@ -218,6 +227,8 @@ class Orders:
         return self._commit_order(shard) if is_behind else None
 
     def _lane_order(self, now: AwaitingLane, shard: TrackedShard) -> wire.Open | wire.OpenLane:
+        """Return the message that starts the current lane in `shard`. A shard that is new to the round gets an Open,
+        which also carries the head's Commit if the shard has missed that while it was dormant."""
         plan, shard_id, lane = now.plan, shard.shard_id, None
         if now.lane != Lane.IN_SHARD:
             known = plan.participants if plan.enlists_late else None
@@ -239,7 +250,7 @@ class Orders:
 
 
 def _without_previewed(order: wire.Open, sent: wire.Preview) -> wire.Open:
-    """Leave out of an order what the shard has been sent ahead."""
+    """Return `order` without its shard block if the preview `sent` has already delivered that block."""
     if order.given is None or replace(order.given, excerpts=None) != sent.given:
         return order
     was_relayed = order.given.excerpts is not None
@@ -247,7 +258,8 @@ def _without_previewed(order: wire.Open, sent: wire.Preview) -> wire.Open:
 
 
 def _due(parent: RootBlock, head: RootBlock) -> Iterable[ShardId]:
-    """Return the shards that are notified of the blocks after `parent` even if they are dormant."""
+    """Return the shards that get the Commit of `head` even if they are dormant: all after a split or a rule change,
+    or under an old revision; otherwise a rotating few, so that each gets one every DORMANT_BLOCKS_MAX blocks."""
     count = parent.shard_count
     is_same = head.shard_count == count and head.next_rules == parent.next_rules
     if not is_same or head.revision < RUNS_ANYWHERE:
@@ -276,12 +288,13 @@ class RecentHashes:
         self._hashes.extend((*skipped, head.hash))
 
     def between(self, applied: Epoch) -> tuple[Hash32, ...]:
-        """Return the hashes after block `applied` and before the head, in ascending order. All are of this term."""
+        """Return the hashes of the blocks after block `applied` and before the head, in ascending order. Those blocks
+        must have been committed in this term, so that they are cached."""
         return tuple(islice(reversed(self._hashes), 1, self._head - applied))[::-1]
 
     def since(self, wanted: Epoch | None) -> list[Hash32]:
-        """Return the hashes that BLOCKHASH can ask for, and older ones from `wanted` on, in ascending order.
-        Raises Corrupt."""
+        """Return the hashes up to the head, in ascending order: those that BLOCKHASH can read, and older ones back to
+        block `wanted`, within HISTORY_WINDOW. Raises Corrupt."""
         usual = self._head + 1 - BLOCK_HASH_WINDOW
         first = max(
             0, self._head - HISTORY_WINDOW, usual if wanted is None else min(usual, wanted)

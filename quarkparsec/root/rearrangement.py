@@ -45,7 +45,8 @@ class Rearrangement:
         self._writing: Final[dict[int, Topology]] = {}
         """The topologies that are being written, by token."""
         self._moved: Final[dict[int, TrackedShard]] = {}
-        """The shards whose holds end with these writes. An earlier change of the same group must not end one."""
+        """By write token, the shard whose hold ends once that write is durable. An earlier write for the same shard
+        must not end the hold."""
         self._shards: Final = shards
         self._effects: Final = effects
 
@@ -61,7 +62,8 @@ class Rearrangement:
         self.splits = True
 
     def divide(self, batch: WriteBatch) -> int:
-        """Write `batch`, the root block that splits the shards, with the shards' new places. Returns the token."""
+        """Persist `batch`, which has the root block that splits the shards, together with the doubled topology.
+        Return the write's token."""
         return self._write(self._latest.divided(), batch)
 
     # --- slaves
@@ -85,7 +87,8 @@ class Rearrangement:
     # --- a move
 
     def hold(self, shard_id: ShardId) -> None:
-        """Keep a shard out of new epochs. Raises Rejected."""
+        """Request a pause of `shard_id`, so that it can be moved. `take_holds` takes it out of the epochs. Raises
+        Rejected."""
         self._check_nothing_is_under_way()
         shard = self._shard(shard_id)
         if not shard.joined:
@@ -93,7 +96,8 @@ class Rearrangement:
         shard.hold = Hold.WANTED
 
     def take_holds(self, head: RootBlock) -> None:
-        """No epoch is open: take out the shards to be held that have applied the last block."""
+        """Take the shards with a requested hold out of the epochs, once they have applied `head`, and announce `Held`
+        for each. Call this only between two epochs."""
         for shard in self._shards.awake:
             if shard.hold is Hold.WANTED and shard.is_caught_up(head.number):
                 shard.hold, shard.joined = Hold.TAKEN, False
@@ -102,7 +106,8 @@ class Rearrangement:
                 self._effects.announce(Held(shard.shard_id, last))
 
     def release(self, now_ms: int, shard_id: ShardId) -> None:
-        """Let a held shard take part again where it is. Raises Rejected if it has moved."""
+        """Cancel the hold of `shard_id`, and let it rejoin on the same slave. Raises Rejected if it has moved
+        already."""
         shard = self._shard(shard_id)
         if shard.hold is Hold.MOVED:
             raise Rejected(f"shard {shard_id} has already moved")
@@ -123,7 +128,8 @@ class Rearrangement:
     # --- a new leader
 
     def lead(self, shard_id: ShardId, slave: str) -> None:
-        """Let another replica lead a shard that takes part in no epoch. Raises Rejected."""
+        """Write a topology in which the replica on `slave` leads `shard_id`. The shard stays held until that is
+        durable. Raises Rejected, also if the shard is still joined."""
         topology = self._latest.led(shard_id, slave)
         shard = self._shard(shard_id)
         if shard.joined or shard.hold is Hold.MOVED:
@@ -132,7 +138,8 @@ class Rearrangement:
         self._moved[self._write(topology)] = shard
 
     def prefer(self, shard_id: ShardId, slave: str) -> None:
-        """Choose the replica that should lead a shard. The master lets it lead when it can. Raises Rejected."""
+        """Record `slave` as the preferred leader of `shard_id`. The master transfers the leadership when it can.
+        Raises Rejected."""
         self._write(self._latest.preferring(shard_id, slave))
 
     @property
@@ -168,7 +175,8 @@ class Rearrangement:
             self._settle(now_ms, shard, has_new_leader=group.term != was.term)
 
     def _settle(self, now_ms: int, shard: TrackedShard, *, has_new_leader: bool) -> None:
-        """End the hold of `shard` and invite it. A new leader counts its join attempts from the beginning."""
+        """End the hold of `shard`, and invite it to join. With `has_new_leader`, forget its last join attempt,
+        because a new leader numbers its attempts afresh."""
         shard.end_hold(now_ms)
         if has_new_leader:
             shard.begin_join_attempt(NO_JOIN_ATTEMPT)

@@ -31,31 +31,34 @@ from quarkparsec.root.store import RootStore, expire_batch, kept_batch, prune_ba
 from quarkparsec.types import Epoch
 
 HEARTBEAT_S_MAX: Final = 60
-"""A slower heartbeat explains no more than this, or a jump could pass for it."""
+"""The most time between two blocks that the heartbeat can account for. Otherwise a clock jump could pass for a slow
+heartbeat."""
 
 ROUNDING_S: Final = 2
 """The slack in the age of a block. Both timestamps are rounded, and a block is stored a moment after it got its
 time."""
 
 SEARCH_STEPS: Final = 100
-"""The search finds the leaps that are longer than this part of the window. It reads some thousand headers."""
+"""The search at startup divides the window into this many steps, and finds the leaps that are longer than one step.
+It reads a few thousand headers."""
 
 LEAPS_MAX: Final = 256
 """Beyond so many, the oldest leap is added to the next one. That only keeps blocks for longer."""
 
 
 class Leap(NamedTuple):
-    """A leap of the chain's time: `seconds` before the block with the timestamp `until_s`."""
+    """A gap between two blocks' timestamps that may be a clock jump, and so doesn't count towards any block's age:
+    `seconds` long, and ending at the timestamp `until_s`."""
 
     until_s: int
     seconds: int
 
 
 class Leaps:
-    """The leaps within a window of some seconds, as one leading master knows them."""
+    """Tracks the leaps (unexplained gaps between timestamps) within the last `window_s` seconds of the chain."""
 
     def __init__(self, window_s: int, heartbeat_ms: int, chain: RootStore, now_ms: int) -> None:
-        """Find the window's place on the root chain. Raises Corrupt."""
+        """Search `chain` backwards from its head for the leaps within the window. Raises Corrupt."""
         self._window_s: Final = window_s
         self._usual_s: Final = min(HEARTBEAT_S_MAX, heartbeat_ms // 1_000)
         self._leaps: Final[deque[Leap]] = deque()
@@ -64,7 +67,8 @@ class Leaps:
         self._search(chain)
 
     def follow(self, now_ms: int, chain: RootStore, head: RootBlock) -> None:
-        """Take the blocks up to a new head. `chain` has those before it."""
+        """Advance to the new `head`. Record a leap for each gap between timestamps that neither the monotonic clock
+        nor the heartbeat explains. `chain` has the blocks before `head`."""
         seen_s = (now_ms - self._seen_ms) // 1_000
         times_s = [
             chain.header(number).timestamp for number in range(self._number + 1, head.number)
@@ -72,7 +76,8 @@ class Leaps:
         for time_s in (*times_s, head.header.timestamp):
             gap_s = time_s - self._time_s
             if gap_s > max(seen_s, self._usual_s) + ROUNDING_S:
-                # What a follower has seen pass may belong to later blocks, so none of it counts.
+                # The time that a follower has measured may belong to later blocks, so it isn't subtracted from the
+                # leap.
                 self._leaps.append(Leap(time_s, gap_s - self._usual_s))
             self._time_s, seen_s = time_s, max(0, seen_s - gap_s)
         self._number, self._seen_ms = head.number, now_ms
@@ -81,8 +86,8 @@ class Leaps:
             self._leaps[0] = Leap(following.until_s, following.seconds + oldest.seconds)
 
     def span_s(self) -> int:
-        """Return by how much a block's timestamp must be before the head's for the block to be older than the
-        window."""
+        """Return the window's length in timestamp seconds: `window_s` plus the leaps within it. Forget the leaps that
+        have left the window."""
         span_s = self._window_s
         for leap in reversed(self._leaps):
             if leap.until_s <= self._time_s - span_s:
@@ -93,7 +98,8 @@ class Leaps:
         return span_s
 
     def _search(self, chain: RootStore) -> None:
-        """Go back from the head in steps, until the window is full. A step that finds no block has met a leap."""
+        """Find the leaps of the past: walk back from the head in fixed steps of time, until the window is covered. A
+        step that contains no block is a leap."""
 
         def time_of(number: int) -> int:
             return chain.header(number).timestamp
@@ -110,7 +116,7 @@ class Leaps:
             self._leaps.appendleft(Leap(time_s, time_s - time_of(number - 1) - real_s))
             left_s, number = left_s - real_s, number - 1
             if len(self._leaps) == LEAPS_MAX and left_s >= 0:
-                # the rest isn't searched, so it can't count
+                # The older blocks aren't searched, so their whole time counts as one leap.
                 self._leaps.appendleft(Leap(time_of(number), time_of(number) - time_of(oldest)))
                 return
 
@@ -138,8 +144,8 @@ class Retention(NamedTuple):
         return f"the last {time}, and at least {self.blocks} blocks"
 
     def first_kept(self, chain: RootStore, head: RootBlock) -> Epoch:
-        """Return the first block to keep once `head`, which `chain` doesn't have yet, is committed. It never goes
-        back."""
+        """Return the number of the first block to keep once `head`, which `chain` doesn't have yet, is committed. The
+        result is never below the current first kept block."""
         first, latest = chain.first_kept(), head.number - self.blocks + 1
         if not self.seconds or latest <= first:
             return Epoch(max(first, latest))
@@ -150,7 +156,7 @@ class Retention(NamedTuple):
                 or chain.header(number).timestamp >= head.header.timestamp - self.seconds
             )
 
-        step = 1  # usually the answer is near, so this gallops before it bisects
+        step = 1  # The answer is usually near `first`, so this is an exponential search.
         while not is_young(first + step - 1):
             step *= 2
         return Epoch(
@@ -159,7 +165,7 @@ class Retention(NamedTuple):
 
 
 class _Span:
-    """A retention along the chain. One of time grows by the leaps within it."""
+    """A retention that is adjusted as the chain grows: one given in seconds is extended by the leaps within it."""
 
     def __init__(self, retention: Retention) -> None:
         self._retention: Final = retention
@@ -170,7 +176,7 @@ class _Span:
             self._leaps = Leaps(self._retention.seconds, heartbeat_ms, chain, now_ms)
 
     def follow(self, now_ms: int, chain: RootStore, head: RootBlock) -> Retention:
-        """Return the retention at a new head."""
+        """Advance to the new `head`, and return the retention, with its seconds extended by the leaps."""
         if self._leaps is None:
             return self._retention
         self._leaps.follow(now_ms, chain, head)
@@ -178,7 +184,7 @@ class _Span:
 
 
 class Window:
-    """Moves the first kept block along with the head."""
+    """Decides for each new root block which old blocks may be pruned, by advancing the first kept block."""
 
     def __init__(self, genesis: Genesis, reader: Reader, retention: Retention | None) -> None:
         self._reader: Final = reader
@@ -187,10 +193,11 @@ class Window:
         self._heartbeat_ms: Final = genesis.heartbeat_ms
         self._backup_span: _Span | None = None
         self.needed_from = 0
-        """The first block that a continuous backup still needs. Until that tells, it may need any."""
+        """The first block that a continuous backup still needs; 0, which means all, until the backup has reported."""
 
     def wait_for_backup(self, wait_s: int) -> None:
-        """Keep the blocks from `needed_from` on until they are this old. Call this before `begin`."""
+        """Keep the blocks that a continuous backup still needs (`needed_from`) until they are `wait_s` seconds old.
+        Call this before `begin`."""
         self._backup_span = _Span(Retention(KEPT_BLOCKS_MIN, wait_s))
 
     def begin(self, now_ms: int) -> None:
@@ -208,11 +215,15 @@ class Window:
         rows: WriteBatch | None = None,
         last: int | None = None,
     ) -> WriteBatch:
-        """Return what to write with a new head. `rows` has the blocks before it, if they aren't stored yet.
+        """Return the row that advances the first kept block, to be written with the new `head`; {} if it doesn't
+        move.
 
-        `is_whole`: no shard is absent. An absent one may have to be repaired from a backup and all blocks since,
-        so the window waits for it. It also waits for data format 6: older releases know nothing of pruning.
-        `last`: the last block that may be pruned, if there is such a limit.
+        `rows` has the blocks before `head` that aren't stored yet, and `last` is the last block that may be pruned,
+        if there is such a limit.
+
+        Nothing moves unless `is_whole` says that no shard is absent: an absent shard may have to be repaired from a
+        backup and all blocks since. Nor does it move before data format 6, because older releases can't handle
+        pruning.
         """
         if self._span is None:
             return {}
@@ -258,10 +269,11 @@ class RootPruner:
         self._chain: Final = RootStore(reader)
         self._next = self._next_hash = 1
         self._base: int | None = None
-        """A block that was passed over because kept ones referred to it."""
+        """An old block that wasn't deleted, because kept empty blocks refer to its summaries. It is revisited
+        later."""
 
     def last_work(self) -> int:
-        """Return the last block of any shard, or the head."""
+        """Return the number of the last root block in which any shard took part."""
         head = self._chain.head_number()
         base = self._chain.base_of(head)
         return head if base is None else base
@@ -277,6 +289,8 @@ class RootPruner:
             raise Corrupt(f"a root block before {oldest}: {error}") from error
 
     def _blocks(self, oldest: int) -> WriteBatch:
+        """Return the deletions for the next blocks before block `oldest`, except landmarks and the block that
+        `oldest` refers to."""
         batch: WriteBatch = {}
         base = self._chain.base_of(oldest)
         if self._base not in (None, base):
@@ -290,6 +304,8 @@ class RootPruner:
         return batch
 
     def _hashes(self, oldest: int) -> WriteBatch:
+        """Return the deletions for the next hashes of pruned blocks that contracts in block `oldest` can no longer
+        read."""
         batch, self._next_hash = expire_batch(
             self._reader, self._next_hash, oldest - HISTORY_WINDOW
         )

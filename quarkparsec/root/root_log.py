@@ -54,7 +54,7 @@ LOG_PART_BYTES: Final = 2**20
 """The largest piece of an entry. A transaction of etcd may have 1.5 MB."""
 
 LOG_LINES_MAX: Final = 96
-"""Lines about shard groups in one transaction, which may have 128 operations."""
+"""The most `groups/<shard>` keys that one transaction writes. etcd allows it 128 operations."""
 
 LEADER: Final = "leader"
 FORMAT: Final = "format"
@@ -84,7 +84,7 @@ class Position(NamedTuple):
     """The hash of the last entry, and of the position before it."""
 
     def encode(self) -> bytes:
-        """Text that people can read, too."""
+        """Return the position as text, so that it is readable in etcd."""
         return f"{self.number} {self.digest.hex()}".encode()
 
     @classmethod
@@ -98,18 +98,18 @@ class Position(NamedTuple):
 
 
 COPYING: Final = Position(0, bytes(_DIGEST_BYTES))
-"""Stored while a database is only partly copied, so that it is never taken for a whole one."""
+"""The position of a database that is only partly copied, so that it is never mistaken for a complete one."""
 
 
 class Append(NamedTuple):
-    """How to write an entry."""
+    """The etcd writes that append one entry to the log."""
 
     position: Position
     """The log's last position once the entry is written."""
     before: tuple[Puts, ...]
     """Parts to be written first, each in a transaction of its own."""
     puts: Puts
-    """What commits the entry."""
+    """The keys of the last transaction, which commits the entry."""
     drops_below: int | None
     """All entries with lower numbers are deleted in the same transaction."""
 
@@ -135,7 +135,8 @@ def part_key(number: int, part: int) -> str:
 
 
 def append(last: Position, reader: Reader, batch: Mapping[bytes, bytes | None]) -> Append:
-    """Return how to append a write batch after `last`. `reader` is the root chain without it."""
+    """Return the etcd writes that append `batch` to the log after the position `last`. `reader` is the root chain
+    before `batch`."""
     packed = zlib.compress(msgspec.msgpack.encode(batch), _FASTEST)
     position = _after(last, packed)
     cuts = range(0, len(packed), LOG_PART_BYTES)
@@ -157,18 +158,16 @@ def append(last: Position, reader: Reader, batch: Mapping[bytes, bytes | None]) 
 
 
 def part_keys(number: int, value: bytes) -> list[str]:
-    """Return the keys of the parts that an entry needs, besides its value. Raises Corrupt."""
+    """Return the etcd keys of the parts that entry `number` has besides its own `value`. Only large entries have any.
+    Raises Corrupt."""
     return [part_key(number, part) for part in range(_stored(value).parts)]
 
 
 def read_entry(
     last: Position, value: bytes, parts: Sequence[bytes]
 ) -> tuple[Position, WriteBatch] | None:
-    """Return the write batch of the entry after `last`, and the position after it, or None if it belongs after
-    another position.
-
-    Raises Corrupt.
-    """
+    """Decode an entry from its `value` and `parts`, and return its position and write batch. Return None if its
+    digest shows that it doesn't follow the position `last`. Raises Corrupt."""
     stored = _stored(value)
     packed = b"".join((*parts, stored.rest))
     position = _after(last, packed)
@@ -181,7 +180,8 @@ def read_entry(
 
 
 def beginning(number: int, reader: Reader) -> Position:
-    """Return the position of a root chain at which a log begins. It depends only on the chain's present state."""
+    """Return the first position of a new log that starts at entry `number`. Its digest covers the current state of
+    the root chain in `reader`, so masters with the same chain compute the same position."""
     rows = sorted(state_rows(reader).items())
     return Position(number, _digest(msgspec.msgpack.encode(rows)))
 
@@ -211,10 +211,10 @@ def _stored(value: bytes) -> _Stored:
 
 
 def _group_lines(reader: Reader, batch: Mapping[bytes, Any]) -> Puts:
-    """Return the lines that a write batch changes: those of the shards in a new block, or all if it splits or
-    moves shards, or begins a term.
+    """Return the informational `groups/<shard>` keys to write with `batch`: for the participants of a new block, or
+    for all shards if the topology or the term changes.
 
-    A transaction has room for a limited number of lines. If there are more, they take turns.
+    A transaction takes at most LOG_LINES_MAX of them. If there are more, the choice rotates with the block number.
     """
     changes_all = TOPOLOGY_ROW in batch or TERM_ROW in batch
     if HEAD_ROW not in batch and not changes_all:
@@ -228,6 +228,7 @@ def _group_lines(reader: Reader, batch: Mapping[bytes, Any]) -> Puts:
 
 
 def _line(head: RootBlock, topology: Topology, shard_id: ShardId) -> bytes:
+    """Return the text of `groups/<shard>`: the leader of `shard_id`, its term, and its last block."""
     summary = head.summaries[shard_id]
     took_part = shard_id in head.participants
     epoch = head.number if took_part else summary.shard_header().number

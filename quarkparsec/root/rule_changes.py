@@ -1,9 +1,9 @@
 """The master's part in the changes of a chain's rules (`chain.rules`).
 
-*The upgrade* takes a chain to the latest revision, with blocks in execution order
-("true" in names). It is the mark of this release's data format in the
-root chain. A chain that no master has run yet gets it with its first term, and an older chain when every process is
-new. The next epoch that opens has the latest rules. Until then, the chain keeps those that its own format allows.
+*The upgrade* takes a chain to the latest revision, with blocks in execution order ("true" in names). It consists of
+writing this release's data format, the *mark*, to the root chain. A new chain gets the mark with its first term, and
+an older chain once every process runs this release. The next epoch that opens has the latest rules. Until then, the
+chain keeps those that its own format allows.
 
 *A change* that an operator asks for is recorded by the next root block, and holds from a later one. Until that block
 is durable, the request lives in memory, so a restarted master has forgotten it. There is one request at a time.
@@ -57,25 +57,29 @@ class RuleChanges:
         self._role: Final = role
         data_format = RootStore(reader).data_format()
         self._allows_true_blocks: Final = data_format > FIRST_FORMAT or bool(genesis.producer)
-        """Whether it did before the upgrade. No release without them can read a producer in a genesis file."""
+        """Whether the chain could have blocks in execution order even before the upgrade. A producer in the genesis
+        file implies that, because no release without such blocks can read the file."""
         self._marked_revision: Final = data_format - TRUE_BLOCKS_FORMAT
-        """What a first block gets before the upgrade: the genesis file's rules, such as members, may need it."""
+        """The revision for the chain's first rules before the upgrade. The genesis file's rules, such as members, may
+        need it."""
         self.is_upgraded = data_format == DATA_FORMAT
-        """Whether the mark of the upgrade is durable."""
+        """Whether this release's data format is durably recorded in the root chain."""
         self._marking: int | None = None
-        """The token of the write batch with that mark."""
+        """The token of the write that records this release's data format."""
         self.wanted: RuleChange | None = None
-        """What the next root block records."""
+        """The requested change, which the next root block records."""
 
     # --- the upgrade
 
     def upgrade(self) -> None:
-        """Let the chain have the latest rules."""
+        """Persist this release's data format, unless that is done or under way. Once it is durable, new epochs can
+        use the latest revision of the rules."""
         if not self.is_upgraded and self._marking is None:
             self._marking = self._effects.persist(upgrade_batch(), sync=True)
 
     def begin_term(self, batch: WriteBatch, *, is_new_chain: bool) -> int:
-        """Persist the write batch that begins a term, for a new chain with the mark. Returns its token."""
+        """Persist `batch`, which begins a term, and return the write's token. A new chain is upgraded to this
+        release's data format in the same write."""
         if not is_new_chain:
             return self._effects.persist(batch, sync=True)
         self._marking = self._effects.persist(batch | upgrade_batch(), sync=True)
@@ -86,12 +90,13 @@ class RuleChanges:
         self.is_upgraded |= token == self._marking
 
     def keep_mark(self, batch: WriteBatch) -> WriteBatch:
-        """Return the rows of a block, without the mark of its older rules if that would undo the upgrade."""
+        """Return a block's `batch`, with any data format in it replaced by this release's if the upgrade has begun.
+        Otherwise a block with older rules would undo the upgrade."""
         return batch | upgrade_batch() if self._is_marked and FORMAT_ROW in batch else batch
 
     @property
     def _is_marked(self) -> bool:
-        """Whether all that is written from now on comes after the mark."""
+        """Whether the upgrade's write has been issued, so that all further writes come after it."""
         return self.is_upgraded or self._marking is not None
 
     def revision_max(self, head: RootBlock) -> int:
@@ -104,7 +109,11 @@ class RuleChanges:
         return self.wanted is not None or self._role.appointed is not None
 
     def rules_after(self, parent: RootBlock) -> ChainRules | None:
-        """Return the rules of an epoch that opens now."""
+        """Return the rules for the block after `parent`, or None if the chain still has the old block format.
+
+        They are those that `parent` or a new appointment sets. After the upgrade, they are raised to the latest
+        revision, unless the chain has members, who must approve that.
+        """
         number, rules = Epoch(parent.number + 1), self._role.appointed or parent.next_rules
         if self.is_upgraded or self._allows_true_blocks:
             rules = rules or self._genesis.rules.made_true(number).revised(
@@ -118,7 +127,8 @@ class RuleChanges:
     # --- changes
 
     def check(self, last: RootBlock, wanted: RuleChange, time_ms: int, *, is_old: bool) -> Outlook:
-        """Return what a change does if a block after `last` records it. Raises Rejected.
+        """Validate the change `wanted`, as if the block after `last` recorded it, and return a forecast of its
+        effect. Raises Rejected.
 
         `time_ms`: the chain's time. `is_old`: whether the epoch after `last` has begun, and makes a block of data
         format 5.
@@ -150,7 +160,8 @@ class RuleChanges:
         return outlook._replace(proposal=text)
 
     def want(self, last: RootBlock, change: RuleChange) -> None:
-        """Let the block after `last` record a change that has been checked. Raises Rejected unless it is approved."""
+        """Queue `change`, which has passed `check`, for the block after `last`. Raises Rejected if it lacks the
+        members' approval."""
         self._check_approval(last, change)
         self.wanted = change
 
@@ -163,10 +174,11 @@ class RuleChanges:
             )
 
     def record(self, parent: RootBlock, plan: EpochPlan) -> tuple[RuleChange, ...]:
-        """Return the upcoming changes of the block after `parent`, which has this plan.
+        """Return the scheduled rule changes that the block after `parent` lists: those left from `parent`, and the
+        requested change, which is consumed.
 
-        An appointment withdraws all that the deposed producer has scheduled. A proposal that has expired since it
-        was checked is dropped.
+        A newly appointed producer withdraws all that the deposed producer has scheduled. A proposal that has expired
+        since it was checked is dropped.
         """
         if self._role.appointed is not None:
             return ()
@@ -179,7 +191,9 @@ class RuleChanges:
 
 
 def outlook_of(last: RootBlock, rules: ChainRules, wanted: RuleChange) -> Outlook:
-    """Return what a change does if the block after `last`, which has these rules, records it. Raises Rejected."""
+    """Return from which block `wanted` would apply, and that block's rules without and with it, if the block after
+    `last` recorded it. `rules` are those of the recording block. Raises Rejected if the change is too soon, is
+    impossible or changes nothing."""
     earliest = Epoch(last.number + 2)
     wanted = wanted._replace(block=wanted.block or earliest)
     if wanted.block < earliest:

@@ -71,49 +71,51 @@ CAUTION_MS: Final = 60_000
 """For this long after a slow epoch, only one shard of each slave executes heavy transactions at a time."""
 
 TURN_PAUSE_GAS: Final = 2_000_000
-"""For each so much gas of a long turn, transactions that wait get its time once more before the next one. It is gas
-that counts, because on a slow host all turns are long."""
+"""After a long lock escalation, waiting transactions get its duration once more for each so much of its gas, before
+the next escalation. Gas is the measure, because on a slow host all escalations are long."""
 
 TURN_PAUSES_MAX: Final = 8
-"""The most such pauses after a turn. With these, turns still get a tenth of the time."""
+"""The most such pauses after a lock escalation. So escalations still get a tenth of the time."""
 
 BUSY_TURN_PAUSES: Final = 6
-"""While blocks are busy, a turn waits for so many times the epoch of the last one. So a sender whose calls all need
-turns costs the others at most a seventh of their time."""
+"""While blocks are busy, the next lock escalation waits this many times as long as the last one's epoch took. So a
+sender whose calls all need escalation costs the others at most a seventh of their time."""
 
 LONG_EPOCH_MS: Final = 500
-"""An epoch that takes this long is followed by light ones, if heavy transactions have taken half as long. At a slow
-pace, it is twice the time that they have in a block."""
+"""An epoch that takes this long is followed by light ones, if heavy transactions have taken half as long. With a long
+`min_epoch_ms`, the threshold is instead twice the time that heavy transactions may take in a block."""
 
 CALM_TRANSACTIONS_MAX: Final = 12
 """A block with more transactions is busy."""
 
 BUSY_MS_PER_TRANSACTION: Final = 2
-"""For each further one, the next block collects this much longer. So from about a thousand a second, blocks grow."""
+"""For each transaction beyond CALM_TRANSACTIONS_MAX, the next epoch opens this much later. So from about a thousand
+transactions a second, blocks grow."""
 
 BUSY_EPOCH_MS: Final = 150
-"""The longest time for that. Then the fixed costs of four shards take less than a tenth of a core."""
+"""The longest interval between epochs that busy blocks cause. At that, the fixed costs of four shards take less than
+a tenth of a core."""
 
 LINGER_FACTOR: Final = 20
 """An epoch that nobody waits for opens after this many times the duration of the last one, up to BUSY_EPOCH_MS."""
 
 BACKLOG_TRANSACTIONS_PER_MS: Final = 5
-"""The next block collects for a millisecond for each five transactions of the last one, if that is longer. So clients
-that keep a limited number waiting aren't slowed to less than 5,000 a second."""
+"""After a large block, the interval to the next epoch is 1 ms for each so many transactions, if that exceeds
+BUSY_EPOCH_MS. So clients that limit their pending transactions aren't slowed to less than 5,000 a second."""
 
 BACKLOG_EPOCH_MS: Final = 250
-"""The longest time for which a backlog lets the next block collect."""
+"""The longest interval between epochs that a backlog causes."""
 
 WALLET_WAIT_MS: Final = 450
-"""The time for which a block collects and the making of its block must fit in here, even if that takes twice as long
-as for the last block."""
+"""The most that a backlog may make a wallet wait: the interval to the next epoch, plus twice the last epoch's
+duration."""
 
 SLOW_EPOCH_MS: Final = 1_000
-"""The pace of empty blocks while no waiting transaction can run. They let the base fee fall, and find out whether a
-shard is back."""
+"""The interval of empty blocks while no pending transaction can run. They let the base fee fall, and detect whether
+an absent shard is back."""
 
 CONFIRMATION_MS: Final = POLLED_EPOCH_MS
-"""The pace of the blocks that follow the last transaction."""
+"""The interval of the empty blocks that follow the last transaction, for clients that wait for confirmations."""
 
 QUIET_MS_MAX: Final = 4_500
 """The longest time for which empty blocks wait after a burst. By then, ethers 5 has polled."""
@@ -128,13 +130,14 @@ class SlowWork(NamedTuple):
     takes_heavy: frozenset[ShardId] = frozenset()
     """The shards that execute heavy transactions."""
     turn: ShardId | None = None
-    """The shard whose transactions get the turn."""
+    """The shard whose transactions get the epoch's lock escalation ("turn"), in which one ticket locks all shards."""
     turn_gas: int = 0
-    """The gas that it has asked for."""
+    """The gas that this shard has requested for the escalation."""
 
 
 class Pace:
-    """The timing of epochs: when the last attempt started, and how long epochs stay light."""
+    """The timing of epochs: when the next one opens, and whether it takes heavy transactions or a lock escalation
+    ("turn")."""
 
     def __init__(self, genesis: Genesis) -> None:
         self._genesis: Final = genesis
@@ -153,28 +156,34 @@ class Pace:
         self._chosen_ms: Final = defaultdict[ShardId, int](int)
         """When each shard was last chosen for heavy transactions by the cautious pace."""
         self._behind: set[ShardId] = set()
-        """The shards in which the last epoch had no time for some transactions, or put them off."""
+        """The shards in which the last epoch ran out of time for some transactions, or deferred them."""
         self._had_turn = False
-        """Whether the last epoch that wasn't light was planned with a turn."""
+        """Whether the last epoch that wasn't light was planned with a lock escalation."""
         self._turn_gas = 0
-        """The gas that the last turn has asked for."""
+        """The gas that the last lock escalation requested."""
         self._turn_due_ms = 0
-        """Until when the cautious pace prefers other waiting transactions to the next turn."""
+        """Until when, in cautious mode, other pending transactions take precedence over the next lock escalation."""
         self._busy_turn_due_ms = 0
-        """Until when busy blocks put the next turn off."""
+        """Until when the next lock escalation is postponed, if blocks are busy."""
         self._is_busy = False
-        """Whether the last block was busy without a turn."""
+        """Whether the last block was busy, and had no lock escalation."""
         self._wanting: Final[dict[ShardId, int]] = {}
-        """The shards that have asked for a turn, in that order, with the gas that they have last asked for."""
+        """The shards that have requested a lock escalation, oldest request first, with the gas of their latest
+        request."""
         self._reports: Collection[LaneEnded] = ()
-        """What the participants of the last attempt have said after its last lane."""
+        """The reports that the participants of the last attempt sent after its last lane."""
         self._confirmations = 0
-        """Empty blocks that are still to come soon."""
+        """How many more blocks are to be made at CONFIRMATION_MS, as confirmations of the last transaction."""
         self._quiet_until_ms = 0
         """Until when an empty block would make more than two blocks a second."""
 
     def slow_work(self, now_ms: int, present: Collection[ShardId], topology: Topology) -> SlowWork:
-        """Return the slow work of an epoch that opens now."""
+        """Choose which of the `present` shards may run heavy transactions in an epoch that opens now, and which gets
+        the lock escalation, and record the choice.
+
+        Right after a slow epoch, none may. In the cautious minute after a long one, only one shard of each slave runs
+        heavy transactions, and none does in an epoch with an escalation.
+        """
         if now_ms < self._light_until_ms:
             return SlowWork()
         is_cautious = now_ms < self._cautious_until_ms
@@ -196,7 +205,8 @@ class Pace:
         return SlowWork(frozenset(chosen))
 
     def _place_in_line(self, shard_id: ShardId) -> tuple[bool, int]:
-        """Shards in which transactions wait come first, and among them the one that was chosen longest ago."""
+        """Return the sort key for choosing the shard of a slave that runs heavy transactions: shards with deferred
+        transactions come first, and among them the one that was chosen longest ago."""
         return shard_id not in self._behind, self._chosen_ms[shard_id]
 
     def _next_turn(self, present: Collection[ShardId]) -> ShardId | None:
@@ -209,19 +219,21 @@ class Pace:
 
     @property
     def lingers(self) -> bool:
-        """Whether `hurry` would let the next epoch open sooner."""
+        """Whether the next epoch is being delayed because no client waits for it. `hurry` ends that delay."""
         return self._linger_ms > self._interval_ms
 
     def linger(self, now_ms: int) -> None:
-        """Put the next epoch off, by the cost of the one that has just been committed."""
+        """Delay the next epoch to LINGER_FACTOR times the duration of the one just committed, at most BUSY_EPOCH_MS,
+        so that it collects more transactions."""
         self._linger_ms = min(BUSY_EPOCH_MS, LINGER_FACTOR * (now_ms - self.opened_ms))
 
     def hurry(self, now_ms: int) -> None:
-        """Stop lingering, because a client may be waiting for the next block."""
+        """Cancel the delay that `linger` has set, because a client may be waiting for the next block."""
         self._linger_ms = min(self._linger_ms, now_ms - self.opened_ms)
 
     def lanes_ended(self, reports: Collection[LaneEnded]) -> None:
-        """Record that the participants of the attempt have ended their last lane."""
+        """Record the participants' `reports` after the last lane: which shards have transactions left, and which
+        request a lock escalation."""
         self._reports = reports
         self._behind = {report.shard_id for report in reports if report.demand != Demand.MET}
         self._wanting.update(
@@ -229,13 +241,17 @@ class Pace:
         )
 
     def committed(self, now_ms: int, transactions: int, *, has_room: bool = True) -> None:
-        """Record an epoch with `transactions` transactions. `has_room`: whether its blocks were less than half
-        full."""
+        """Adapt the timing to a committed epoch with `transactions` transactions: set the interval to the next epoch,
+        and after slow work, how long heavy transactions and lock escalations must wait.
+
+        `has_room`: whether the epoch's blocks were less than half full.
+        """
         left = max(0, self._confirmations - 1)
         self._confirmations = self._genesis.confirmations if transactions else left
         quiet_ms = max(0, self._quiet_until_ms - self.opened_ms) + POLLED_EPOCH_MS
         self._quiet_until_ms = self.opened_ms + min(QUIET_MS_MAX, quiet_ms)
-        # Lingering must not make a block busy, or a wallet beside a script would wait longer.
+        # Discount the transactions that the delay has added. They must not make the block count as busy, or a wallet
+        # would wait longer while a script is sending.
         transactions = int(transactions * self._usual_share)
         busy_ms = min(
             BUSY_EPOCH_MS, BUSY_MS_PER_TRANSACTION * (transactions - CALM_TRANSACTIONS_MAX)
@@ -267,11 +283,11 @@ class Pace:
         is_awaited: bool = False,
         has_dormant: bool = False,
     ) -> int | None:
-        """Return when the next attempt may begin, or None if there is no reason for one, or a shard lags behind.
+        """Return when the next epoch may open, or None if nothing needs one, or a joined shard hasn't applied `head`.
 
-        `heartbeat_ms`: how often a block is made that nothing needs; 0 means never, and None what the genesis file
-        says, with confirmations. `is_awaited`: the next block is needed, even if it is empty. `has_dormant`: more
-        shards have joined than `shards` has.
+        `heartbeat_ms`: the interval of empty blocks; 0 means never, and None the genesis file's interval, which is
+        shortened for confirmations. `is_awaited`: the next block is needed, even if it is empty. `has_dormant`: some
+        joined shards are dormant, and so aren't in `shards`.
         """
         present = [shard for shard in shards if shard.joined]
         if {shard.applied for shard in present} - {head}:
@@ -294,19 +310,22 @@ class Pace:
                 heartbeat_ms = min(CONFIRMATION_MS, heartbeat_ms or CONFIRMATION_MS)
         if heartbeat_ms and has_shards:
             beat_ms = self.opened_ms + max(heartbeat_ms, self._genesis.min_epoch_ms)
-            is_chosen = heartbeat_ms < POLLED_EPOCH_MS  # only an operator asks for this
+            # An operator has configured so short a heartbeat, so the rate limit doesn't apply.
+            is_chosen = heartbeat_ms < POLLED_EPOCH_MS
             times_ms.append(beat_ms if is_chosen else max(beat_ms, self._quiet_until_ms))
         return min(times_ms, default=None)
 
 
 def _backlog_ms(transactions: int, took_ms: int) -> int:
-    """Return by how much longer than a busy one the next block collects."""
+    """Return how much to add to BUSY_EPOCH_MS before the next epoch, after a block with `transactions` transactions
+    that took `took_ms` to make. A larger block adds more, but only while a wallet's wait fits WALLET_WAIT_MS."""
     wanted_ms = min(BACKLOG_EPOCH_MS, transactions // BACKLOG_TRANSACTIONS_PER_MS)
     return max(0, min(wanted_ms, WALLET_WAIT_MS - 2 * took_ms) - BUSY_EPOCH_MS)
 
 
 def participants(shards: Iterable[TrackedShard], coinbase_home: ShardId) -> tuple[ShardId, ...]:
-    """Return the shards that have work, and the coinbase's home, which all tips need."""
+    """Return the shards that an epoch opens with: those of `shards` that have work, and `coinbase_home`, which is
+    credited the tips, if it has joined."""
     found = {
         shard.shard_id
         for shard in shards
@@ -316,7 +335,8 @@ def participants(shards: Iterable[TrackedShard], coinbase_home: ShardId) -> tupl
 
 
 class TicketSupply:
-    """The ticket machine of one master, and the writes that it needs."""
+    """Hands out ticket numbers in one master's term. Each range is reserved durably first, so no number is used
+    twice."""
 
     def __init__(self, term: int, bound: int, effects: Effects[Any]) -> None:
         """`bound`: all tickets of earlier terms are below it."""
@@ -344,7 +364,8 @@ class TicketSupply:
 
 
 class Schedule:
-    """The attempts at epochs in one term."""
+    """Plans the epochs of one term in a producer: when each attempt opens, and with which shards, tickets and
+    rules."""
 
     def __init__(
         self,
@@ -391,8 +412,8 @@ class Schedule:
         )
 
     def next_plan(self, now_ms: int, head: RootBlock, clock_ms: int) -> EpochPlan | None:
-        """Return the attempt that begins now, at the chain's `clock_ms`, or None if none is due, or tickets are
-        lacking."""
+        """Start the next attempt at the epoch after `head`, and return its plan. Return None if no epoch is due, or
+        too few tickets are reserved yet. `clock_ms` is the chain's time, for the block's timestamp."""
         due_ms = self.due_ms(head)
         if due_ms is None or now_ms < due_ms:
             return None
@@ -412,7 +433,8 @@ class Schedule:
             taking_part = ()
         step = self._spreader.next_step(head, self._shards, has_room=self.has_room)
         if step is not None and not (step.quota or taking_part):
-            step = None  # an empty block changes no word
+            # A paused spreading only copies changed slots, and an empty block changes none.
+            step = None
         taking_part = tuple(sorted({*taking_part, *shards_of_step(step, head.shard_count)}))
         topology = self._rearrangement.topology
         slow = self.pace.slow_work(now_ms, self._shards.present, topology)
@@ -426,7 +448,7 @@ class Schedule:
         return plan.under(rules, head)
 
     def next_round(self, head: RootBlock) -> Round:
-        """Return the next attempt at the epoch after `head`."""
+        """Return the identifier of the next attempt at the epoch after `head`: its epoch, term and attempt number."""
         return Round(Epoch(head.number + 1), self._term, self._attempt)
 
     def lanes_ended(self, now_ms: int, reports: Collection[LaneEnded]) -> None:
@@ -442,7 +464,7 @@ class Schedule:
         self._attempt += 1
 
     def committed(self, now_ms: int, block: RootBlock) -> None:
-        """Record that the attempt has produced a block."""
+        """Record the committed `block` in the pacing, the shards' timeouts, the spreading and the load statistics."""
         self._attempt = 0
         self._spreader.committed(now_ms, block)
         for shard_id in block.participants:
@@ -452,6 +474,7 @@ class Schedule:
         self.pace.committed(now_ms, count, has_room=has_room)
         self.minute.committed(count, block.header.gas_used / block.header.gas_limit)
         self.minute.use_gas_limit(rules_after(self._genesis, block).gas_limit)
-        # Older gateways never ask to hurry. And what a block had no room for mustn't wait.
+        # Gateways from before this revision never send Hurry, and transactions that didn't fit the block must not be
+        # delayed.
         if count > 1 and has_room and block.revision >= RUNS_ANYWHERE:
             self.pace.linger(now_ms)

@@ -38,7 +38,7 @@ DOUBLINGS_MAX: Final = 6
 hour."""
 
 CALM_LIMITS: Final = 10
-"""The limit for a working shard is the usual one again after this many times its length without an overrun."""
+"""A shard's `overruns` are reset once this many times its `working_ms_max` has passed without another."""
 
 REJOIN_MS: Final = 5_000
 """After a hold, a shard usually joins again at once. One that hasn't by this time counts as absent."""
@@ -48,7 +48,8 @@ NO_JOIN_ATTEMPT: Final = wire.JoinAttempt(0, 0)
 
 
 class Hold(Enum):
-    """Whether a shard is kept out of the epochs."""
+    """The stage of a hold: a pause in which a shard is kept out of the epochs, for a move or a change of its
+    leader."""
 
     NONE = auto()
     WANTED = auto()
@@ -64,61 +65,66 @@ class TrackedShard:
 
     shard_id: ShardId
     join_attempt: wire.JoinAttempt = NO_JOIN_ATTEMPT
-    """The latest one."""
+    """The shard's latest join attempt."""
     joined: bool = False
     absence: str = "it has not joined yet"
-    """Why it doesn't take part, if it doesn't."""
+    """Why the shard isn't joined, while it isn't."""
     applied: Epoch | None = None
     """The last root block that the shard has reported as applied in this join attempt, like Raft's matchIndex."""
     joined_at: int = 0
-    """The last root block when it joined, even if that was still being written."""
+    """The last root block when the shard joined, even if that block was still being written."""
     was_dormant: bool = False
-    """Whether it may have been left out of Commits since it joined. Then each has all hashes after `applied`."""
+    """Whether the shard has been dormant since it joined. If so, each Commit for it carries all block hashes after
+    `applied`."""
     work: wire.Work = wire.Work.NONE
     """The most urgent kind of work in the shard's txpool."""
     asked_ms: int | None = None
-    """When it was sent the message that it hasn't answered yet; None if it has answered everything."""
+    """When the shard was first sent the message that it hasn't answered yet; None if it has answered everything."""
     said_ms: int = 0
     """When the master last sent the shard a message that needs an answer. Invariant: asked_ms <= said_ms, if set."""
     working_ms: int = 0
-    """When it last reported that it is working, or a shard did for which it may be waiting."""
+    """When the shard, or another one that it may be waiting for, last reported that it is still working."""
     hold: Hold = Hold.NONE
     rejoins_by_ms: int = 0
-    """The time by which it should have joined after its last hold."""
+    """The time by which the shard should have rejoined after its last hold."""
     silences: int = 0
-    """How often it has been silent for too long, less the quick epochs in which it has taken part since."""
+    """How often the shard has timed out by silence, less the quick epochs in which it has taken part since."""
     overruns: int = 0
-    """How often it has been working for too long."""
+    """How often the shard has timed out although it kept reporting that it was working."""
     overrun_ms: int = 0
     """When the shard last worked for too long."""
 
     @property
     def silence_ms_max(self) -> int:
-        """For how long the shard may be silent. One silence is usually a failure, so only the second one counts."""
+        """The timeout for a silent shard. It doubles only from the second timeout on, because a single one is usually
+        a real failure."""
         return RESPONSE_TIMEOUT_MS << min(max(0, self.silences - 1), DOUBLINGS_MAX)
 
     @property
     def working_ms_max(self) -> int:
-        """For how long the shard may work on one message."""
+        """The timeout for one message while the shard keeps reporting that it is working. It doubles with each
+        overrun."""
         return max(WORKING_TIMEOUT_MS << min(self.overruns, DOUBLINGS_MAX), self.silence_ms_max)
 
     @property
     def is_held(self) -> bool:
-        """Whether the master neither sends it messages nor reads its messages."""
+        """Whether the shard is paused for a move or a new leader. The master then exchanges no messages with it."""
         return self.hold in (Hold.TAKEN, Hold.MOVED)
 
     @property
     def is_ready(self) -> bool:
-        """Whether it has joined, and has transactions that can run, or may be able to."""
+        """Whether the shard has joined, and has pending transactions that can run, or may be able to."""
         return self.joined and self.work >= wire.Work.STUCK
 
     @property
     def has_all_blocks(self) -> bool:
-        """Whether its leader has applied the blocks from before it joined. It has sealed the later ones itself."""
+        """Whether the shard's leader is known to have every committed block: it has applied those from before it
+        joined, and has sealed the later ones itself."""
         return self.joined and self.applied is not None and self.applied >= self.joined_at
 
     def is_caught_up(self, head: Epoch) -> bool:
-        """Return whether it may take part in the epoch after `head`."""
+        """Return whether the shard has joined and applied block `head`, so that it may take part in the next
+        epoch."""
         return self.joined and self.applied == head
 
     def is_changing(self, now_ms: int) -> bool:
@@ -146,7 +152,8 @@ class TrackedShard:
             self.silences += 1
 
     def record_epoch(self, now_ms: int, took_ms: int) -> None:
-        """Note that the shard has taken part in an epoch that took `took_ms`."""
+        """Relax the timeouts' back-off after the shard has completed an epoch that took `took_ms`: a quick epoch
+        cancels one silence, and overruns expire with time."""
         if self.silences and took_ms < self.silence_ms_max // 2:
             self.silences -= 1
         if now_ms - self.overrun_ms >= CALM_LIMITS * self.working_ms_max:
@@ -160,7 +167,8 @@ class TrackedShard:
         self.work = wire.Work.NONE
 
     def follow(self, epoch: Epoch, work: wire.Work) -> None:
-        """Note that the shard has applied root block `epoch`. Late and repeated reports change nothing."""
+        """Record that the shard has applied root block `epoch`, and has `work` pending. A report of an older block is
+        ignored, and one of the same block can only raise `work`."""
         if self.applied is None or epoch > self.applied:
             self.applied, self.work = epoch, work
         elif epoch == self.applied:
@@ -169,7 +177,8 @@ class TrackedShard:
 
 @lru_cache(maxsize=1)
 def _all_but(shard_count: int, away: tuple[ShardId, ...]) -> tuple[ShardId, ...]:
-    """Cached, because every epoch asks, and shards seldom come or go."""
+    """Return the ids of all shards except those in `away`. Cached, because every epoch needs them, and they seldom
+    change."""
     return tuple(sorted({*map(ShardId, range(shard_count))}.difference(away)))
 
 
@@ -228,7 +237,7 @@ class ShardTracker:
             self.wake(shard_id)
 
     def is_dormant(self, shard_id: ShardId) -> bool:
-        """Return whether the shard is left out of the Commits."""
+        """Return whether `shard_id` is dormant: idle, and not sent the Commits of new blocks."""
         return shard_id not in self._awake
 
     def make_dormant(self, shard: TrackedShard) -> None:
@@ -237,7 +246,8 @@ class ShardTracker:
         del self._awake[shard.shard_id]
 
     def wake(self, shard_id: ShardId) -> None:
-        """Wait for a shard again, and repeat what it doesn't answer."""
+        """Mark `shard_id` as not dormant, so that the master waits for it again, and resends what it doesn't
+        answer."""
         self._awake[shard_id] = self[shard_id]
 
     def exclude(self, shard: TrackedShard, reason: str) -> None:
@@ -274,7 +284,8 @@ class ShardTracker:
         self._effects.send(message)
 
     def ask_again(self, now_ms: int, message: wire.FromMaster) -> bool:
-        """Repeat a message, not too often. Returns False if the time for its answer is up."""
+        """Resend `message` if RESEND_MS has passed since the last message to its shard. If the shard has timed out,
+        count that for the back-off instead, and return False."""
         shard = self[message.shard_id]
         if shard.joined and shard.is_lost(now_ms):
             shard.back_off(now_ms)

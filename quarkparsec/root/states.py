@@ -61,12 +61,14 @@ class AwaitingLane(NamedTuple):
     late: frozenset[ShardId] = frozenset()
     """The participants that have been enlisted for this lane, and begin with it."""
     legs: Mapping[ShardId, LegPlan] = {}
-    """The plans for the sums with which this lane 2 begins."""
+    """For each shard, the plan of the calls that it executes by sums (speculatively) at the start of lane 2."""
     excerpts: Mapping[ShardId, dict[ShardId, list[bytes]]] = {}
-    """What a follower's shards have sent each other before this lane."""
+    """In a follower: the excerpts of the other shards' legs that each shard gets for this lane, by receiver and
+    source."""
 
     def followed_by(self, lane: int, missing: Collection[ShardId]) -> AwaitingLane:
-        """Return the next lane, with the missing shards and those that get a leg."""
+        """Return the state in which `lane` runs next. Its participants also include the `missing` shards, and for
+        lane 2, the shards that are chosen to execute calls by sums."""
         legs = self.plan.legs(self.ended.values(), missing) if lane == Lane.TICKETS else {}
         excerpts = relay(self.ended.values())
         return AwaitingLane(self.plan, lane, {}, legs=legs, excerpts=excerpts).enlist(
@@ -74,14 +76,15 @@ class AwaitingLane(NamedTuple):
         )
 
     def legs_for(self, shard_id: ShardId) -> LegPlan | None:
-        """Return a shard's plan for the sums. One that is enlisted later only owns keys."""
+        """Return the plan for the calls by sums that is sent to `shard_id`, or None if the lane has no such calls. A
+        shard that was added after the planning gets only the common fields, and no calls to execute."""
         other = next(iter(self.legs.values()), None)
         return self.legs.get(
             shard_id, other and LegPlan(other.legs, other.owners, other.ticket_share)
         )
 
     def enlist(self, shards: Collection[ShardId]) -> AwaitingLane:
-        """Return the lane with more participants."""
+        """Return this state with `shards` added as participants that begin with the current lane."""
         return self._replace(plan=self.plan.enlist(shards), late=self.late.union(shards))
 
 
@@ -94,7 +97,7 @@ class AwaitingSeals(NamedTuple):
     demands: dict[ShardId, Demand]
     """Whether each participant had time for all its transactions."""
     fees: dict[ShardId, Wei]
-    """What the coinbase's shard credits, if it takes part."""
+    """The fees that the coinbase's shard has to credit; empty if that shard takes no part."""
     summaries: dict[ShardId, ShardSummary]
     """The summaries of the blocks sealed so far. Invariant: summaries.keys() <= plan.participants."""
 
@@ -117,7 +120,7 @@ class AwaitingSeals(NamedTuple):
         *,
         splits: bool,
     ) -> RootBlock:
-        """Return the block after `head`, once all have answered."""
+        """Build the root block after `head` from the collected summaries. All participants must have sealed."""
         return build_root_block(
             head,
             self.plan,
@@ -131,7 +134,8 @@ class AwaitingSeals(NamedTuple):
         )
 
     def roots(self) -> ListRoots:
-        """Return the roots of the block's transactions and receipts, once all have answered. Raises InvalidInput."""
+        """Combine the participants' parts into the roots of the block's transactions and receipts. All participants
+        must have sealed. Raises InvalidInput."""
         count = sum(
             summary.transaction_count for summary in self.summaries.values() if summary.outline
         )
@@ -166,7 +170,8 @@ def once_started(transition: Transition) -> dict[type, Transition]:
 
 
 def awaiting_seals(head: RootBlock, now: AwaitingLane) -> AwaitingSeals:
-    """Return the state that follows once all participants have ended the last lane."""
+    """Return the state that follows once all participants have ended the last lane. It assigns the epoch's tips, and
+    the fees pending in `head`, to the coinbase's shard, if that takes part."""
     tips = {shard_id: from_amount(ended.tips) for shard_id, ended in now.ended.items()}
     paid = paid_shard(coinbase_home(head), now.ended)
     total = Wei(head.fees_pending + sum(tips.values()))
@@ -179,10 +184,11 @@ def awaiting_seals(head: RootBlock, now: AwaitingLane) -> AwaitingSeals:
 def latecomers(
     now: AwaitingLane, following: int | None, missing: tuple[ShardId, ...], ready: set[ShardId]
 ) -> tuple[ShardId, ...]:
-    """Return the shards that still run lane 1 after the participants have ended it.
+    """Return the shards to add to the current lane, before the lane `following` opens.
 
-    A missing shard does if transactions have reached it meanwhile: it makes a block anyway. Lane 2 is long, so before
-    it, all `ready` shards get that chance, but only once.
+    These are the `missing` shards (needed by later lanes) that are also `ready` (have transactions), since they make
+    a block anyway. Lane 2 is long, so before it, all `ready` shards are added, but only once. If no lane follows, or
+    the rules don't let shards begin in a later lane, all `missing` shards are added.
     """
     if following is None or not now.plan.enlists_late:
         return missing
@@ -205,7 +211,8 @@ def without_participant(now: AwaitingLane, shard_id: ShardId) -> AwaitingLane:
 
 
 def is_undecided(now: State, sealed: Sealed) -> bool:
-    """Return whether a sealed block may still be committed, or may be committed already."""
+    """Return whether the fate of the shard block `sealed` is still open: its round is running, or the root block of
+    its epoch is being written."""
     if isinstance(now, WritingRootBlock):
         return sealed.round.epoch == now.block.number
     return isinstance(now, InRound) and sealed.round == now.plan.round
@@ -227,14 +234,15 @@ class LinkDown(NamedTuple):
 
 
 class ClockRead(NamedTuple):
-    """The wall clock's time. Only block timestamps depend on it, because the clock can be set forward or back."""
+    """A reading of the wall clock. Only block timestamps depend on it, because the clock can be set forward or
+    back."""
 
     ahead_ms: int
-    """Milliseconds since 1970, minus the machine's own time."""
+    """The wall clock's offset: milliseconds since 1970, minus the state machine's `now_ms`."""
     asleep_ms: int = 0
-    """For how long the host has been suspended. The machine's own time leaves that out."""
+    """For how long the host has been suspended. `now_ms` doesn't advance during that time."""
     inherited: int | None = None
-    """The time of the master that led before, minus the machine's own time and `asleep_ms`."""
+    """The offset of the previous leading master's time: that time, minus `now_ms` and `asleep_ms`."""
 
 
 class DiskSpaceRead(NamedTuple):
@@ -290,7 +298,7 @@ class Joined(NamedTuple):
 
 
 class Held(NamedTuple):
-    """The shard takes part in no epoch until it is released or has moved. This is its last block."""
+    """The shard takes part in no epoch until it is released or has moved. `block_hash` is that of its last block."""
 
     shard_id: ShardId
     block_hash: Hash32
@@ -309,7 +317,8 @@ class Refuted(NamedTuple):
     """The invalid block, and those after it up to the next signature."""
     reason: str
     is_provable: bool
-    """False if whoever has passed the block on may have changed it."""
+    """Whether the signature covers the invalid data. If not, a source may have altered the block, and not the
+    producer."""
 
 
 Announcement = Union[

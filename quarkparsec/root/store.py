@@ -106,7 +106,7 @@ class RootStore:
         self._reader: Final = reader
 
     def is_begun(self) -> bool:
-        """Return whether there is a root block at all."""
+        """Return whether the database has been initialized with a root chain."""
         return self._reader.get(HEAD_ROW) is not None
 
     def head_number(self) -> Epoch:
@@ -128,17 +128,19 @@ class RootStore:
         return _decode(self._reader.get(KEPT_ROW) or b"")
 
     def oldest(self) -> Epoch:
-        """Return the root block from which all are kept: the parent of the first kept one."""
+        """Return the number of the oldest root block that pruning leaves readable: the parent of the first kept
+        block, or 0."""
         return Epoch(max(0, self.first_kept() - 1))
 
     def first_linked(self) -> Epoch:
-        """Return the root block from which none is deleted. On a chain with members, it can be before `oldest`."""
+        """Return the number of the root block from which on the pruner deletes none. That is `oldest`, or earlier on
+        a chain with members, which keeps all root blocks since its last certificate of landmarks."""
         row = self._reader.get(LINKED_ROW)
         return self.oldest() if row is None else min(self.oldest(), _decode(row[:_NUMBER_BYTES]))
 
     def landmark_certificate(self) -> bytes:
-        """Return the encoded certificate of the landmarks up to a block from which all are kept, or b"" if there
-        is none."""
+        """Return the encoded certificate with which the members have signed the landmarks (the blocks that pruning
+        keeps), or b"" if there is none."""
         return (self._reader.get(LINKED_ROW) or b"")[_NUMBER_BYTES:]
 
     def block(self, epoch: Epoch) -> RootBlock | None:
@@ -148,7 +150,7 @@ class RootStore:
             return None if row is None else block_rows.decode_row(row, self._row)
         except InvalidInput as error:
             if row is not None and row[:1] == block_rows.EMPTY and epoch < self.oldest():
-                return None  # its base has been deleted before it
+                return None  # The block that it refers to has already been pruned.
             raise Corrupt(f"root block {epoch}: {error}") from error
 
     def require(self, epoch: int) -> RootBlock:
@@ -166,21 +168,21 @@ class RootStore:
             raise Corrupt(f"root block {epoch} is missing or malformed: {error}") from error
 
     def base_of(self, epoch: int) -> Epoch | None:
-        """Return the block whose summaries one without participants repeats, or None for any other. Raises
-        Corrupt."""
+        """If block `epoch` is empty, return the number of the last block with participants, whose summaries it
+        repeats. Otherwise return None. Raises Corrupt."""
         try:
             return block_rows.base_of(self._row(epoch) or b"")
         except InvalidInput as error:
             raise Corrupt(f"root block {epoch}: {error}") from error
 
     def rows(self, first: int, stop: int) -> Iterator[tuple[Epoch, bytes]]:
-        """Return the stored blocks from `first` to before `stop`, with their numbers."""
+        """Yield the number and the encoded row of each stored block from `first` to before `stop`."""
         found = self._reader.scan(_BLOCK + _encode(first), _BLOCK + _encode(max(first, stop)))
         return ((_decode(key[len(_BLOCK) :]), row) for key, row in found)
 
     def kept_rows(self, first: int) -> Iterator[tuple[Epoch, bytes]]:
-        """Yield the stored blocks from `first` up to the head, without those that only wait for the pruner. Raises
-        Corrupt."""
+        """Yield the number and row of each block from `first` up to the head, skipping the blocks that the pruner
+        will delete but hasn't yet. Raises Corrupt."""
         oldest = self.first_linked()
         base = self.base_of(oldest)
         for number, row in self.rows(first, self.head_number() + 1):
@@ -188,7 +190,8 @@ class RootStore:
                 yield number, row
 
     def gaps(self, first: int = 0) -> Iterator[Gap]:
-        """Yield the gaps that end with block `first` or later, in order."""
+        """Yield the gaps (runs of empty blocks that a development chain doesn't store) that end with block `first` or
+        later, in order."""
         for key, row in self._reader.scan(_GAP + _encode(first), prefix_stop(_GAP)):
             yield Gap(
                 _decode(row[:_NUMBER_BYTES]),
@@ -197,7 +200,7 @@ class RootStore:
             )
 
     def outside_gaps(self, numbers: range) -> Collection[int]:
-        """Return the numbers in a range whose blocks aren't in a gap."""
+        """Return the block `numbers` without those in a gap, a run of empty blocks that aren't stored."""
         parts, first = [], numbers.start
         for gap in takewhile(lambda gap: gap.first < numbers.stop, self.gaps(first)):
             parts.append(range(first, gap.first))
@@ -216,7 +219,8 @@ class RootStore:
                 yield self.require(number)
 
     def check_kind(self, block: RootBlock) -> None:
-        """Raise Corrupt unless a stored block is marked as a landmark exactly if it is one."""
+        """Raise Corrupt unless the row of `block` is tagged as a landmark (kept by pruning) if and only if the block
+        is one."""
         is_marked = _is_landmark(block.number, self._row(block.number) or b"")
         if is_marked != block_rows.outlasts_pruning(block):
             raise Corrupt(f"root block {block.number} has the wrong mark for landmarks")
@@ -231,7 +235,8 @@ class RootStore:
         return self.require(bisect_right(range(epoch + 1), epoch, key=next_kept) - 1)
 
     def birth_of(self, shard_id: ShardId) -> Epoch:
-        """Return the first root block that has a shard. Raises Corrupt."""
+        """Return the number of the first root block in which shard `shard_id` exists: block 0, or the split that
+        created it. Raises Corrupt."""
 
         def next_kept(epoch: int) -> RootBlock:
             return self.require(next(self.kept_rows(epoch), (epoch,))[0])
@@ -252,7 +257,8 @@ class RootStore:
         return None if epoch is None else self.block(epoch)
 
     def data_format(self) -> int:
-        """Return the format that the chain's next blocks may have. Raises Corrupt."""
+        """Return the chain's data format: the stored mark, or the format that the head's rules need, if that is
+        higher. Raises Corrupt."""
         marked = int(self._reader.get(FORMAT_ROW) or FIRST_MARK)
         return max(marked, data_format_of(self.head().rules))
 
@@ -266,8 +272,8 @@ class RootStore:
         return self.hashes(max(0, head - count + 1), head)
 
     def hashes_seen_after(self, epoch: int) -> list[Hash32]:
-        """Return the hashes that contracts can ask for once this root block is the head, and its own. Raises
-        Corrupt."""
+        """Return the hashes of block `epoch` and of the HISTORY_WINDOW blocks before it, in ascending order. These
+        cover all that contracts can read while `epoch` is the head. Raises Corrupt."""
         return self.hashes(max(0, epoch - HISTORY_WINDOW), epoch)
 
     def hashes(self, first: int, last: int) -> list[Hash32]:
@@ -286,8 +292,8 @@ class RootStore:
         return hashes
 
     def hash_of(self, epoch: int) -> Hash32 | None:
-        """Return the hash of a root block, even of a pruned one if contracts of kept blocks can ask for it. Raises
-        Corrupt."""
+        """Return the hash of root block `epoch`, or None if it is unknown. A pruned block's hash stays for as long as
+        contracts in a kept block can read it. Raises Corrupt."""
         row = self._row(epoch)
         if row is not None:
             return _hash_in(epoch, row)
@@ -320,6 +326,7 @@ class RootStore:
         return Topology.decode(encoded)
 
     def _row(self, epoch: int) -> bytes | None:
+        """Return the row of block `epoch`, or None if there is none. A block in a gap is derived on the fly."""
         row = self._reader.get(_BLOCK + _encode(epoch))
         gap = None if row else next(self.gaps(epoch), None)
         if gap is None or gap.first > epoch:
@@ -339,27 +346,29 @@ def block_batch(block: RootBlock) -> WriteBatch:
 
 
 def signature_batch(signature: BlockSignature | None) -> WriteBatch:
-    """Return the rows that store a signature, which is the last one."""
+    """Return the rows that store `signature` under its block's number, and as the latest signature; {} for None."""
     if signature is None:
         return {}
     return dict.fromkeys((_SIGNED + _encode(signature.number), _LAST_SIGNED), signature.encode())
 
 
 def forget_signatures_batch(reader: Reader, head: Epoch) -> WriteBatch:
-    """Return the rows that delete the signatures after a block. The last signature is unknown until the next one
-    comes."""
+    """Return the rows that delete the signatures of the blocks after `head`. The latest signature becomes that of
+    `head`, or is cleared if `head` has none."""
     later = reader.scan(_SIGNED + _encode(head + 1), prefix_stop(_SIGNED))
     return {key: None for key, _ in later} | {_LAST_SIGNED: reader.get(_SIGNED + _encode(head))}
 
 
 def copied_signatures(encoded: Iterable[bytes]) -> WriteBatch:
-    """Return the rows of signatures from another database. The last signature stays as it is. Raises Corrupt."""
+    """Return the rows that store the `encoded` block signatures, without changing which one counts as the latest.
+    Raises Corrupt."""
     found = filter(None, map(_signature_in, encoded))
     return {_SIGNED + _encode(signature.number): signature.encode() for signature in found}
 
 
 def upgrade_batch() -> WriteBatch:
-    """Return the row that lets the chain have the latest rules. Older releases refuse it from then on."""
+    """Return the row that marks the chain with this release's data format, which allows the latest rules. Older
+    releases refuse the chain from then on."""
     return {FORMAT_ROW: FORMAT_MARK}
 
 
@@ -374,23 +383,24 @@ def gap_batch(gap: Gap) -> WriteBatch:
 
 
 def forget_gaps_batch(reader: Reader, head: Epoch) -> WriteBatch:
-    """Return the rows that delete the gaps after a block."""
+    """Return the rows that delete the gaps that end with block `head` or later."""
     return {_GAP + _encode(gap.last): None for gap in RootStore(reader).gaps(head)}
 
 
 def kept_batch(first_kept: Epoch) -> WriteBatch:
-    """Return the row that lets everything before a block be pruned."""
+    """Return the row that records `first_kept`, so that earlier blocks may be pruned."""
     return {KEPT_ROW: _encode(first_kept)}
 
 
 def linked_batch(first: Epoch, certificate: bytes) -> WriteBatch:
-    """Return the row that keeps all root blocks from one on, with the certificate of the landmarks up to there."""
+    """Return the row that keeps all root blocks from `first` on from being pruned, with the members' `certificate` of
+    the landmarks up to there."""
     return {LINKED_ROW: _encode(first) + certificate}
 
 
 def pruned_to_batch(head: Epoch, hashes: Sequence[bytes]) -> WriteBatch:
-    """Return the rows that make a chain one that is pruned up to its head. `hashes` are those of the blocks before
-    it."""
+    """Return the rows for a chain whose history up to block `head` is missing: they mark it as pruned, store
+    `hashes`, which are those of the blocks just before `head`, and set this release's data format."""
     rows: WriteBatch = {
         _HASH + _encode(number): block_hash
         for number, block_hash in enumerate(hashes, head - len(hashes))
@@ -399,15 +409,16 @@ def pruned_to_batch(head: Epoch, hashes: Sequence[bytes]) -> WriteBatch:
 
 
 def prune_batch(epoch: Epoch, row: bytes, *, keeps_hash: bool) -> WriteBatch:
-    """Return the rows that delete a stored block, except perhaps its hash. Raises Corrupt."""
+    """Return the rows that delete block `epoch`, whose stored form is `row`, with its index entry and signature. With
+    `keeps_hash`, its hash is stored instead. Raises Corrupt."""
     number, block_hash = _encode(epoch), _hash_in(epoch, row)
     batch: WriteBatch = dict.fromkeys((_BLOCK + number, _NUMBER + block_hash, _SIGNED + number))
     return batch | {_HASH + number: block_hash} if keeps_hash else batch
 
 
 def expire_batch(reader: Reader, first: int, stop: int) -> tuple[WriteBatch, int]:
-    """Return the rows that delete some hashes of pruned blocks from `first` to before `stop`, and where the rest
-    begins."""
+    """Return deletions for up to PRUNED_ROWS_MAX stored hashes of pruned blocks, from block `first` to before `stop`,
+    and the block number at which to continue."""
     rows = reader.scan(_HASH + _encode(first), _HASH + _encode(max(first, stop)))
     batch: WriteBatch = {key: None for key, _ in islice(rows, PRUNED_ROWS_MAX)}
     return batch, _decode(max(batch)[len(_HASH) :]) + 1 if batch else first
@@ -434,8 +445,8 @@ def topology_batch(topology: Topology) -> WriteBatch:
 
 
 def state_rows(reader: Reader) -> dict[bytes, bytes]:
-    """Return the rows that, with the older root blocks, are the whole root chain. The head among them refers to no
-    other."""
+    """Return the root chain's current state as rows: the head block, the topology, the term, the role and the other
+    single rows. The head block is encoded in full, so it needs no earlier row."""
     of_cluster = TOPOLOGY_ROW, CLOCK_ROW, ATTESTED_ROW, HELD_KEYS_ROW, ANCHOR_ROW, HEAD_ROW
     found = {key: reader.get(key) for key in (*_PORTABLE, *of_cluster)}
     if (head := found[HEAD_ROW]) is not None:
@@ -444,7 +455,8 @@ def state_rows(reader: Reader) -> dict[bytes, bytes]:
 
 
 def pruned_hashes(reader: Reader) -> dict[bytes, bytes]:
-    """Return the rows with the hashes that a copy of a pruned chain needs beside the kept blocks. Raises Corrupt."""
+    """Return the rows for the HISTORY_WINDOW block hashes before the first unpruned root block. A copy of the chain
+    needs them, because contracts can read them. Raises Corrupt."""
     chain = RootStore(reader)
     numbers = range(max(0, chain.first_linked() - HISTORY_WINDOW), chain.first_linked())
     hashes = chain.hashes(numbers.start, numbers.stop - 1)
@@ -455,8 +467,11 @@ def pruned_hashes(reader: Reader) -> dict[bytes, bytes]:
 
 
 def pruning_rows(first: Mapping[bytes, bytes], last: Mapping[bytes, bytes]) -> WriteBatch:
-    """Return the rows that mark where a copy's history starts. `first` has the source's state rows at the copy's
-    head, and `last` those after further pruning."""
+    """Return the rows that record how far a copy of the chain is pruned, if the source kept pruning while it was
+    copied. `first` has the source's `state_rows` at the copy's head, and `last` those after that pruning.
+
+    The certificate of landmarks is taken from either, provided that the copy has its block.
+    """
     rows: WriteBatch = {
         key: row for key, row in last.items() if key == KEPT_ROW or key.startswith(_HASH)
     }
@@ -468,10 +483,8 @@ def pruning_rows(first: Mapping[bytes, bytes], last: Mapping[bytes, bytes]) -> W
 
 
 def copied_batch(rows: Iterable[bytes], head: int) -> WriteBatch:
-    """Return what the rows of blocks from another database add to a chain that ends with `head`.
-
-    Raises Corrupt unless they come in order.
-    """
+    """Return the batch that appends `rows`, stored blocks from another database, to a chain that ends with block
+    `head`. Raises Corrupt unless their numbers ascend."""
     batch: WriteBatch = {}
     for row in rows:
         try:
@@ -488,8 +501,8 @@ def copied_batch(rows: Iterable[bytes], head: int) -> WriteBatch:
 
 
 def portable_rows(reader: Reader) -> Iterator[tuple[bytes, bytes]]:
-    """Yield what another cluster needs to continue the chain: nothing about processes, and nothing that can be
-    derived."""
+    """Yield the rows with which another cluster can continue this chain. Rows about this cluster's processes, and
+    rows that can be derived, are left out."""
     yield from ((_BLOCK + _encode(number), row) for number, row in RootStore(reader).kept_rows(0))
     yield from (row for row in state_rows(reader).items() if row[0] in _PORTABLE)
     yield from pruned_hashes(reader).items()

@@ -26,15 +26,16 @@ STANDBY_LAG_MAX: Final = 1_000
 """A standby that lacks more root blocks is still copying the root chain. Fewer take it about a second."""
 
 REOPENING_S: Final = 3
-"""After a move or a new leader, replicas open their databases again. They have every block, and count for so long."""
+"""For how long a replica that is reopening its database, after a move or a new leader, still counts as working. It
+has every block."""
 
 
 class Quorum(NamedTuple):
-    """Processes of which some must work."""
+    """A set of processes of which `needed` must work."""
 
     name: str
     hosts: Sequence[str]
-    """The host of each one that works."""
+    """The host of each process that works."""
     needed: int
 
 
@@ -44,7 +45,8 @@ def majority(count: int) -> int:
 
 
 def survival(quorums: Sequence[Quorum], zones: Mapping[str, str]) -> Survival:
-    """Return what all quorums survive. `zones` has the zones of those hosts that are in one."""
+    """Return how many hosts, and how many zones, may fail without breaking any of `quorums`, and the name of the
+    weakest quorum. `zones` maps hosts to their zones, where they have one."""
     weakest = min(quorums, key=lambda quorum: _losses(quorum.hosts, quorum.needed))
     lost_zones = min(
         _losses([zones.get(host) or (host,) for host in quorum.hosts], quorum.needed)
@@ -56,10 +58,10 @@ def survival(quorums: Sequence[Quorum], zones: Mapping[str, str]) -> Survival:
 
 
 def present_survival(status: ClusterHealth, now_s: int, unheard: Container[str] = ()) -> Survival:
-    """Return what a cluster survives with the processes that are connected, and the replicas that are attached.
+    """Return how many more hosts and zones may fail, counting only the processes and replicas that work in `status`.
 
-    `unheard`: processes that only the previous leading master has reported as connected. They may have failed with
-    it.
+    `unheard`: processes that only the previous leading master has reported as connected. They aren't counted, because
+    they may have failed together with that master.
     """
     zones = {process.host: process.zone for process in status.processes if process.zone}
     return survival(list(_quorums(status, now_s, unheard)), zones)
@@ -76,12 +78,15 @@ def survival_text(hosts: int, zones: int | None) -> str:
 
 
 def _losses(places: Iterable[Hashable], needed: int) -> int:
-    """Return how many places may be lost, the fullest first, so that `needed` processes remain."""
+    """Return how many hosts or zones may fail in the worst case, so that `needed` processes remain. `places` has the
+    host or zone of each process."""
     counts = sorted(Counter(places).values(), reverse=True)
     return sum(sum(counts) - lost >= needed for lost in accumulate(counts))
 
 
 def _quorums(status: ClusterHealth, now_s: int, unheard: Container[str]) -> Iterator[Quorum]:
+    """Yield the quorums that the cluster needs, each with its working processes: every shard's replicas, the etcd
+    members, and the masters."""
     ready = [
         process
         for process in status.processes
@@ -104,7 +109,8 @@ def _quorums(status: ClusterHealth, now_s: int, unheard: Container[str]) -> Iter
 
 
 def _linked_hosts(processes: Sequence[ProcessView]) -> list[str]:
-    """Return the hosts of `processes` that all reach each other. Those with most broken links are left out."""
+    """Return the hosts of a subset of `processes` in which all reach each other. It is found by repeatedly dropping
+    the process with the most broken links."""
     hosts = {process.name: process.host for process in processes}
     broken = [(process.name, other) for process in processes for other in process.unreachable]
     while ends := Counter(end for link in broken if hosts.keys() >= {*link} for end in link):
@@ -117,6 +123,7 @@ def _is_ready(process: ProcessView) -> bool:
 
 
 def _counts(replica: ReplicaView, now_s: int) -> bool:
+    """Return whether `replica` counts towards its shard's quorum: it works, or has only just begun to reopen."""
     if replica.stage is ReplicaStage.OPENING:
         return now_s - (replica.since_s or 0) <= REOPENING_S
     return replica.stage.is_working

@@ -35,7 +35,8 @@ class SlavePlace(Struct, frozen=True, array_like=True, omit_defaults=True):
 
 
 class Sharing(NamedTuple):
-    """How many of a shard's replicas each host and each zone has, the most first. Of two, the smaller is safer."""
+    """The numbers of a shard's replicas on each host and in each zone, in descending order. A tuple that compares
+    smaller is the safer placement."""
 
     hosts: list[int]
     zones: list[int]
@@ -50,7 +51,7 @@ class Sharing(NamedTuple):
 
 
 def sharing(slaves: Sequence[SlavePlace]) -> Sharing:
-    """Return how replicas on these slaves share hosts and zones."""
+    """Count how many of `slaves` are on each host and in each zone, to rate a placement of replicas on them."""
     hosts = Counter([slave.host for slave in slaves])
     zones = Counter([slave.zone or (slave.host,) for slave in slaves])
     return Sharing(sorted(hosts.values(), reverse=True), sorted(zones.values(), reverse=True))
@@ -64,7 +65,7 @@ class Move(NamedTuple):
     instead_of: str = ""
     """The slave that loses its replica; "" for the leader."""
     is_more: bool = False
-    """Whether the group gets one more replica, and nobody loses one."""
+    """Whether the new replica is an additional one, and replaces none."""
     is_preferred: bool = False
     """Whether the new replica should lead, although it doesn't replace the leader's."""
 
@@ -77,7 +78,7 @@ class ShardGroup(Struct, frozen=True, array_like=True):
     leader: str
     """The slave whose replica leads."""
     replicas: tuple[str, ...]
-    """The slaves of all replicas. The first one leads if nothing speaks against it."""
+    """The slaves of all replicas. The first is the preferred leader."""
 
     def led_by(self, slave: str) -> ShardGroup:
         """Return this group with another leader."""
@@ -157,7 +158,8 @@ class Topology(Struct, frozen=True, array_like=True, omit_defaults=True):
         return tuple(map(tuple, found.values()))
 
     def sharing(self, names: Collection[str]) -> Sharing:
-        """Return how replicas on these slaves share hosts and zones."""
+        """Count how many of the slaves in `names` are on each host and in each zone, to rate a placement of replicas
+        on them."""
         return sharing([slave for slave in self.slaves if slave.name in names])
 
     def with_autopilot(self, settings: AutopilotSettings) -> Topology:
@@ -165,11 +167,11 @@ class Topology(Struct, frozen=True, array_like=True, omit_defaults=True):
         return Topology(self.version + 1, self.slaves, self.groups, settings)
 
     def divided(self) -> Topology:
-        """Return this topology after a split: both halves of each shard are in its old places."""
+        """Return this topology after a split: both halves of each shard stay on that shard's slaves."""
         return self._next(groups=self.groups * 2)
 
     def led(self, shard_id: ShardId, slave: str) -> Topology:
-        """Return this topology with another leader of a shard. Raises Rejected."""
+        """Return this topology with `slave` as the leader of `shard_id`, in a new term. Raises Rejected."""
         group = self._group(shard_id)
         if slave not in group.replicas:
             raise Rejected(f"{slave} has no replica of shard {shard_id}")
@@ -178,18 +180,20 @@ class Topology(Struct, frozen=True, array_like=True, omit_defaults=True):
         return self._with(shard_id, group.led_by(slave))
 
     def preferring(self, shard_id: ShardId, slave: str) -> Topology:
-        """Return this topology with another replica as the one that should lead a shard. Raises Rejected."""
+        """Return this topology with `slave` as the preferred leader of `shard_id`. The current leader stays. Raises
+        Rejected."""
         group = self._group(shard_id)
         if slave not in group.replicas:
             raise Rejected(f"{slave} has no replica of shard {shard_id}")
         return self._with(shard_id, group.preferring(slave))
 
     def alone(self, shard_id: ShardId) -> Topology:
-        """Return this topology with the leader's replica of a shard only."""
+        """Return this topology without the secondaries of `shard_id`, so that only the leader's replica remains."""
         return self._with(shard_id, self._group(shard_id).alone())
 
     def moved(self, move: Move) -> Topology:
-        """Return this topology with a replica of a shard on another slave. Raises Rejected."""
+        """Return this topology after `move`: the replica on `move.slave` replaces another one, or is added. Raises
+        Rejected."""
         if self.slave(move.slave) is None:
             raise Rejected(f"there is no slave {move.slave}")
         group = self._group(move.shard_id)
@@ -231,8 +235,8 @@ class Topology(Struct, frozen=True, array_like=True, omit_defaults=True):
         return self._next(slaves=tuple(slave for slave in self.slaves if slave.name != name))
 
     def is_older(self, known: Topology) -> bool:
-        """Return whether this topology is older than `known`. A slave ignores such a one, so that it never follows
-        a former leader again."""
+        """Return whether this topology is older than `known`. Slaves ignore older topologies, so that they never
+        follow a former leader again."""
         return self.version < known.version
 
     def encode(self) -> bytes:
@@ -268,7 +272,8 @@ class Topology(Struct, frozen=True, array_like=True, omit_defaults=True):
 def first_topology(
     slaves: tuple[SlavePlace, ...], shard_count: int, replicas: int = 1
 ) -> Topology:
-    """Return the topology of a new chain: its shards are assigned to the slaves in turn. Raises InvalidInput."""
+    """Return the topology of a new chain: leaders are assigned to `slaves` round-robin, and each shard's `replicas`
+    are spread over hosts and zones. Raises InvalidInput."""
     if replicas > len(slaves):
         raise InvalidInput(
             f"{replicas} replicas of each shard need as many slaves, not {len(slaves)}"
@@ -278,12 +283,13 @@ def first_topology(
 
 
 def alone(holders: Iterable[str]) -> tuple[ShardGroup, ...]:
-    """Return groups with one replica each, on these slaves."""
+    """Return a shard group for each slave in `holders`, with that slave as its only replica."""
     return tuple(ShardGroup(1, name, (name,)) for name in holders)
 
 
 def _spread(slaves: Sequence[SlavePlace], first: int, count: int) -> tuple[str, ...]:
-    """Return the next `count` slaves from `first` on, spread evenly over hosts and zones."""
+    """Choose `count` of `slaves` for one shard's replicas, starting at the index `first`, and spread as evenly as
+    possible over hosts and zones. Return their names."""
     in_turn = [*slaves[first:], *slaves[:first]]
     chosen: list[SlavePlace] = []
     while len(chosen) < count:

@@ -1,8 +1,7 @@
 """Leader eligibility: which slaves can lead shards now, as they report every second.
 
 1. A leader's disk takes writes, and has free space for new work. A disk that has stalled counts against its slave
-only if
-   other replicas have much faster ones (`stalls`). So nothing changes while all disks are slow.
+   only if other replicas have much faster ones (`stalls`). So nothing changes while all disks are slow.
 2. Leaders reach each other without packet loss, because they send each other messages in every epoch. Of two slaves
    with a bad link, the one with more bad links is left out.
 3. If some of the others reach every slave, and have a replica of every shard, only those lead. A gateway shares its
@@ -30,18 +29,18 @@ BROKEN_REPORTS: Final = 2
 """A link is broken if a slave names it in so many reports in a row, while both ends are connected to the master."""
 
 SLOW_REPORTS: Final = 5
-"""After a report that took half as long again as it should, a slave counts as slow for the time of so many. And so
-many reports about a slow slave's link count as one."""
+"""A slave whose report comes after 1.5 intervals counts as slow for this many intervals. It also takes this many
+reports of a broken link to a slow slave to count as one."""
 
 SLOW_DISK_MS: Final = 2_000
-"""A slave whose disk has lately taken so long for a write gets no shard that has a working leader."""
+"""A slave whose disk has recently taken this long for a write doesn't take over from a working leader."""
 
 DISK_BACKOFF_MS: Final = (15_000, 3_600_000)
 """The first and the longest back-off. Each fault doubles it, until the disk has worked for twice the longest."""
 
 
 class Eligibility:
-    """What the connected slaves have reported."""
+    """Decides which slaves may lead shards, from their reports about their disks and their links to each other."""
 
     def __init__(self, report_ms: int) -> None:
         """`report_ms`: how often slaves report."""
@@ -101,7 +100,8 @@ class Eligibility:
         return fit
 
     def preferred(self, now_ms: int, groups: Collection[ShardGroup]) -> frozenset[str]:
-        """Return the able slaves to which a shard with a working leader may be given."""
+        """Return the eligible slaves that may also take over from a working leader: their disks aren't slow, and they
+        aren't in a back-off after a disk fault."""
         return frozenset(
             name
             for name in self.able(groups)
@@ -116,17 +116,20 @@ class Eligibility:
         return max(latencies_ms[: len(group.replicas) // 2 + 1], default=0)
 
     def unreachable(self, slave: str) -> tuple[str, ...]:
-        """Return the slaves to which `slave` has reported a broken link often enough."""
+        """Return the slaves that `slave` has reported as unreachable in enough consecutive reports for the link to
+        count as broken."""
         misses = self._misses.get(slave, Counter())
         return tuple(
             sorted(other for other in misses if misses[other] >= BROKEN_REPORTS * SLOW_REPORTS)
         )
 
     def are_linked(self, slave: str, other: str) -> bool:
-        """Return whether two slaves reach each other, as far as they have reports."""
+        """Return True unless `slave` or `other` has reported the link between them as broken."""
         return other not in self.unreachable(slave) and slave not in self.unreachable(other)
 
     def _stalled(self, groups: Collection[ShardGroup]) -> set[str]:
+        """Return the slaves whose disks have stalled, while a majority of the disks in one of their `groups` is much
+        faster."""
         return {
             name
             for name, condition in self._conditions.items()
@@ -136,6 +139,8 @@ class Eligibility:
         }
 
     def _back_off(self, now_ms: int, slave: str) -> None:
+        """Record a disk fault of `slave`. A new fault doubles its back-off, and a long time without faults resets
+        it."""
         first_ms, longest_ms = DISK_BACKOFF_MS
         bad_at_ms, backoff_ms = self._backoffs.get(slave, (now_ms, first_ms))
         if now_ms >= bad_at_ms + 2 * longest_ms:
@@ -172,8 +177,8 @@ class Eligibility:
         self._central = frozenset(name for name in left if not broken[name])
 
     def _both_ways(self, reports: Iterable[tuple[str, Collection[str]]]) -> dict[str, set[str]]:
-        """Make the links in `reports` symmetric: return, for each connected slave, those that it names or that
-        name it."""
+        """Return the bad links in `reports` as an undirected graph: for each connected slave, the connected slaves
+        that it has reported, or that have reported it."""
         found = {name: set[str]() for name in self._conditions}
         for name, others in reports:
             for other in found.keys() & others:

@@ -4,8 +4,7 @@ A lease only shows that its master reaches etcd. It may reach no slave, and then
 or its own network is. Nor can the masters rely on reaching each other. So they compare their *reach* in etcd:
 
 1. A leading master that lacks a slave, or a good link to a quorum, publishes its reach. A new one first gives the
-slaves
-   some time to connect.
+   slaves some time to connect.
 2. A standby that has reached more for a while names itself as the *transferee*, unless a better one has.
 3. If the leading master still reaches less, it lets its lease end. Then only the transferee may take over, until its
    own mark ends.
@@ -24,34 +23,37 @@ from quarkparsec.root.topology import Topology
 
 REACH: Final = "-reach"
 TRANSFEREE: Final = "-transferee"
-"""The endings that make two keys of etcd from the leader key. Whoever watches that one sees their changes, too."""
+"""The suffixes that derive two more etcd keys from the leader key. So a watch on the leader key sees their changes,
+too."""
 
 TRANSFEREE_S: Final = 5
-"""How long the transferee's mark lasts: until the leading master has seen it, and etcd has ended that one's lease."""
+"""The lifetime of the transferee's key: long enough for the leading master to see it, and for that master's lease to
+end."""
 
 CONNECTING_MS: Final = 2_000
 """The time for the slaves to connect to a new leading master. They try five times a second."""
 
 ADVANTAGE_MS: Final = 1_000
-"""For how long a standby must reach more. Masters notice a slave that comes or goes up to half of that apart."""
+"""For how long a standby must reach more than the leading master before it asks to lead. Two masters may notice the
+same change of a slave up to half of this apart."""
 
 BACKOFF_MS: Final = 30_000
-"""How long a master waits after it has given way for the first time."""
+"""How long a master waits before it asks to lead again, after it has yielded for the first time."""
 
 BACKOFF_DOUBLINGS_MAX: Final = 4
-"""Each further time doubles the waits, but only so often."""
+"""How often the waits of a master that yields repeatedly are doubled at most."""
 
 FORGOTTEN_MS: Final = 3_600_000
-"""After this time without giving way, a master's waits are the first ones again."""
+"""After this time without yielding, a master's back-off is reset."""
 
 
 class Reach(NamedTuple):
-    """What a master could do with the slaves that it reaches. The greater tuple is the better one."""
+    """How well a master is connected to the slaves. A tuple that compares greater is better."""
 
     quorums: int
     """The shards with a quorum of their replicas on these slaves."""
     good_quorums: int
-    """The shards that have one without the slaves behind lossy links."""
+    """The shards that have such a quorum even without the slaves behind lossy links."""
     slaves: int
 
     def encode(self) -> bytes:
@@ -60,7 +62,7 @@ class Reach(NamedTuple):
 
     @classmethod
     def decode(cls, value: bytes) -> Reach:
-        """Return the reverse of `encode`."""
+        """Parse the `value` that `encode` wrote."""
         return cls(*map(int, value.split()))
 
 
@@ -76,7 +78,7 @@ class Transferee(NamedTuple):
 
     @classmethod
     def decode(cls, value: bytes) -> Transferee:
-        """Return the reverse of `encode`."""
+        """Parse the `value` that `encode` wrote."""
         reach, _, name = value.partition(b" by ")
         return cls(name.decode(), Reach.decode(reach))
 
@@ -100,8 +102,8 @@ def is_own_loss(topology: Topology, lossy: Set[str]) -> bool:
 
 
 def hosts_to_avoid(topology: Topology, lossy: Set[str]) -> set[str]:
-    """Return the hosts on which etcd's own leader would slow every commit. None, if the master's own link is the
-    bad one."""
+    """Return the hosts that shouldn't have etcd's leader, because their packet loss would slow every commit: those of
+    the `lossy` slaves. The set is empty if the loss is on the master's own host."""
     return set() if is_own_loss(topology, lossy) else _hosts_of(topology, lossy)
 
 
@@ -131,16 +133,19 @@ class LeaderTransfer:
             self._gave_way_ms, self._doublings = None, 0
 
     def shown(self, now_ms: int, topology: Topology, reach: Reach) -> Reach | None:
-        """Return the reach that this master publishes, or None if it has no reason to (rule 1)."""
+        """Return `reach` if the leading master should publish it in etcd, so that a better connected standby can take
+        over. Return None if it reaches all slaves well, or has only just begun to lead (rule 1)."""
         whole = reach_of(topology, {slave.name for slave in topology.slaves})
         is_new = now_ms < self._began_ms + (CONNECTING_MS << self._doublings)
         return None if is_new or reach == whole else reach
 
     def yields_leadership(self, now_ms: int, reach: Reach | None, transferee: Transferee) -> bool:
-        """Return whether this master, which shows `reach`, lets its lease end (rule 3)."""
+        """Return whether the leading master, which publishes `reach`, lets its lease end in favour of a better
+        connected `transferee` (rule 3). If so, start its back-off."""
         if reach is None or transferee.reach <= reach:
             return False
-        if transferee.name == self._name:  # it has taken over, and etcd still has its mark
+        # This master has taken over, and etcd still has its old request.
+        if transferee.name == self._name:
             return False
         self._gave_way_ms = now_ms
         self._doublings = min(self._doublings + 1, BACKOFF_DOUBLINGS_MAX)
@@ -151,7 +156,9 @@ class LeaderTransfer:
     def asks(
         self, now_ms: int, reach: Reach, leader: Reach | None, transferee: Transferee | None
     ) -> bool:
-        """Return whether this standby names itself now. `leader`: what the leading master shows (rule 2)."""
+        """Return whether this standby should register as the transferee now (rule 2). Its `reach` must have exceeded
+        `leader`, the reach that the leading master publishes, for ADVANTAGE_MS, and must exceed that of the current
+        `transferee`. During a back-off, it must also bring more quorums."""
         if leader is None or reach <= leader:
             self._better_since_ms = None
             return False

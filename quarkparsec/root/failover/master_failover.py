@@ -34,7 +34,7 @@ class LogState(NamedTuple):
     left_by: str
     """The master that continued without the log; "" if none did."""
     reach: Reach | None = None
-    """What the leading master shows (`leader_transfer`)."""
+    """The reach that the leading master publishes (`leader_transfer`)."""
     transferee: Transferee | None = None
 
 
@@ -45,7 +45,7 @@ class BeginLog(NamedTuple):
 
 
 class Lead(NamedTuple):
-    """The database is complete."""
+    """The database has every entry of the log, so the master may lead."""
 
 
 class JoinLog(NamedTuple):
@@ -74,8 +74,9 @@ Step = Union[BeginLog, Lead, JoinLog, CatchUp, CopyChain, Wait]
 
 
 def next_step(mine: Position | None, chain: Reader, log: LogState, *, is_first: bool) -> Step:
-    """Return what a master does next. `chain` is its database, at `mine`. Raises Corrupt if an operator must
-    decide."""
+    """Return the next step for a master that isn't leading, by comparing `mine`, the log position of its database
+    `chain`, with the `log` in etcd. `is_first`: whether it is the configuration's first master. Raises Corrupt if an
+    operator must decide."""
     if log.left_by:
         return _after_leaving(mine, chain, log, is_first=is_first)
     if log.first is None or log.last is None:
@@ -94,7 +95,8 @@ def next_step(mine: Position | None, chain: Reader, log: LogState, *, is_first: 
 
 
 def check_alone(chain: Reader) -> None:
-    """Raise Rejected if a master without a log can't be sure that its chain is complete."""
+    """Raise Rejected if `chain` belongs to a root log. A master must not run on it alone, because another master may
+    have later blocks."""
     if read_position(chain) is not None:
         raise Rejected(
             "this chain is kept by several masters, so another one may have more of it. "
@@ -103,6 +105,8 @@ def check_alone(chain: Reader) -> None:
 
 
 def _without_log(mine: Position | None, chain: Reader, *, is_first: bool) -> Step:
+    """Return the next step if etcd has no log: the first master creates it, and the others wait. Raises Corrupt if
+    the database has been in a log, which etcd must then have lost."""
     if mine is not None:
         raise Corrupt(
             "etcd has lost the log of this chain. If etcd's data can't be restored, "

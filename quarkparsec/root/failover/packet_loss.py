@@ -13,10 +13,12 @@ LOSS_WINDOW_MS: Final = 15_000
 """Losses count for this long. An idle connection sends 30 packets meanwhile."""
 
 LOSSY_LOOKS: Final = 3
-"""A link is lossy once so many samples in the window have each found LOSSY_SHARE. One burst isn't enough."""
+"""A link is lossy once this many samples in the window have each lost more than LOSSY_SHARE. One burst isn't
+enough."""
 
 LOSSY_SHARE: Final = 0.03
-"""The share of lost packets that counts. Long links of the internet lose up to a third of that."""
+"""The share of lost packets above which a sample counts as lossy. Long links of the internet lose up to a third of
+that."""
 
 
 class Packets(NamedTuple):
@@ -28,11 +30,12 @@ class Packets(NamedTuple):
 
 
 class PacketLoss:
-    """The losses towards each peer, from a sample at its connection about once a second."""
+    """Detects the peers behind lossy links, from samples of each connection's counters about once a second."""
 
     def __init__(self) -> None:
         self.lossy: Final[set[str]] = set()
-        """A peer stays here until a whole window has no losses that count, so that leaders don't change often."""
+        """The peers behind lossy links. A peer stays until a whole window has no lossy sample, so that leaders don't
+        change often."""
         self._samples: Final = defaultdict[str, deque[tuple[int, Packets]]](deque)
 
     def hear(self, now_ms: int, peer: str, packets: Packets) -> None:

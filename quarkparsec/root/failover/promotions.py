@@ -6,8 +6,7 @@
    replaced for answering late, but only once it is stuck (`failure_detector`). If it has stopped, it is replaced
    sooner, provided that the others are a quorum without it.
 3. *Leader transfer.* While all shards have been stable, the first replica of a group leads again, one shard at a
-time.
-   The shard is held until that replica has applied as much. Moves come first, because only one shard can be held.
+   time. The shard is held until that replica has caught up. Moves come first, because only one shard can be held.
 
 The root machine checks each promotion against its head, so an outdated answer does no harm.
 """
@@ -45,7 +44,8 @@ TRANSFER_MS: Final = 5_000
 """A shard is held for at most this long for a leader transfer. That usually takes 0.1 seconds."""
 
 TRANSFER_POLL_MS: Final = 10
-"""How often the master looks whether the shard is held, and then whether the new leader has its last block."""
+"""How often the master checks, during a leader transfer, whether the shard is held and the new leader has caught
+up."""
 
 RESIZE_PAUSE_MS: Final = 500
 """The time between two changes to the number of replicas, so that the shards have joined again by then."""
@@ -82,7 +82,7 @@ class ReplicaPromoted(NamedTuple):
 
 
 class TransferFailed(NamedTuple):
-    """A shard keeps its leader for now."""
+    """A leader transfer to `slave` has failed, so the shard keeps its leader for now."""
 
     shard_id: ShardId
     slave: str
@@ -102,14 +102,14 @@ class FailoverTick(NamedTuple):
 
 
 class ReplicaAnswered(NamedTuple):
-    """What a replica has; None if it isn't open, or its slave can't be reached."""
+    """The answer to `question`. `state` is None if the replica isn't open, or its slave can't be reached."""
 
     question: AskReplica
     state: ReplicaState | None
 
 
 class Resized(NamedTuple):
-    """A group begins to get its number of replicas, or can't."""
+    """The answer to `Resize`: a change of a group's number of replicas has begun, or has failed."""
 
     has_failed: bool
 
@@ -153,7 +153,8 @@ class Promotions:
         self._inquiries: Final[dict[ShardId, _Inquiry]] = {}
         self._transfer: _Transfer | None = None
         self._next_to_transfer = 0
-        """Shards take turns, so that a replica which can't lead holds up no other."""
+        """The shard at which the search for the next transfer starts. It rotates, so that a replica that can't lead
+        blocks no other transfer."""
         self._now_ms = now_ms
         self._effects: list[Effect] = []
 
@@ -180,7 +181,8 @@ class Promotions:
     # --- failover
 
     def _inquire(self) -> None:
-        """End the inquiries whose time is up, and begin those that are due."""
+        """Conclude the inquiries (polls of a shard's replicas) that have timed out. Start one for each replicated
+        shard that has been absent beyond its grace period, or whose leader is ineligible."""
         shards, groups, able = self._root.shards, self._root.topology.groups, self._able
         for shard_id, inquiry in list(self._inquiries.items()):
             if self._now_ms >= inquiry.ends_ms:
@@ -193,7 +195,8 @@ class Promotions:
             group, deposes = groups[shard_id], shards[shard_id].joined
             if shard_id in self._inquiries or len(group.replicas) == 1:
                 continue
-            # Unable slaves may be slow, and the answers about a shard that works are soon outdated.
+            # Ineligible slaves may be slow, and while a shard still makes blocks, its replicas' answers are soon
+            # outdated. So only the eligible ones are polled then.
             slaves = [name for name in group.replicas if name in able or not deposes]
             ends_ms = self._now_ms + REPLICA_RESPONSE_MS
             self._inquiries[shard_id] = _Inquiry(group, deposes, ends_ms, set(slaves))
@@ -213,7 +216,8 @@ class Promotions:
             self._conclude(question.shard_id)
 
     def _conclude(self, shard_id: ShardId) -> None:
-        """Promote a better replica, if there is one. If the root machine refuses, another inquiry follows."""
+        """End the poll of the replicas of `shard_id`, and promote the best one, if that is better than the leader. If
+        the root machine refuses, another poll follows."""
         inquiry = self._inquiries.pop(shard_id)
         group, replicas = inquiry.group, inquiry.replicas
         if group != self._root.topology.groups[shard_id] or self._root.shards[shard_id].is_held:
@@ -236,7 +240,8 @@ class Promotions:
             self._effects.append(ReplicaPromoted(shard_id, slave, group.leader))
 
     def _keeps_leader(self, inquiry: _Inquiry) -> bool:
-        """Return whether the leader stays although it hasn't reported its state; rule 2."""
+        """Return whether the leader of the polled group keeps its role although it hasn't reported its state (rule
+        2). An eligible leader does, unless its replica has stopped and a majority has answered without it."""
         group = inquiry.group
         if group.leader in inquiry.replicas or group.leader not in self._able:
             return False
@@ -264,6 +269,8 @@ class Promotions:
                 self._transfer = None
 
     def _next_transfer(self) -> _Transfer | None:
+        """Choose the next shard whose preferred replica doesn't lead, request that replica's state, and return the
+        new transfer. Return None if there is no such shard."""
         groups = self._root.topology.groups
         preferred = self._eligibility.preferred(self._now_ms, groups)
         found = misplaced(groups, preferred, self._next_to_transfer)
@@ -274,11 +281,14 @@ class Promotions:
         return _Transfer(*found, question.term, question)
 
     def _is_overtaken(self, transfer: _Transfer) -> bool:
-        """Return whether a failover has ended the hold. The next one may be a move's."""
+        """Return whether a failover has changed the shard's leader since `transfer` began. That ends the transfer's
+        hold, so a later hold may belong to a move, and must not be released."""
         term = self._root.topology.groups[transfer.shard_id].term
         return term != transfer.term or self._root.shards[transfer.shard_id].hold is Hold.MOVED
 
     def _await_last_block(self, transfer: _Transfer, *, is_late: bool) -> None:
+        """Poll the new leader's state while the shard is held. Cancel `transfer` if it `is_late`, or the shard has
+        dropped out."""
         shard = self._root.shards[transfer.shard_id]
         if is_late or not (shard.joined or shard.is_held):
             reason = "the leader transfer took too long" if is_late else shard.absence
@@ -292,12 +302,14 @@ class Promotions:
         """Handle the target replica's `state`: postpone the transfer if it lags, or promote it once it has caught
         up with the held shard."""
         shard_id, slave, transfer.question = transfer.shard_id, transfer.slave, None
-        # A sealed block isn't enough: the replicas that have applied it couldn't follow.
+        # The target must have applied the last block, and not only sealed it. Otherwise, the replicas that have
+        # applied it couldn't follow the target.
         is_caught_up = state is not None and state.epoch >= (
             self._root.shards[shard_id].applied or 0
         )
         if transfer.held_until_ms is None:
-            if not is_close(state, self._root.head.number):  # it is being copied, or catches up
+            # The replica is being copied, or is catching up.
+            if not is_close(state, self._root.head.number):
                 self._postpone_transfer()
         elif is_caught_up and self._try(self._root.lead, shard_id, slave, state):
             self._effects.append(ReplicaPromoted(shard_id, slave, ""))

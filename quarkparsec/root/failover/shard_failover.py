@@ -33,13 +33,14 @@ LEADER_STUCK_MS: Final = 5_000
 """A leader that is connected, and hasn't joined after this time, is replaced if another replica is as good."""
 
 SYNCS_TO_JOIN: Final = 16
-"""The syncs in a row that a new leader needs at most: to save the topology, reopen its database, and write."""
+"""The most consecutive disk syncs that a new leader needs to join: to save the topology, reopen its database, and
+write."""
 
 FIRST_LEADER_GRACE_MS: Final = 1_500
 """How long a leader may be absent after the start of the master, when all slaves connect."""
 
 CALM_MS: Final = 3_000
-"""Once all shards have taken part in the epochs for this long, the first replicas lead again."""
+"""Once no shard has been absent for this long, leadership returns to the preferred replicas."""
 
 
 def next_leader(
@@ -51,10 +52,11 @@ def next_leader(
     are_linked: Callable[[str, str], bool] = lambda *_: True,
     is_stuck: bool = False,
 ) -> str | None:
-    """Return the slave that should lead, or None if nothing is gained by a change.
+    """Return the slave that should lead `group`, or None if the current leader is as good or no replica qualifies.
 
-    `block_hash`: the shard's last block on the root chain. `replicas`: those that have answered, by slave.
-    `is_stuck`: the leader has had enough time.
+    A candidate must have `block_hash`, the shard's last block on the root chain. Candidates rank by whether a
+    majority could follow them, then by being in `able` (eligible), then by progress. `replicas` are the states that
+    were reported, by slave. `is_stuck` rules out the current leader, which has had enough time to join.
     """
     progress = {name: (replica.epoch, replica.shard_count) for name, replica in replicas.items()}
 
@@ -78,12 +80,13 @@ def has_block(replica: ReplicaState | None, block_hash: Hash32) -> bool:
 
 
 def is_close(replica: ReplicaState | None, head: Epoch) -> bool:
-    """Return whether a replica will have the last block within moments, so that its shard needn't pause for long."""
+    """Return whether `replica` is within CLOSE_EPOCHS of block `head`, so that a transfer to it pauses the shard only
+    briefly."""
     return replica is not None and replica.epoch + CLOSE_EPOCHS >= head
 
 
 def with_unable_leaders(groups: Sequence[ShardGroup], able: Container[str]) -> list[ShardId]:
-    """Return the shards whose leaders are unable, although another replica is able."""
+    """Return the shards whose leader isn't among the eligible slaves `able`, while another of their replicas is."""
     return [
         ShardId(shard_id)
         for shard_id, group in enumerate(groups)
@@ -121,7 +124,7 @@ class FailureDetector:
         self._could_join_ms: Final[dict[ShardId, int]] = {}
         """When the leader of each shard that is absent first had a quorum of open replicas."""
         self._promotions: Final[dict[ShardId, int]] = {}
-        """The leaders that each shard has got since it last took part."""
+        """The number of promotions in each shard since it was last joined."""
         self._calm_since_ms = now_ms
         """Since when no shard has been absent."""
 
@@ -140,14 +143,15 @@ class FailureDetector:
         return [shard_id for shard_id in away if now_ms >= self._since[shard_id] + LEADER_GRACE_MS]
 
     def is_stuck(self, now_ms: int, shard_id: ShardId, latency_ms: int = 0) -> bool:
-        """Return whether the leader of a shard that is absent has had enough time to join, if a sync takes
-        `latency_ms`."""
+        """Return whether the leader of the absent shard `shard_id` has exceeded its time to join. That time starts
+        with `note_quorum`, grows with `latency_ms`, the duration of a disk sync, and doubles with each promotion."""
         since_ms = self._could_join_ms.get(shard_id, now_ms) + SYNCS_TO_JOIN * latency_ms
         doublings = min(self._promotions.get(shard_id, 0), DOUBLINGS_MAX)
         return now_ms >= since_ms + (LEADER_STUCK_MS << doublings)
 
     def note_quorum(self, now_ms: int, shard_id: ShardId) -> None:
-        """Enough replicas are open for a leader to join. Until then, no other one could do better."""
+        """Start the leader's time to join, unless it is running: a quorum of the replicas of `shard_id` is open.
+        Without a quorum, no other leader could join either."""
         self._could_join_ms.setdefault(shard_id, now_ms)
 
     def promote(self, now_ms: int, shard_id: ShardId) -> None:

@@ -73,6 +73,8 @@ class DiskHealthDetector:
         return DiskState(fault, waiting_ms, latency_ms, refuses_writes=bool(self._error))
 
     def _notice_pause(self, now_ms: int) -> None:
+        """Detect that the process was paused since the last call. If so, waiting times count only from now, because
+        the disk isn't to blame."""
         if now_ms - self._looked_ms > PAUSE_MS:
             self._awake_since_ms = now_ms
         self._looked_ms = now_ms

@@ -61,44 +61,47 @@ for excerpts would."""
 _NO_TICKETS: Final = Tickets(0, 0, 0)
 
 UNPREVIEWED_BYTES_MAX: Final = 2**12
-"""A shard's block of this size isn't worth a preview for its own sake."""
+"""A shard block up to this size is sent ahead only if excerpts are exchanged for it."""
 
 DIVIDED_AHEAD_BYTES_MAX: Final = 2**20
-"""The legs of which a shard makes excerpts ahead. Its thread is busy, so they take its event loop some 30 ms."""
+"""The maximum size of a shard's legs for which it makes excerpts one block ahead. Its worker thread is busy then, so
+this blocks its event loop for about 30 ms."""
 
 
 class Importer:
-    """The signed blocks that wait in one leading master."""
+    """A follower's queue of signed blocks that wait for import, in the leading master."""
 
     def __init__(self, genesis: Genesis, effects: Effects[Any]) -> None:
         self._genesis: Final = genesis
         self._effects: Final = effects
         self._queue: Final[deque[SignedBlock]] = deque()
         self._ahead: tuple[SignedBlock, Previews] | None = None
-        """The block after the one that was opened last."""
+        """The block after the one that is being executed, with its previews."""
         self._range_count = 0
         """The number of queued ranges. Invariant: it equals the number of blocks in `_queue` that have a
         signature."""
         self._highest = 0
         """The last block that a source claims to have."""
         self.failure = ""
-        """Why the last attempt at the next block has broken off, through no fault of that block."""
+        """Why the last attempt to import the next block failed, although the block may be valid."""
         self.latest_s = 0
         """The latest timestamp that may be imported now."""
         self.early: RootBlock | None = None
-        """The next block, while it waits for that reason."""
+        """The next block, while it waits because its timestamp is after `latest_s`."""
         self.holds: Callable[[RootBlock], bool] = lambda _: False
         """Whether a block must wait for the members (`members.attester.InheritedChanges`). The role sets this."""
         self.held: RootBlock | None = None
-        """The next block, while it waits for that."""
+        """The next block, while it waits because of `holds`."""
 
     @property
     def is_stalled(self) -> bool:
-        """Whether the next block is `early` or `held`. Either can last indefinitely."""
+        """Whether the next block waits for its timestamp (`early`) or for the members (`held`). Either can last
+        indefinitely."""
         return bool(self.early or self.held)
 
     def tip(self, head: RootBlock) -> RootBlock:
-        """Return the block that the next block range must follow."""
+        """Return the last queued block, or `head` if the queue is empty. The next block range must continue from
+        it."""
         return self._queue[-1].root if self._queue else head
 
     @property
@@ -112,23 +115,26 @@ class Importer:
         return self._queue
 
     def is_last(self, block: RootBlock) -> bool:
-        """Return whether no later block is known of."""
+        """Return whether `block` is the newest known block: none after it is queued, or claimed by a source."""
         return block.number >= max(self._highest, self.tip(block).number)
 
     def add(self, head: RootBlock, blocks: Sequence[SignedBlock], highest: int) -> None:
-        """Queue an authenticated block range, unless another one has been quicker."""
+        """Queue the authenticated range `blocks` if it continues from the last queued block, or from `head`.
+        Otherwise another source was faster, and it is ignored. `highest` is the last block that its source claims to
+        have."""
         if blocks[0].root.header.parent_hash == self.tip(head).hash:
             self._queue.extend(blocks)
             self._range_count, self._highest = self._range_count + 1, highest
 
     def clear(self) -> None:
-        """Forget all that waits."""
+        """Drop all queued blocks, and reset the reasons for waiting."""
         self._queue.clear()
         self._ahead = None
         self._range_count, self.failure, self.early, self.held = 0, "", None, None
 
     def empty_blocks(self, head: RootBlock) -> list[SignedBlock]:
-        """Return the next blocks that are valid, and neither have work nor change anything else."""
+        """Return the valid empty blocks at the front of the queue, which can be written after `head` without any
+        shard. Stop at a block that has participants, changes the rules, splits the shards or is from the future."""
         found: list[SignedBlock] = []
         for given in islice(self._queue, BLOCK_HASH_WINDOW):
             root, parent = given.root, found[-1].root if found else head
@@ -147,8 +153,11 @@ class Importer:
     def next_plan(
         self, head: RootBlock, shards: ShardTracker, round_: Round, *, is_upgraded: bool
     ) -> EpochPlan | None:
-        """Return the epoch of the next block, or None if there is none, it must wait or is invalid, or needs an
-        absent shard. `is_upgraded`: whether all slaves know excerpts and previews."""
+        """Return the plan of the epoch that imports the next queued block. Return None if there is no block, or it
+        must wait, needs an absent shard or is invalid. An invalid block is also refuted.
+
+        `is_upgraded`: whether all slaves support excerpts and previews.
+        """
         if not self._queue:
             return None
         root = self._queue[0].root
@@ -171,20 +180,22 @@ class Importer:
         return self._with_previews(plan, head) if is_upgraded and len(self._queue) > 1 else plan
 
     def take_excerpts(self, made: ExcerptsMade) -> None:
-        """Take what a shard has made of its preview, and relay all excerpts once they are complete."""
+        """Collect the excerpts that a shard has `made` of the previewed next block, and relay all of them once every
+        shard has sent its own."""
         for message in self._ahead[1].take(made) if self._ahead else ():
             self._effects.send(message)
 
     def _first_blocks(self, *, has_excerpts: bool) -> dict[ShardId, GivenBlock]:
-        """Return the shards' blocks of the next epoch. Raises InvalidInput."""
+        """Return the shard blocks of the first queued block, reusing those that were prepared for its preview. Raises
+        InvalidInput."""
         ahead, self._ahead = self._ahead, None
         if ahead and ahead[0] is self._queue[0]:
             return ahead[1].blocks
         return _shard_blocks(self._queue[0], has_excerpts=has_excerpts)
 
     def _with_previews(self, plan: EpochPlan, head: RootBlock) -> EpochPlan:
-        """Return `plan` with previews of the following block. If that block is malformed, its own epoch refutes
-        it."""
+        """Return `plan` with previews, which send the shards their parts of the second queued block ahead of time. If
+        that block is malformed, return `plan` unchanged: the block's own epoch will refute it."""
         following = self._queue[1]
         with suppress(InvalidInput):
             blocks = _shard_blocks(following, has_excerpts=True)
@@ -197,21 +208,24 @@ class Importer:
         return block.header.timestamp > max(self.latest_s, parent.header.timestamp)
 
     def refute(self, reason: str, *, is_in_root: bool = False) -> None:
-        """Announce that the next block is invalid, and clear the queue. Unless `is_in_root`, the source may have
-        altered the bodies."""
+        """Announce that the next block is invalid because of `reason`, and clear the queue.
+
+        `is_in_root`: the error is in the root block, which the signature covers. An error in a shard's body may
+        instead come from a source that has altered it.
+        """
         end = next(index for index, signed in enumerate(self._queue) if signed.signature)
         blocks = tuple(islice(self._queue, end + 1))
         self._effects.announce(Refuted(blocks, reason, is_in_root or is_bound(blocks[0].root)))
         self.clear()
 
     def fail(self, down: Down) -> None:
-        """Record that a shard has stopped in the middle of an epoch."""
+        """Record in `failure` that the shard in `down` has stopped while it imported the next block."""
         if self._queue:
             number = self._queue[0].root.number
             self.failure = f"shard {down.shard_id} can't import block {number}: {down.reason}"
 
     def batch(self, last: RootBlock) -> WriteBatch:
-        """Return the rows of the next blocks up to `last`, with their signatures."""
+        """Return the rows that store the queued blocks up to `last`, with their signatures."""
         rows: WriteBatch = {}
         for given in islice(self._queue, last.number + 1 - self._queue[0].root.number):
             rows |= block_batch(given.root) | signature_batch(given.signature)
@@ -222,7 +236,7 @@ class Importer:
         self._effects.persist(copied_signatures([signature.encode()]), sync=True)
 
     def committed(self, head: RootBlock) -> None:
-        """Record that the blocks up to `head` are durable."""
+        """Remove the blocks up to `head`, which are durable, from the queue."""
         self.failure, self.early = "", None
         while self._queue and self._queue[0].root.number <= head.number:
             if self._queue.popleft().signature is not None:
@@ -245,7 +259,8 @@ def given_plan(
     round_: Round,
     blocks: Mapping[ShardId, GivenBlock] | None = None,
 ) -> EpochPlan:
-    """Return the epoch that should give a block. By default, each shard gets all legs. Raises InvalidInput."""
+    """Return the plan of an epoch that re-executes the signed block `given` after `parent`. `blocks` is what each
+    shard is sent; by default, its own block with all shards' legs. Raises InvalidInput."""
     root = given.root
     blocks = _shard_blocks(given, has_excerpts=False) if blocks is None else blocks
     tickets = dict.fromkeys(root.participants, _NO_TICKETS)
@@ -253,6 +268,8 @@ def given_plan(
 
 
 def _shard_blocks(given: SignedBlock, *, has_excerpts: bool) -> dict[ShardId, GivenBlock]:
+    """Split the bodies of `given` into what each participant is sent. With `has_excerpts`, large legs go only to
+    their own shard, and the others get excerpts later. Raises InvalidInput."""
     root = given.root
     fields = {
         shard_id: rlp.split_list(rlp.wrap_list(body))
@@ -279,7 +296,8 @@ def find_reported_violation(now: AwaitingLane) -> str | None:
 
 
 def find_lane_error(now: AwaitingLane, due: AwaitingSeals) -> str | None:
-    """Return why the shards' blocks are invalid, or None if each matches its header and credits the fees in `due`."""
+    """Return why the imported block is invalid after its last lane, or None: a shard has reported a violation, or has
+    credited the coinbase other fees than `due` assigns to it."""
     if fault := find_reported_violation(now):
         return fault
     for shard_id, ended in sorted(now.ended.items()):
@@ -331,7 +349,7 @@ class Previews:
     ) -> None:
         """`plan` and `shard_count` are those of the open epoch."""
         self.blocks: Final = blocks
-        """With their excerpts, once all shards have made theirs."""
+        """The shard blocks of the next epoch. Their excerpts are added once all shards have sent theirs."""
         self._round: Final = plan.round
         self._made: Final[dict[ShardId, ExcerptsMade]] = {}
         exchanges = _can_exchange(plan, shard_count, blocks)
@@ -345,7 +363,8 @@ class Previews:
         )
 
     def take(self, made: ExcerptsMade) -> list[ExcerptsRelayed]:
-        """Keep a shard's excerpts. Returns the messages for all shards if those were the last ones."""
+        """Store the excerpts that one shard has `made`. Once all shards have sent theirs, return the messages that
+        relay them to their receivers; until then, return []."""
         is_awaited = made.shard_id in self.blocks and made.shard_id not in self._made
         if made.round != self._round or not is_awaited:
             return []
@@ -361,7 +380,8 @@ class Previews:
 
 
 def _can_exchange(plan: EpochPlan, shard_count: int, blocks: dict[ShardId, GivenBlock]) -> bool:
-    """Return whether the next block needs excerpts, and all its shards are at work now, and won't be split."""
+    """Return whether the shards can exchange the excerpts of the next `blocks` during the open epoch `plan`: they
+    need excerpts, all of them take part in `plan`, it doesn't split them, and their legs are small enough."""
     return (
         lack_excerpts(blocks)
         and blocks.keys() <= plan.blocks.keys()

@@ -16,7 +16,10 @@ from quarkparsec.wire.epoch import ExcerptsMade, LaneEnded
 def relay(
     reports: Iterable[LaneEnded | ExcerptsMade],
 ) -> Mapping[ShardId, dict[ShardId, list[bytes]]]:
-    """Sort the excerpts in the participants' reports by receiver and source."""
+    """Route the excerpts in the shards' `reports`, and return them by receiving shard and then by sending shard.
+
+    For each ticket, the shard that executed it and the shards that stored its writes get each other's excerpts.
+    """
     sent = sorted((report.shard_id, report.excerpts) for report in reports if report.excerpts)
     executors = {ticket: (source, leg) for source, own in sent for ticket, leg in own.executed}
     relayed = defaultdict[ShardId, dict[ShardId, list[bytes]]](dict)

@@ -49,7 +49,8 @@ from quarkparsec.wire.epoch import Round
 def check_successor(
     block: RootBlock, parent: RootBlock, genesis: Genesis, report: ReportFinding
 ) -> None:
-    """Report every way in which `block` doesn't follow from `parent`. Raises InvalidInput for a malformed summary."""
+    """Call `report` for every way in which the root `block` isn't a valid child of `parent`, as far as that shows
+    without executing transactions. Raises InvalidInput for a malformed summary."""
     if not is_successor(block, parent):
         report(
             f"a block with {block.shard_count} shards and these participants "
@@ -68,7 +69,7 @@ def check_successor(
     _check_switch(plan, parent, report)
     if block.number <= genesis.first_block:
         plan = plan._replace(base_fee=block.header.base_fee)
-    if genesis.development:  # its owner may choose both
+    if genesis.development:  # A development chain lets its user set the base fee and the seed.
         plan = plan._replace(base_fee=block.header.base_fee, seed=block.header.prevrandao)
     if genesis.migration is None or block.number != genesis.first_block:
         for summary in summaries:
@@ -98,6 +99,7 @@ def _check_load(
     plan: EpochPlan,
     report: ReportFinding,
 ) -> None:
+    """Report a load in the header of `block` that is outside the range that its shards' gas and its demand allow."""
     if (load := stated_load(block)) is None:
         return
     least = block_load(parent, plan, block.summaries, {})
@@ -109,8 +111,8 @@ def _check_load(
 
 
 def _check_switch(plan: EpochPlan, parent: RootBlock, report: ReportFinding) -> None:
-    """Report a contract that becomes spread without all shards. An absent shard would keep a forwarding pointer
-    that calls it plain."""
+    """Report an epoch that switches a contract to spread storage without all shards taking part. An absent shard
+    would keep a forwarding pointer that says the contract isn't spread."""
     if plan.spreading and plan.spreading.switches and len(plan.participants) < parent.shard_count:
         report("a contract becomes spread, but not all shards take part")
 
@@ -135,8 +137,9 @@ def plan_of(block: RootBlock, parent: RootBlock) -> EpochPlan:
 
 
 def has_open_demand(block: RootBlock) -> bool:
-    """Return whether the next base fee may follow from any demand. Members certify only a block's hash, so they
-    may have received different demands unless the header states one."""
+    """Return whether any `Demand` is accepted for `block` when its child's base fee is checked. That holds on a chain
+    with members if the header doesn't state the demand: members certify only the hash, so they may have received
+    different values."""
     return bool(block.next_rules and block.next_rules.members) and record_of(block.header) is None
 
 
@@ -150,7 +153,8 @@ def check_rules(
     rules = block.rules
     is_first_true = not parent.is_true and (rules or genesis.producer) is not None
     due = genesis.rules.made_true(block.number) if is_first_true else parent.next_rules
-    if due and rules and is_first_true:  # the hash of the genesis file doesn't cover it
+    # The hash of the genesis file doesn't cover this rule, so the block's value is accepted.
+    if due and rules and is_first_true:
         due = due._replace(base_fee_doubling_s=rules.base_fee_doubling_s)
     if due and rules and rules.producer and is_appointed(block):
         if fault := Authority.at(genesis, parent).appointment_fault(
@@ -173,6 +177,8 @@ def check_rules(
 
 
 def _check_revision(rules: ChainRules, due: ChainRules, report: ReportFinding) -> None:
+    """Report a revision in `rules` that is lower than in the expected rules `due`, or too low for the features that
+    they use."""
     if rules.revision < due.revision:
         report(f"the revision of the rules falls from {due.revision} to {rules.revision}")
     if (rules.members or rules.permissions.role_lists) and rules.revision < MEMBERS_AND_ROLES:
@@ -206,6 +212,8 @@ def _find_approval_error(
 
 
 def _check_upcoming(block: RootBlock, rules: ChainRules, report: ReportFinding) -> None:
+    """Report scheduled rule changes in `block` that aren't for strictly ascending future blocks, or would lead from
+    `rules` to invalid rules."""
     last = block.number
     for change in block.upcoming:
         if change.block <= last:
@@ -220,6 +228,8 @@ def _check_upcoming(block: RootBlock, rules: ChainRules, report: ReportFinding) 
 def _check_summary(
     summary: ShardSummary, plan: EpochPlan, parent: RootBlock, report: ReportFinding
 ) -> None:
+    """Report a `summary` that doesn't match `plan`, or that differs from the one in `parent` although its shard took
+    no part."""
     shard_id = summary.shard_id
     if shard_id not in plan.participants:
         if summary != parent.summaries[shard_id].carried_over():
@@ -234,6 +244,8 @@ def _check_summary(
 def _check_money(
     block: RootBlock, parent: RootBlock, genesis: Genesis, report: ReportFinding
 ) -> None:
+    """Report violations of the money rules in `block`: forbidden minting or refills, a wrong supply, or more pending
+    fees than were paid."""
     most = RESERVE if block.rules and block.rules.reserve_refills else 0
     if not genesis.development and sum(summary.minted for summary in block.summaries) > most:
         report("money was minted, as only a development chain or a refill of the reserve may")
@@ -257,6 +269,7 @@ def is_successor(block: RootBlock, parent: RootBlock) -> bool:
 
 
 def fees_credited(block: RootBlock, parent: RootBlock) -> Wei:
-    """Return what the coinbase must have been credited in the epoch."""
+    """Return the fees that the coinbase must have been credited in `block`: its tips, plus the decrease in pending
+    fees since `parent`."""
     tips = sum(summary.tips for summary in block.summaries)
     return Wei(parent.fees_pending + tips - block.fees_pending)

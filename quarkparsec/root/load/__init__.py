@@ -1,7 +1,7 @@
 """The load: the master decides where calls run, and says what limits the chain.
 
 leg_plan      which shards execute which calls of an epoch
-minute        the tallies of the last minute
+minute        the load statistics of the last minute
 divisibility  whether a load would divide among more slaves
 advice        what limits the chain, and whether more slaves would help
 """

@@ -22,13 +22,14 @@ from quarkparsec.types import ShardId
 from quarkparsec.wire.load import Limit, LoadReport
 
 ROWS_MAX: Final = 8
-"""The contracts that a report names. The rest count for the other contracts."""
+"""How many contracts a report lists by name. The rest are summed up as OTHER_CONTRACTS."""
 
 BUSY_SHARE: Final = 0.35
-"""With this share of its time for runs, a slave is busy, whatever its process's use of a core says."""
+"""A slave that spends this share of its time executing calls is busy, whatever its CPU use says."""
 
 BORROWING_SHARE: Final = 0.1
-"""From this share on, the rest of the calls' work may fill a slave. Its use of a core says whether it does."""
+"""From this share of time in execution on, the calls' overhead may saturate a slave. Its CPU use shows whether it
+does."""
 
 PRESSED_CORES: Final = 0.6
 """A slave's process that uses this much of a core is busy."""
@@ -49,7 +50,8 @@ UNEVEN_RATIO: Final = 1.5
 """A slave with so many times the average has more to do than the others."""
 
 LENT_SHARE: Final = 1 / 3
-"""With this share of a slave's calls running elsewhere, they have left it. On two slaves, only half of them do."""
+"""If this share of the calls for a slave's contracts runs in other shards, the slave counts as a lender. On two
+slaves, only half of them do."""
 
 _Verdict = tuple[Limit, str]
 
@@ -65,9 +67,10 @@ def report_load(
     *,
     spreads: bool = False,
 ) -> LoadReport:
-    """Return the busiest contracts of the last minute, and what limits them.
+    """Return the busiest contracts of the last minute, the chain's bottleneck, and a sentence of advice on whether
+    more slaves would help.
 
-    `away`: the shards that are down. `spreads`: whether the chain may spread an existing contract.
+    `away`: the shards that are down. `spreads`: whether the rules allow spreading an existing contract.
     """
     whole, busy = minute.whole(now_ms), minute.busiest(now_ms)
     whole.trim(ROWS_MAX, SLOTS_MAX * ROWS_MAX)
@@ -86,7 +89,7 @@ def report_load(
 
 
 def unknown(reason: str) -> str:
-    """Return the advice of a node that has no measurements."""
+    """Return the advice for a node that lacks measurements because of `reason`."""
     return f"This node can't say whether more slaves would help: {reason}."
 
 
@@ -100,7 +103,7 @@ def _how_to_get_gas(rules: ChainRules) -> str:
 
 
 class _Analysis:
-    """The busy seconds of a cluster, slave by slave."""
+    """Finds the bottleneck in the load `busy` of a cluster's busiest seconds, by comparing its slaves."""
 
     def __init__(self, busy: Period, topology: Topology, *, spreads: bool) -> None:
         self._spreads: Final = spreads
@@ -110,7 +113,7 @@ class _Analysis:
         self._ran_us: Final = self._by_slave(busy.ran_us)
         self._home_us: Final = self._by_slave(busy.home_us)
         self._peak_us: Final = max(self._ran_us.values())
-        # The median, because slaves report a second late: a burst's first sample still shows the calm before it.
+        # The median, because slaves report a second late: a burst's first sample still shows the idle time before it.
         used, idle, total = map(median, zip(*busy.cores, strict=True))
         self._is_pressed: Final = used >= (
             STARVED_CORES if idle < IDLE_CORES_MIN else PRESSED_CORES
@@ -119,7 +122,7 @@ class _Analysis:
         """Whether one more slave would have a core."""
 
     def verdict(self) -> _Verdict:
-        """Return the limit, and a sentence without its full stop."""
+        """Return what limits the chain, and the advice as a sentence without its full stop."""
         share = self._share(max(self._peak_us, *self._home_us.values()))
         if share >= (BORROWING_SHARE if self._is_pressed else BUSY_SHARE):
             return self._undivided() or self._lender() or self._divisible()
@@ -133,7 +136,8 @@ class _Analysis:
         return self._more("the load is mostly payments, and those of different senders divide")
 
     def _describe_full_blocks(self) -> str | None:
-        """Return which blocks are full, if any. One full block is no limit: the next one takes the rest."""
+        """Return a phrase that says which blocks are full, or None if they aren't. A single full block doesn't count,
+        because the next one takes the rest."""
         fills, full = self._busy.fills, FULL_SHARE * max(2, self._busy.epochs)
         if max(fills.values(), default=0) >= full:
             return f"the blocks of shard {max(fills, key=fills.__getitem__)} are full"
@@ -141,7 +145,8 @@ class _Analysis:
         return "the blocks are full" if self._busy.fill >= full and not self._is_pressed else None
 
     def _undivided(self) -> _Verdict | None:
-        """Return the verdict on calls that wouldn't fill twice as many slaves, wherever their state is."""
+        """Return the verdict if serial or unpredictable calls would keep the load from dividing among twice as many
+        slaves, wherever their state is; else None."""
         found = find_bottleneck(self._busy, 2 * self._slave_count)
         if found is None or found.limit is Limit.LENDER:
             return None
@@ -154,6 +159,8 @@ class _Analysis:
         return found.limit, f"{gain}: {found.reason}, and take {percent} % of all calls' time"
 
     def _lender(self) -> _Verdict | None:
+        """Return the verdict if one slave holds the state for far more calls than the others, and lends it to the
+        shards that run them; else None."""
         ((slave, home_us),), contracts = self._home_us.most_common(1), self._busy.contracts
         lent_us = self._by_slave(self._busy.lent_us)[slave]
         if not self._is_uneven(home_us) or lent_us < LENT_SHARE * home_us:
@@ -178,6 +185,8 @@ class _Analysis:
         )
 
     def _divisible(self) -> _Verdict:
+        """Return the verdict for calls that have no inherent bottleneck: either they are placed unevenly, or more
+        slaves would help."""
         if self._slave_count == 1:
             return self._more(
                 "one slave runs all calls, and those of different senders can divide"
@@ -189,14 +198,15 @@ class _Analysis:
         return self._more("the calls are spread evenly, and keep all slaves busy")
 
     def _more(self, reason: str) -> _Verdict:
-        """Return the verdict on a load that divides."""
+        """Return the verdict that more slaves would help because of `reason`, or that more cores are needed first."""
         if not self._has_core:
             lack = "the slaves' hosts have no core to spare"
             return Limit.CORES, f"More slaves would help only with more cores: {lack}"
         return Limit.SLAVES, f"More slaves{self._needs()} would help: {reason}"
 
     def _needs(self) -> str:
-        """Return what a further slave lacks."""
+        """Return a clause such as ", with more shards and cores," that names what another slave would need; "" if
+        nothing."""
         lacking = ["shards"] * (self._slave_count == self._topology.shard_count)
         lacking += ["cores"] * (not self._has_core)
         return f", with more {' and '.join(lacking)}," if lacking else ""

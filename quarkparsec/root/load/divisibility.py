@@ -12,13 +12,14 @@ from quarkparsec.types import RECIPIENT_BYTES, Slot
 from quarkparsec.wire.load import OTHER_CONTRACTS, Limit
 
 WORK_PER_RUN: Final = 2
-"""A slave spends as much again on a call as its run takes."""
+"""A slave's total work for a call, as a multiple of the call's execution time."""
 
 PLAIN_GAIN: Final = 4
-"""A plain contract stops near this multiple of one shard's rate, because its slave lends and seals all its state."""
+"""A contract that isn't spread scales to about this multiple of one shard's rate, because its slave lends and seals
+all its state."""
 
 LENDER_SLAVES: Final = 16
-"""With about so many slaves, a plain contract has reached that rate."""
+"""The number of slaves at which such a contract reaches PLAIN_GAIN."""
 
 
 class Bottleneck(NamedTuple):
@@ -32,7 +33,8 @@ class Bottleneck(NamedTuple):
 def find_bottleneck(
     load: Period, ways: int, *, calls_leave: bool = True, is_spread: bool = False
 ) -> Bottleneck | None:
-    """Return what most keeps a load from dividing into `ways` equal shares, or None if it would divide.
+    """Return the largest part of `load` that one slave would have to do alone, if it exceeds an even share among
+    `ways` slaves; else None.
 
     `calls_leave`: whether the rules let calls run in any shard. `is_spread`: judge as if all storage were spread.
     """
@@ -48,6 +50,8 @@ def find_bottleneck(
 
 
 def _serial(load: Period) -> Bottleneck:
+    """Return the time of the calls that must run one after another: those that change the most contended slot, plus
+    those of a contract that has only one sender in each block."""
     slot, slot_us = load.hottest_slot()
     lone_us = max([calls.lone_us for calls in load.contracts.values()], default=0)
     reason = "each block has one sender's calls of a contract, which may have to run in turn"
@@ -58,6 +62,7 @@ def _serial(load: Period) -> Bottleneck:
 
 
 def _unpredictable(load: Period) -> Bottleneck:
+    """Return the time of the contracts for which more than half of the calls had to run again."""
     times_us = {
         contract: calls.time_us
         for contract, calls in load.contracts.items()
@@ -72,12 +77,13 @@ def _unpredictable(load: Period) -> Bottleneck:
 
 
 def contract_name(contract: bytes) -> str:
-    """Return a tallied contract in words."""
+    """Return the address `contract` as text for the advice, or a phrase for OTHER_CONTRACTS."""
     return "many small contracts" if contract == OTHER_CONTRACTS else data(contract)
 
 
 def slot_name(key: bytes, holder: bytes) -> str:
-    """Return a shared slot in words."""
+    """Describe the contended slot `key` (address ‖ slot, or only an address for a balance) for the advice. `holder`
+    is the address whose mapping entry it is, if known."""
     account, slot = data(key[:RECIPIENT_BYTES]), Slot(key[RECIPIENT_BYTES:])
     if not slot:
         return f"the balance of {account}"

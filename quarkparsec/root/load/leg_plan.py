@@ -18,13 +18,14 @@ from quarkparsec.types import ShardId
 from quarkparsec.wire.load import NO_GROUP, SEVERAL_GROUPS, Census, LegPlan
 
 SUMMED_CALLS_MIN: Final = 16
-"""Fewer calls in an epoch take tickets, which concern only the shards that they need."""
+"""With fewer calls, an epoch runs them under tickets instead of by sums. A ticket involves only the shards that it
+needs."""
 
 EVEN_RATIO: Final = 1.05
-"""A leg may have so many times the average. Moving a call costs more than evening out the rest gains."""
+"""A leg may have this many times the average gas. Evening out the rest would gain less than moving calls costs."""
 
 TICKET_SHARE_MIN: Final = 0.1
-"""After sums, tickets get their senders' share of lane 2's time, and at least this."""
+"""The least share of lane 2's time that tickets get after the sums. Above it, they get their share of the senders."""
 
 _Gas = Counter[ShardId]
 
@@ -36,7 +37,11 @@ def plan_legs(
     rotation: int,
     calls_min: int = SUMMED_CALLS_MIN,
 ) -> dict[ShardId, LegPlan]:
-    """Return the plan for each shard that takes part from the start, or empty if all calls take tickets."""
+    """Assign the pending calls that `census` counts to legs, the shards that execute them speculatively ("by sums").
+    Return the plan for each participant and leg, or {} if fewer than `calls_min` calls make that not worthwhile.
+
+    Any shard in `present` may become a leg. `rotation` varies the order of legs and sources from epoch to epoch.
+    """
     calls = sum(shard.calls for shard in census.values())
     if not calls or calls < calls_min:
         return {}
@@ -85,8 +90,11 @@ def _choose(
     present: Sequence[ShardId],
     count: int,
 ) -> _Gas:
-    """Choose the legs, and return the gas capacity of each. A dormant shard is only woken if the others would be
-    more than half full."""
+    """Choose the shards that execute calls, and return the gas capacity of each.
+
+    Up to `count` shards are chosen, first those that hold most of the calls or their contracts. Further shards,
+    including dormant ones, are added only while the chosen ones would be more than half full.
+    """
     nearby, reserved, total = _Gas(), _Gas(), 0
     for source, shard in census.items():
         reserved.update(shard.reserved)
@@ -105,7 +113,8 @@ def _choose(
 
 
 def _place(census: Mapping[ShardId, Census], capacities: _Gas) -> dict[int, ShardId]:
-    """Return the leg of each group. The largest groups choose first."""
+    """Assign each group of calls that must run together to one executing shard: to its home while that isn't
+    overloaded, or else to the least loaded shard. The largest groups are placed first."""
     gases, homes = Counter[int](), dict[int, ShardId]()
     for shard in census.values():
         homes |= shard.homes
@@ -128,7 +137,11 @@ def _place(census: Mapping[ShardId, Census], capacities: _Gas) -> dict[int, Shar
 def _admit(
     census: Mapping[ShardId, Census], capacities: _Gas, places: Mapping[int, ShardId]
 ) -> tuple[Mapping[ShardId, _Gas], _Gas]:
-    """Return, for each source, the gas of its groups that each leg takes, and that of its other calls."""
+    """Decide how much of the pending gas fits into `capacities`, highest tips first, and pro rata among equal tips.
+
+    Return the admitted gas of the grouped calls, by source shard and by the leg in `places`, and that of the
+    ungrouped calls, by source shard.
+    """
     by_tip = defaultdict[int, defaultdict[ShardId | None, _Gas]](lambda: defaultdict(_Gas))
     for source, shard in census.items():
         for tip_class, group, gas in shard.demands:
@@ -154,7 +167,11 @@ def _admit(
 
 
 def _deal(admitted: _Gas, capacities: _Gas, loads: _Gas) -> Mapping[ShardId, _Gas]:
-    """Return, for each source, the gas of its calls without a group that each leg takes."""
+    """Distribute the `admitted` gas of ungrouped calls over the legs, and return it by source shard and leg.
+
+    Calls stay in their own shard if they can. Legs are filled to an even level first, and then to their `capacities`.
+    `loads` is the gas that each leg has already, and is updated.
+    """
     even = ceil(EVEN_RATIO * (admitted.total() + loads.total()) / len(capacities))
     dealt, left = defaultdict[ShardId, _Gas](_Gas), admitted.copy()
     own = [(source, source) for source in admitted if source in capacities]

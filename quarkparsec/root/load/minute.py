@@ -23,37 +23,37 @@ WINDOW_MS: Final = 60_000
 """Long enough to start a load in one terminal, and to ask in another after it has ended."""
 
 BUCKET_MS: Final = 1_000
-"""Short enough to tell a burst from the calm around it."""
+"""The time that one bucket covers: short enough to tell a burst from the quiet time around it."""
 
 CONTRACTS_MAX: Final = 32
-"""The contracts that a bucket knows by name. The calls of the least busy ones count for the other contracts."""
+"""How many contracts a bucket counts by name. The calls of the least busy ones are summed up as OTHER_CONTRACTS."""
 
 SLOTS_MAX: Final = 64
-"""The shared slots in a bucket. One that is forgotten took too little time to limit anything."""
+"""How many contended slots a bucket keeps. A slot that is dropped took too little time to be a bottleneck."""
 
 BURST_MS_MIN: Final = 2_000
 """A load is judged over at least this time, so that one slow call or one pause of a slave decides nothing."""
 
 PAYMENT_US: Final = 150
-"""A payment's weight beside the runs of calls. It only serves to find the busy seconds."""
+"""The time assumed for a payment, since only calls are timed. It weighs payments against calls."""
 
 _EPOCH_PER_RUNS: Final = 3
-"""A busy epoch takes up to so many times as long as the runs of its busiest shard."""
+"""A busy epoch takes up to this many times as long as its busiest shard spends executing calls."""
 
 
 @dataclass(slots=True)
 class ContractSums:
-    """The calls that have entered one contract."""
+    """The totals of the calls of one contract."""
 
     calls: int = 0
     hindered: int = 0
     time_us: int = 0
     away_us: int = 0
-    """The time of those that ran outside their home shard."""
+    """The time of the calls that ran outside their home shard."""
     shards: int = 0
-    """A bit for each shard that ran any."""
+    """A bit mask of the shards that ran any of the calls."""
     lone_us: int = 0
-    """The time of those without a shared slot whose block had none from another sender."""
+    """The time of the calls without a shared slot whose block had no such call from another sender."""
 
     def add(self, other: ContractSums) -> None:
         """Count further calls."""
@@ -67,27 +67,27 @@ class ContractSums:
 
 @dataclass(slots=True)
 class Period:
-    """The sums of some epochs."""
+    """The load statistics of some epochs, added up."""
 
     span_ms: int = 0
     epochs: int = 0
     transactions: int = 0
     fill: float = 0
-    """How many of the whole cluster's blocks their gas would fill."""
+    """The sum, over the root blocks, of the share of the gas limit that each has used."""
     contracts: defaultdict[bytes, ContractSums] = field(
         default_factory=lambda: defaultdict(ContractSums)
     )
     slots_us: Counter[tuple[bytes, bytes]] = field(default_factory=Counter)
-    """By the contract that the calls have entered, and their shared slot."""
+    """The calls' time, by the contract that they entered and the slot that they share with other senders."""
     serial_us: Counter[bytes] = field(default_factory=Counter)
-    """By the shared slot on which calls depend, so that they run one after another."""
+    """The time of the calls that must run one after another, by the shared slot on which they depend."""
     holders: dict[bytes, bytes] = field(default_factory=dict)
     ran_us: Counter[ShardId] = field(default_factory=Counter)
-    """By the shard that ran the calls."""
+    """The calls' time, by the shard that ran them."""
     home_us: Counter[ShardId] = field(default_factory=Counter)
-    """By the calls' home, wherever they ran."""
+    """The calls' time, by their home (the shard of their shared slot or main contract), wherever they ran."""
     lent_us: Counter[ShardId] = field(default_factory=Counter)
-    """By the home of the calls that ran elsewhere."""
+    """The time of the calls that ran outside their home, by home."""
     fills: defaultdict[ShardId, float] = field(default_factory=lambda: defaultdict(float))
     """For each shard, how many blocks the gas of its calls would fill."""
     cores: list[CoreSample] = field(default_factory=list)
@@ -95,7 +95,7 @@ class Period:
     changes: Counter[ShardId] = field(default_factory=Counter)
     """The accounts and words that each shard's blocks have changed."""
     changed_words: Counter[Address] = field(default_factory=Counter)
-    """The part of those that is in each contract whose slots would divide."""
+    """The changed storage words of each contract whose slots could be spread over the shards."""
 
     @property
     def calls(self) -> int:
@@ -103,7 +103,8 @@ class Period:
 
     @property
     def payments(self) -> int:
-        """The calls of an aborted epoch are tallied but not committed, so this may be too low."""
+        """The number of transactions that weren't calls. It may be too low, because calls of aborted epochs are
+        counted, too."""
         return max(0, self.transactions - self.calls)
 
     @property
@@ -111,12 +112,12 @@ class Period:
         return self.ran_us.total()
 
     def hottest_slot(self) -> tuple[bytes, int]:
-        """Return the slot whose calls took most time one after another, whichever contract they entered, and that
-        time."""
+        """Return the shared slot that has serialized the most execution time, whichever contract the calls entered,
+        and that time; (b"", 0) if there is none."""
         return self.serial_us.most_common(1)[0] if self.serial_us.total() else (b"", 0)
 
     def count(self, shard_id: ShardId, tally: Tally) -> None:
-        """Count calls that a shard has run."""
+        """Add `tally`, the statistics of some similar calls that shard `shard_id` has run."""
         time_us, away_us = tally.time_us, tally.time_us * (shard_id != tally.home)
         lone_us = time_us * (tally.is_lone and not (tally.slot or tally.is_sum))
         self.contracts[tally.contract].add(
@@ -153,7 +154,8 @@ class Period:
         self.changed_words.update(other.changed_words)
 
     def trim(self, contracts_max: int, slots_max: int) -> None:
-        """Keep the busiest contracts and slots. The other contracts become one, so no time is lost."""
+        """Keep only the `contracts_max` busiest contracts and the `slots_max` busiest slots. The other contracts are
+        merged into OTHER_CONTRACTS, so the total time stays the same."""
         if len(self.contracts) <= contracts_max and len(self.slots_us) <= slots_max:
             return
         for contract in self._named()[contracts_max:]:
@@ -197,7 +199,7 @@ class LastMinute:
         self._last_epoch_ms: int | None = None
         self._gas_limit = 0
         self._buckets: Final = deque[tuple[int, Period]](maxlen=WINDOW_MS // BUCKET_MS)
-        """Each with the time of its first epoch."""
+        """The buckets, oldest first, each with the time of its first epoch."""
 
     def add(self, now_ms: int, tallies: Mapping[ShardId, Iterable[Tally]]) -> None:
         """Count the calls of an epoch whose lanes end now."""
@@ -209,7 +211,7 @@ class LastMinute:
             for tally in shard_tallies:
                 bucket.count(shard_id, tally)
             longest_us = max(longest_us, bucket.ran_us[shard_id] - before_us)
-        # An epoch has had the time since the last one, unless the chain was idle meanwhile.
+        # An epoch covers the time since the previous one, but not a long idle time before it.
         span_ms = max(self._pause_ms, _EPOCH_PER_RUNS * longest_us // 1_000)
         if self._last_epoch_ms is not None:
             span_ms = min(span_ms, now_ms - self._last_epoch_ms)
@@ -235,7 +237,8 @@ class LastMinute:
             self._buckets[-1][1].fill += fill
 
     def use_gas_limit(self, gas_limit: int) -> None:
-        """Judge past blocks by the next one's gas limit, so that they stop counting as full once that is raised."""
+        """Rescale the recorded block fill to `gas_limit`, the next block's limit, so that past blocks stop counting
+        as full once the limit is raised."""
         if self._gas_limit not in (0, gas_limit):
             for _, bucket in self._buckets:
                 bucket.fill *= self._gas_limit / gas_limit
@@ -244,15 +247,16 @@ class LastMinute:
         self._gas_limit = gas_limit
 
     def whole(self, now_ms: int) -> Period:
-        """Return the sums of the minute."""
+        """Return the statistics of the whole last minute."""
         return _summed(self._recent(now_ms))
 
     def latest(self) -> Period:
-        """Return the sums of the last second with an epoch, which may have just begun, and of the two before it."""
+        """Return the statistics of the last three buckets. The newest may have only just begun."""
         return _summed([period for _, period in self._buckets][-3:])
 
     def busiest(self, now_ms: int) -> Period:
-        """Return the sums of the minute's peak, and of all seconds that had at least half as much to do."""
+        """Return the statistics of the minute's busy seconds: the peak, of at least BURST_MS_MIN, and all seconds
+        with at least half of its load."""
         ranked = sorted(self._recent(now_ms), key=_intensity, reverse=True)
         busy = Period()
         while ranked and busy.span_ms < BURST_MS_MIN:
@@ -277,13 +281,13 @@ def _summed(periods: Iterable[Period]) -> Period:
 
 
 class CoreSample(NamedTuple):
-    """A cluster's cores at one moment."""
+    """The CPU use of a cluster's slaves at one moment, in cores."""
 
     busiest: float = 0
-    """What the busiest slave uses."""
+    """The cores that the busiest slave uses."""
     idle: float = 0
     total: float = 0
-    """The idle ones, and what all slaves use."""
+    """The idle cores, plus those that all slaves use."""
 
 
 class Cores:
@@ -295,7 +299,7 @@ class Cores:
         self.sample = CoreSample()
 
     def hear(self, slave: str, use: CoreUse, topology: Topology) -> None:
-        """Record that a slave has reported."""
+        """Record the CPU `use` that `slave` reports, forget slaves that have left `topology`, and update `sample`."""
         self._uses[slave] = use
         for name in self._uses.keys() - {slave.name for slave in topology.slaves}:
             del self._uses[name]
@@ -303,7 +307,7 @@ class Cores:
         self.sample = CoreSample(max(used, default=0), total - sum(used), total)
 
     def used_by(self, slave: str) -> float:
-        """Return how much of a core a slave uses that has reported."""
+        """Return the cores that `slave` used by its last report. It must have reported."""
         return self._uses[slave].own
 
     def silent(self, topology: Topology) -> list[str]:
@@ -311,7 +315,7 @@ class Cores:
         return sorted(set(topology.holders) - self._uses.keys())
 
     def total(self, topology: Topology) -> float:
-        """Return the cores that the slaves, and further ones on their hosts, could have."""
+        """Return the cores available to slaves on all hosts: those that the slaves use, plus the idle ones."""
         return sum(map(self._on_host, topology.hosts()))
 
     def _on_host(self, slaves: tuple[str, ...]) -> float:

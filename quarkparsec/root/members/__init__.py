@@ -2,7 +2,7 @@
 
 certificates   the certificates that a root chain has stored
 pool           the attestations that wait for a threshold
-certifier      makes certificates of them, and finds members that lag or lie
+certifier      combines attestations into certificates, and finds members that lag or equivocate
 attester       decides which blocks this cluster's own members sign
 landmarks      the members' certificate of what a pruned chain keeps, for snap sync
 answers        what gateways and light clients are told

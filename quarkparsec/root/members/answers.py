@@ -51,8 +51,8 @@ def certification(
 
 
 def _unsigned_boundary(certifier: Certifier) -> str:
-    """Return advice for a key that can't sign, if a boundary from before the last appointment waits for it; else
-    ""."""
+    """Return a sentence to append to a key's refusal to sign, on how to sign by hand. It applies if the last block of
+    the former members, from before the last appointment, still lacks its certificate; otherwise return ""."""
     authority, boundary = certifier.certificates.authority, certifier.certificates.next_boundary
     statement = certifier.statement(boundary) if boundary else None
     if statement is None or statement.number >= authority.tenure.appointment.block:
@@ -64,8 +64,9 @@ def _unsigned_boundary(certifier: Certifier) -> str:
 
 
 def quorum_changes(certificates: Certificates, chain: RootStore, skipped: int) -> QuorumChanges:
-    """Return a page of the changes from the first members to the current ones, omitting the first `skipped`.
-    Raises Corrupt."""
+    """Return a page of the changes of the members, for a light client, omitting the first `skipped`. Each is a root
+    block, with the former members' certificate unless it is an appointment. The page ends before a change whose
+    certificate is still missing. Raises Corrupt."""
     changes = certificates.authority.changes[1 if certificates.authority.introduction else 0 :]
     found = []
     for number, _, is_boundary, _ in islice(changes, skipped, skipped + SIGNER_CHANGES_PER_ANSWER):

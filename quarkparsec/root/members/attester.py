@@ -38,7 +38,8 @@ ATTEST_MS: Final = 334
 """The pause between a member's rounds of signing. It bounds what members cost a chain with many blocks."""
 
 GRACE_S: Final = 300
-"""How long after the expiry a member still signs. Clocks differ, and a block takes time to arrive."""
+"""How long after a proposal's expiry a member still signs the block that records it. Clocks differ, and a block takes
+time to arrive."""
 
 
 class MaySign(NamedTuple):
@@ -48,7 +49,7 @@ class MaySign(NamedTuple):
 
 
 class Attester:
-    """The members' keys of one leading master."""
+    """Decides which blocks this cluster's member keys sign, and durably records that before they do."""
 
     def __init__(self, reader: Reader, certifier: Certifier, effects: Effects[Any]) -> None:
         self.keys: Collection[Recipient] = ()
@@ -69,7 +70,8 @@ class Attester:
                 reader.get(HELD_KEYS_ROW) or b"\x92\0\x90", type=tuple[int, list[Recipient]]
             )
         self._held_term, self._held = held
-        """The last term in which a master has held the keys of a copy, and those that aren't enabled again yet."""
+        """The last term in which keys were disabled because the database is a copy, and the keys that aren't enabled
+        again yet."""
         self._has_answered: dict[str, bool | None] = {}
         """By source, whether it has returned the attestations that it knows. None until its first request has
         ended."""
@@ -93,7 +95,8 @@ class Attester:
         )
 
     def _refusal_of_all_blocks(self, address: Recipient) -> str | None:
-        """Return why a key signs no block at all, not even those before an inherited change."""
+        """Return why the key `address` may sign no block at all, or None. Unlike `obstacle`, this ignores unapproved
+        rule changes (`InheritedChanges`), which only bar the blocks from the change on."""
         signed = self._highest(address)
         return (
             self._key_refusal(address)
@@ -138,10 +141,11 @@ class Attester:
         )
 
     def begin(self, address: Recipient, accepted: int = 0, held: RootBlock | None = None) -> None:
-        """Enable the key `address`. The operator thereby confirms that this chain has every block that it has
-        signed. Raises Rejected.
+        """Enable the key `address` for signing. The operator thereby confirms that this chain has every block that
+        the key has signed. Raises Rejected.
 
-        `accepted`: a block at which the members wait for the operator. It may be `held` before its import.
+        `accepted`: the number of a block at which signing has stopped, and that the operator accepts; 0 for none.
+        `held`: the block whose import waits for such an acceptance, if any.
         """
         if address not in self.keys:
             raise Rejected(
@@ -154,11 +158,14 @@ class Attester:
         if address in self._held:
             self._held.remove(address)
             self._store_held()
-        if self._key_refusal(address):  # it is new here, or its last block is pruned
+        if self._key_refusal(address):  # The key is new here, or its last signed block is pruned.
             self._signed[address] = None
         self._store()
 
     def _accept(self, number: int, held: RootBlock | None) -> None:
+        """Record that the operator accepts block `number`: as the initial state, despite an expired proposal, or
+        before an unapproved rule change. Raises Rejected if signing doesn't wait at that block, unless it is
+        certified already."""
         if is_first := number == self._first_state and bool(self._state_refusal(0)):
             self._first_state = 0
         found = is_first, self.expiries.accept(number), self.inherited.accept(number, held)
@@ -166,8 +173,9 @@ class Attester:
             raise Rejected(f"this member doesn't wait at block {number}; see `quarkparsec status`")
 
     def hold_keys_of_copy(self, copied_term: int, term: int) -> None:
-        """Disable all keys until `begin`, because this master's files were copied in `copied_term`. Do nothing if
-        a master has done so since. `term` is the current term."""
+        """Disable all keys until `begin` enables them, because this database is a copy made in `copied_term`, and
+        they may have signed more since. Do nothing if a master has already disabled them after that copy. `term` is
+        the current term."""
         if self._held_term <= copied_term:
             self._held_term, self._held = term, list(self._signed)
             self._store_held()
@@ -177,7 +185,7 @@ class Attester:
         self._has_answered = {url: self._has_answered.get(url) for url in urls}
 
     def wants_to_recall(self, url: str) -> bool:
-        """Return whether a source is still to be asked for the keys' last signatures."""
+        """Return whether the source `url` still has to be queried for the last signatures of this cluster's keys."""
         return not self._has_answered.get(url, True)
 
     def recall(self, url: str, shown: Iterable[tuple[Attestation, Recipient]] | None) -> None:
@@ -188,7 +196,9 @@ class Attester:
         ]
 
     def wanted(self, *, produces: bool) -> list[tuple[Recipient, Statement]]:
-        """Return what the keys should sign now."""
+        """Return the statements that this cluster's keys should sign now, each with its key: for the highest block
+        that they may sign, and for that block's roundings (`pool`). `produces`: whether this cluster is the
+        producer."""
         certifier = self._certifier
         ready, limit = self._ready()
         last = min(limit, self._last_to_sign(ready, produces=produces)) if ready else 0
@@ -203,7 +213,8 @@ class Attester:
         ]
 
     def reserve(self, statements: Collection[tuple[Recipient, Statement]]) -> None:
-        """Store what `wanted` has returned. MaySign is announced once that is durable."""
+        """Persist the highest of `statements` for each key, before anything is signed. `MaySign` is announced once
+        that write is durable."""
         for address, statement in statements:
             before = self._signed[address]
             if before is None or before.number < statement.number:
@@ -217,6 +228,8 @@ class Attester:
 
     @property
     def _has_recalled(self) -> bool:
+        """Whether the sources have been queried for the keys' last signatures: all were tried and one has answered,
+        or there are none."""
         answers = self._has_answered.values()
         return not answers or (any(answers) and None not in answers)
 
@@ -226,10 +239,10 @@ class Attester:
         return signed is not None and statement.number <= signed.number
 
     def _ready(self) -> tuple[list[Recipient], int]:
-        """Return the keys that sign now, and the highest block that they may sign.
+        """Return the keys that may sign now, and the highest block that they may sign.
 
-        If all wait at an inherited change, they sign the blocks before it, as they would have if they had never been
-        offline. That also makes the acceptance of an earlier change permanent.
+        If all keys wait at an unapproved rule change (`InheritedChanges`), they still sign the blocks before it, as
+        they would have if they had never been offline. That also makes the acceptance of an earlier change permanent.
         """
         able = [address for address in self.keys if not self._refusal_of_all_blocks(address)]
         ready = [
@@ -243,16 +256,18 @@ class Attester:
         ) - 1
 
     def _last_to_sign(self, ready: Collection[Recipient], *, produces: bool) -> int:
-        """Return the highest block that the keys in `ready` should sign."""
+        """Return the highest block that the keys in `ready` should sign. If this cluster `produces`, and its keys
+        don't reach the threshold alone, they sign no block beyond the last that another member has signed."""
         certifier = self._certifier
-        if certifier.certificates.missed is not None:  # its later blocks may be of another history
+        # This chain lacks a certified block, so its later blocks may belong to another history.
+        if certifier.certificates.missed is not None:
             return certifier.certificates.certified
         quorum = certifier.certificates.authority.quorum_of(certifier.due)
         others = [member.address for member in quorum.members if member.address not in ready]
         if not produces or len(quorum.members) - len(others) >= quorum.threshold:
             return certifier.due
-        # A producer's last blocks are lost with it, unless another member has them. Its member's key would then be
-        # unusable.
+        # If the producer fails, the blocks that no other member has are orphaned. A key that had signed one could
+        # never sign again.
         signed = (
             statement.number
             for statement in map(certifier.last_of, others)
@@ -320,7 +335,7 @@ class InheritedChanges:
         )
 
     def description(self, block: RootBlock) -> str:
-        """Return the inherited change after a block, in words."""
+        """Describe the unapproved rule change that takes effect after `block`, for a message to the operator."""
         return (
             f"block {block.number + 1} changes {' and '.join(self._rules_in(block))} as the producer has scheduled "
             "before the members came, without their approval"
@@ -331,15 +346,15 @@ class InheritedChanges:
         return not {"members", "threshold"}.isdisjoint(self._rules_in(block))
 
     def accept(self, number: int, held: RootBlock | None) -> bool:
-        """Record that the operator accepts block `number`, which may be `held` before its import. Return whether a
-        change was due there."""
+        """Record that the operator accepts the change after block `number`. `held` is the block whose import waits
+        for that, if any. Return whether a change was waiting at block `number`."""
         if is_due := any(block and block.number == number for block in (*self.due(), held)):
             self._unaccepted().pop(Epoch(number), None)
         return is_due
 
     def due(self) -> list[RootBlock]:
-        """Return the last blocks before the changes that the chain has reached, and that are neither certified nor
-        accepted."""
+        """Return the blocks at which signing stops: each stored, uncertified block that directly precedes an
+        inherited change that the operator hasn't accepted."""
         certified = self._certificates.certified
         blocks = (self._chain.block(number) for number in self._unaccepted() if certified < number)
         return [block for block in blocks if block and self._rules_in(block)]
@@ -353,7 +368,8 @@ class InheritedChanges:
         return [name for name in change.values if name in block.upcoming[0].values]
 
     def _unaccepted(self) -> dict[Epoch, RuleChange]:
-        """Return the changes, each by the last block before it."""
+        """Return the inherited changes that the operator hasn't accepted, by the number of the last block before
+        each. They are read once, from the block that introduced the members."""
         if self._changes is None and (first := self._certificates.authority.introduction):
             later = self._chain.require(first.number).upcoming[1:]
             self._changes = {Epoch(change.block - 1): change for change in later}
@@ -361,7 +377,7 @@ class InheritedChanges:
 
 
 def accepting(number: int) -> str:
-    """Return what an operator runs to accept a block at which its member waits."""
+    """Return the part of a message that names the command with which an operator accepts block `number`."""
     return f"`quarkparsec add-key member` again with `--accept {number}`"
 
 
@@ -413,8 +429,8 @@ class Expiries:
         )
 
     def _search(self) -> None:
-        """Add the expiries in new blocks. New rules begin after each block that records a proposal, so only the
-        last block of each set of rules is read."""
+        """Collect the expiry times of the proposals in the blocks since the last search. New rules begin after each
+        block that records a proposal, so only the last block of each set of rules is read."""
         number: int = self._certifier.head
         while number > self._searched and (block := self._chain.block(Epoch(number))):
             if (change := approved_in(block.upcoming)) and change.expires:

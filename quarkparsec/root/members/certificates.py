@@ -56,7 +56,8 @@ class Certificates:
 
     @property
     def certified(self) -> Epoch:
-        """The last block that can't be undone. Before any certificate, the last one without members."""
+        """The number of the last certified block, which is final. Before any certificate, that of the last block
+        without members."""
         if self.last is not None:
             return self.last.number
         introduction = self.authority.introduction
@@ -69,13 +70,14 @@ class Certificates:
 
     @property
     def last_prunable(self) -> int | None:
-        """The last block that may be pruned; None for any. Offline members still need the later ones, and
-        snap sync begins with the block before the certified one."""
+        """The last block that may be pruned; None for no limit. Offline members still need the later ones, and snap
+        sync begins with the block before the certified one."""
         return self.certified - 2 if self.has_members else None
 
     @property
     def next_boundary(self) -> Epoch | None:
-        """The first boundary without a certificate. No later block can have one."""
+        """The first boundary (the last block before a change of members) that has no certificate yet. No later block
+        can be certified before it."""
         boundaries = (change.number for change in self.authority.changes if change.is_boundary)
         return next((number for number in boundaries if number > self.certified), None)
 
@@ -92,7 +94,7 @@ class Certificates:
 
     @property
     def last_kept(self) -> int:
-        """The last block before the certified one whose certificate may be stored."""
+        """The last checkpoint or boundary before the certified block. Only such blocks keep their certificates."""
         checkpoint = max(0, self.certified - 1) // CHECKPOINT_BLOCKS * CHECKPOINT_BLOCKS
         boundaries = (
             boundary.number for boundary in self._boundaries if boundary.number < self.certified
@@ -100,11 +102,13 @@ class Certificates:
         return max((checkpoint, *boundaries))
 
     def of_boundary(self, number: int) -> Certificate | None:
-        """Return the certificate of a boundary, if it has one."""
+        """Return the certificate of block `number` if that is a certified boundary (the last block before a change of
+        members); else None."""
         return next((boundary for boundary in self._boundaries if boundary.number == number), None)
 
     def add(self, certificate: Certificate) -> WriteBatch:
-        """Make `certificate`, of a later block of this chain, the last one. Return the rows to write."""
+        """Record `certificate`, for a later block of this chain, as the latest one, and return the rows to write.
+        That of a boundary or a checkpoint is kept permanently."""
         batch: WriteBatch = {}
         if certificate.number == self.next_boundary:
             self._boundaries.append(certificate)
@@ -116,7 +120,8 @@ class Certificates:
         return batch | self.miss(None if is_reached else self.missed)
 
     def miss(self, certificate: Certificate | None) -> WriteBatch:
-        """Set `missed` to `certificate`. Return the rows to write."""
+        """Record `certificate` as the one whose block this chain lacks, or clear that with None. Return the rows to
+        write."""
         self.missed = certificate
         return {CERTIFIED_ROW: _encode(self.last, certificate)}
 
@@ -139,8 +144,8 @@ def restored_certificates(genesis: Genesis, reader: Reader) -> WriteBatch:
 
 
 def checkpoint_rows(reader: Reader) -> dict[bytes, bytes]:
-    """Return the rows of the checkpoints' certificates, for another master. Of too many, return an evenly spaced
-    sample."""
+    """Return the rows of the checkpoints' certificates, for a master that copies the chain. If there are more than
+    COPIED_CHECKPOINTS_MAX, return an evenly spaced sample."""
     rows = list(reader.scan(CHECKPOINT, prefix_stop(CHECKPOINT)))
     return dict(rows[:: len(rows) // COPIED_CHECKPOINTS_MAX + 1])
 

@@ -99,7 +99,9 @@ class Certifier:
 
     @property
     def wanted_after(self) -> int:
-        """The block after which this cluster wants its next certificate. It can't check those of pruned blocks."""
+        """The block number after which this cluster needs its next certificate: usually the last certified block.
+        Pruned blocks are skipped, because their certificates can't be checked, but an uncertified boundary never
+        is."""
         after = max(self.certificates.certified, self._chain.oldest() - 1)
         boundary = self.certificates.next_boundary
         return after if boundary is None else min(after, boundary - 1)
@@ -112,7 +114,8 @@ class Certifier:
         return missed.number if missed and self.contradicts(missed.statement) else 0
 
     def allows(self, blocks: Sequence[SignedBlock]) -> bool:
-        """Return whether the blocks after the head can lead to every block that is known to be certified."""
+        """Return whether `blocks`, which follow the head, can lead to the certified block that this chain lacks, if
+        there is one."""
         if (missed := self.certificates.missed) is None:
             return True
         others = (block.root for block in blocks if block.root.hash != missed.statement.block_hash)
@@ -126,9 +129,11 @@ class Certifier:
         return last is not None and block.header.parent_hash != last.block_hash
 
     def batch(self) -> WriteBatch:
-        """Return the rows to write with a new block: the certificates since the previous block.
+        """Return the rows of the certificates stored since the previous block, to be repeated in the next block's
+        synced write.
 
-        Standbys only get synced writes. Without these, one could call a block finalized whose state is deleted.
+        Standbys only get synced writes. Without these rows, a standby could report a block as finalized whose state
+        has been deleted.
         """
         batch, self._unsynced = self._unsynced, {}
         if self.certificates.has_members:
@@ -137,7 +142,8 @@ class Certifier:
 
     @property
     def first_kept_state(self) -> int | None:
-        """The certified block from which shards keep all states. Snap sync begins with the one before the last."""
+        """The block from which shards must keep all states: the one before the last certified block, because snap
+        sync begins there. None on a chain without members."""
         return self.durably_certified and self.durably_certified - 1
 
     def committed(self, head: RootBlock) -> None:
@@ -157,7 +163,9 @@ class Certifier:
     def take(
         self, attestations: Iterable[tuple[Attestation, Recipient]], *, is_for_sources: bool
     ) -> None:
-        """Count `attestations`, each paired with its signer. Ignore signers that aren't members."""
+        """Add `attestations`, each paired with its signer, to the pool, and make a certificate of each statement that
+        reaches the threshold. Ignore signers that aren't members. `is_for_sources`: whether to forward them to this
+        cluster's sources."""
         quorums = {quorum.since: quorum for quorum in self.certificates.authority.quorums}
         for attestation, signer in attestations:
             statement = attestation.statement
@@ -190,10 +198,10 @@ class Certifier:
         return sorted(filter(self.contradicts, self.pool.of(member)))
 
     def shown_after(self, after: int) -> list[Attestation]:
-        """Return the attestations for a cluster that wants a certificate after block `after`: those of the first
-        such certificate, if one is stored.
+        """Return the attestations to send to a cluster that needs a certificate for a block after `after`.
 
-        Unless later ones are stored, it also gets the last attestation of each member.
+        If a stored certificate other than the latest fits, return only its attestations. Otherwise return those of
+        the latest certificate, and each member's last ones.
         """
         last, found = self.certificates.last, self.certificates.from_block(after + 1)
         if found is not None and found != last:
@@ -201,7 +209,8 @@ class Certifier:
         return list(dict.fromkeys([*(last.attestations if last else ()), *self.latest()]))
 
     def latest(self) -> list[Attestation]:
-        """Return each member's last attestation: of this chain, of a later block, and of another history."""
+        """Return up to three attestations for each member: its last for a block of this chain, its last beyond the
+        head, and its last for a conflicting block."""
         return [
             Attestation(statement, self.pool.of(address)[statement].signature)
             for address, _ in self.quorum.members
@@ -237,7 +246,8 @@ class Certifier:
         self._effects.persist(batch, sync=BOUNDARIES_ROW in batch)
 
     def _drop_counted(self) -> None:
-        """Keep only the last of each member's attestations that a certificate has overtaken."""
+        """Remove the attestations for certified blocks from the pool, except each member's last one, and those that
+        conflict with this chain."""
         for member, (statement, _), _ in list(self.pool):
             is_counted = statement.number <= self.certificates.certified
             if (
@@ -269,7 +279,8 @@ class Certifier:
                 return
 
     def _has_block(self, statement: Statement) -> bool:
-        """Return whether this chain has the block of a statement, whichever members that names."""
+        """Return whether this chain has the block hash in `statement`. Unlike `has`, ignore which set of members it
+        names."""
         own = self.statement(statement.number)
         return own is not None and own.block_hash == statement.block_hash
 

@@ -99,18 +99,18 @@ class LandmarkCertifier:
         """The block for which the producer wants its first certificate."""
 
     def batch(self) -> WriteBatch:
-        """Return what to write with a new block, so that pruning leaves the root blocks that no certificate
-        covers."""
+        """Return the row that stops the pruning of root blocks until a certificate of landmarks covers them. It is
+        written once, with the next block, on an upgraded chain with members; otherwise return {}."""
         if self._is_linked or not (self._certificates.has_members and self._is_upgraded):
             return {}
         self._is_linked = True
         return linked_batch(self._chain.oldest(), b"")
 
     def wanted(self, *, produces: bool) -> int:
-        """Return the block up to which the landmarks are to be certified next, or 0 if there is none.
+        """Return the block up to which the members should certify the landmarks next, or 0 if there is none.
 
-        That is the last certified checkpoint. A producer without any certificate may have pruned that one, and the
-        next one may be far away, so it chooses the block.
+        That is usually the last certified checkpoint. A cluster that `produces`, and has no such certificate yet, may
+        have pruned that checkpoint, and the next may be far away. So it chooses a recent block instead.
         """
         certificates = self._certificates
         if certificates.last is None:
@@ -122,20 +122,23 @@ class LandmarkCertifier:
         earliest = max(1, since, self._chain.first_linked())
         if produces and self.certificate is None and needs_one and self._asked < earliest:
             self._asked = last - 1 if last > earliest else last  # snap sync begins there
-        # A source that asks each member for another block must not keep them from the checkpoints.
+        # Checkpoints take precedence. Otherwise a source could block them by requesting a different block from each
+        # member.
         is_due = 0 < self._certified < certificates.checkpoint
         number = max(certificates.checkpoint, 0 if is_due else self._asked)
         return number if number > self._certified else 0
 
     def signers(self, number: int, keys: Iterable[Recipient]) -> list[Recipient]:
-        """Return which of this cluster's keys should sign the landmarks up to a wanted block."""
+        """Return those of `keys` that should sign the landmarks up to block `number`: members at that block that
+        haven't signed that far yet. There are none if the block is pruned."""
         if number < max(1, self._chain.first_linked()):
             return []
         members = filter(self._certificates.authority.quorum_of(number).member, keys)
         return [member for member in members if self._last_of(member) < number]
 
     def statement(self, number: int, digest: Hash32) -> LandmarkStatement:
-        """Return what the members sign about the landmarks up to a block."""
+        """Return the statement that members sign to certify `digest`, the digest of the landmarks up to block
+        `number`."""
         since = self._certificates.authority.quorum_of(number).since
         return LandmarkStatement(since, Epoch(number), digest)
 
@@ -157,8 +160,9 @@ class LandmarkCertifier:
         return [attestation.encode() for attestation in (*certified, *later)]
 
     def take(self, signed: Iterable[Signed], asked: int = 0) -> None:
-        """Count the signatures in `signed`, ignoring those of non-members. `asked`: the block for which a source
-        wants a certificate."""
+        """Collect the signatures in `signed`, and store a certificate once a threshold of members has signed the same
+        digest. Ignore non-members and uncertified blocks. `asked`: the block for which a source requests a
+        certificate."""
         authority, certified = self._certificates.authority, self._certificates.certified
         if self._asked < asked <= certified:
             self._asked = asked
@@ -179,6 +183,8 @@ class LandmarkCertifier:
                 )
 
     def _store(self, certificate: Certificate) -> None:
+        """Persist `certificate` if it is newer than the stored one, which lets pruning advance to its block. Do
+        nothing before the upgrade, or if that block is pruned."""
         number = certificate.number
         if self._is_upgraded and number > self._certified and number >= self._chain.first_linked():
             self.certificate, self._is_linked = certificate, True
@@ -200,7 +206,8 @@ class LandmarkCertifier:
 
 
 def can_link_all(genesis: Genesis, chain: RootStore) -> bool:
-    """Return whether a chain can prove its landmarks without a certificate, by all its root blocks."""
+    """Return whether `chain` still has every root block since block 0, so that their parent hashes prove its
+    landmarks without a certificate."""
     return not (chain.first_linked() or genesis.first_block)
 
 
@@ -228,8 +235,8 @@ def landmark_signers(genesis_hash: Hash32, encoded: Iterable[bytes]) -> list[Sig
 
 
 def _whole_hash(block: RootBlock) -> Hash32:
-    """Hash the whole encoding of `block`, except for a demand that its header doesn't state: clusters may differ
-    in that."""
+    """Hash the whole encoding of `block`, and not only its header. The demand is left out unless the header states
+    it, because clusters may store different values."""
     return keccak(
         (block if record_of(block.header) else replace(block, demand=Demand.MET)).encode()
     )

@@ -19,8 +19,8 @@ own."""
 
 
 def roundings(number: int, after: int) -> list[Epoch]:
-    """Return `number`, and each result of clearing its lowest set bit repeatedly, as long as that is above
-    `after`."""
+    """Return the block `number` and its roundings that are above `after`. Each clears one more of the lowest set
+    bits: 13, 12, 8. Members sign all of them, so that members at different heights have a block in common."""
     found = [Epoch(number)]
     while (number := number & (number - 1)) > after:
         found.append(Epoch(number))
@@ -55,8 +55,11 @@ class AttestationPool:
     def add(
         self, member: Recipient, attestation: Attestation, *, is_for_sources: bool, head: int = 0
     ) -> bool:
-        """Add `attestation`, and return whether it is new. Attestations beyond `head` never evict the last one up
-        to `head`."""
+        """Add the `attestation` of `member`, and return whether it is new.
+
+        If the member then has too many, evict the lowest. The roundings of its highest block, and its last
+        attestation up to `head`, are evicted last.
+        """
         held = self._held.setdefault(member, {})
         if attestation.statement in held:
             return False

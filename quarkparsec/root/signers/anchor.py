@@ -79,14 +79,15 @@ class Anchor:
         return not (is_other or self.is_contradicted)
 
     def batch(self) -> WriteBatch:
-        """Return the rows to write with a new block. That block may cause the anchor to be pruned from the chain."""
+        """Return the row that stores the anchor separately, if that is still to be done. It is written with the next
+        block, which may cause the anchor to be pruned from the chain."""
         rows, self._unsaved = self._unsaved, {}
         return rows
 
 
 def has_anchor(chain: RootStore, authority: Authority, anchor: RootBlock) -> bool:
-    """Return whether the validated `chain` contains `anchor`. If even its hash is pruned, compare the signers that
-    it names with `authority`."""
+    """Return whether the validated `chain` contains the trusted block `anchor`. The signers that `anchor` names must
+    match `authority`, which is the only check left if even its hash is pruned."""
     return (
         anchor.number <= chain.head_number()
         and chain.hash_of(anchor.number) in (None, anchor.hash)

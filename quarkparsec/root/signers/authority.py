@@ -189,8 +189,8 @@ class Authority:
         return min((end for end in ends if end[0] >= number), default=None)
 
     def descends_from(self, anchor: RootBlock) -> bool:
-        """Return whether the authority over the blocks after `anchor` derives from the members that `anchor` names
-        or, without members, from its producer and owner."""
+        """Return whether this history has the same signers after block `anchor` as `anchor` itself names: the same
+        members or, without members, the same producer and owner."""
         then, rules = self._before(anchor.number + 1)[-1], rules_after(self.genesis, anchor)
         if rules.members or then.quorum.members:
             return then.quorum == rules.quorum
@@ -224,8 +224,8 @@ class Authority:
         certificate.check(self.genesis.hash, self.quorum_of(certificate.number))
 
     def check_is_current(self, highest: Tenure) -> None:
-        """Raise InvalidInput if this history has no members and lacks the tenure `highest`, because its last
-        blocks may then be orphaned."""
+        """Raise InvalidInput if this history has no members and hasn't reached `highest`, the latest tenure known
+        from elsewhere. Its last blocks may then come from a deposed producer, and be orphaned."""
         ours, theirs = ((tenure.appointment, tenure.last) for tenure in (self.tenure, highest))
         if ours <= theirs and self.tenure.last_hash != highest.last_hash and not self.has_members:
             later = (
@@ -238,10 +238,11 @@ class Authority:
     def appointment_fault(
         self, rules: ChainRules, parent_hash: Hash32, *, after_boundary: bool = False
     ) -> str | None:
-        """Return why `rules` don't start with a valid appointment, or None if they do.
+        """Return why the appointment of a producer in `rules`, on top of block `parent_hash`, is invalid, or None if
+        it is valid.
 
-        An appointment may go back before known signer changes. It must then be signed by the members in office at
-        its own block or, without members, by the latest owner.
+        An appointment may fork off before known signer changes. It must be signed by the members in office at its own
+        block or, without members, by the latest owner.
         """
         if not (earlier := self._before(rules.since)):
             return "the appointment drops the block that is trusted"
@@ -278,7 +279,9 @@ class Authority:
     ) -> Authority:
         """Verify the appointment in `block`, and return the authority after it. Raises InvalidInput."""
         if fault := self.appointment_fault(rules, block.header.parent_hash):
-            # A cluster that is behind may be unable to import a boundary until it knows of the next producer.
+            # A lagging cluster may be unable to import the last block before a change of members until it knows the
+            # next producer. So also accept an appointment that was signed after that change, if the block has its
+            # producer's signature.
             if proof is None or self.appointment_fault(
                 rules, block.header.parent_hash, after_boundary=True
             ):
@@ -341,7 +344,8 @@ class Authority:
         return Authority(self.genesis, (*earlier, tenure))
 
     def _handed_over(self, block: RootBlock) -> Authority:
-        """Return the authority with the producer, owner and members that the rules after `block` name."""
+        """Return this authority with a new tenure for the producer, owner and members that the rules after `block`
+        name. If `block` has already been applied, return it unchanged."""
         tenure, rules = self.tenure, rules_after(self.genesis, block)
         later = tenure._replace(
             producer=rules.producer, owner=rules.owner, quorum=rules.quorum, last_hash=block.hash

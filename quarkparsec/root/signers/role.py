@@ -109,7 +109,8 @@ class StoredRole(msgspec.Struct, frozen=True):
 
 
 def without_urls(key: bytes, row: bytes) -> bytes:
-    """Return `row` as a backup stores it: without source URLs, which may contain secrets. Raises Corrupt."""
+    """Return the database `row` under `key` as a backup stores it: the role's row loses its source URLs, which may
+    contain secrets. Other rows are unchanged. Raises Corrupt."""
     if key != ROLE_ROW:
         return row
     role = StoredRole.read(MemoryStore({key: row}))
@@ -203,9 +204,9 @@ class Role:
         return self._pause_write is None and not (self.is_paused and self._importer.range_count)
 
     def pause(self, is_paused: bool) -> None:
-        """Pause or resume this follower. Raises Rejected.
+        """Pause this follower, or resume it if `is_paused` is false. Raises Rejected.
 
-        The ranges that wait are still imported, because only their last blocks have the producer's signature.
+        Queued block ranges are still imported, because only the last block of each has the producer's signature.
         """
         if is_paused and not self.follows:
             raise Rejected("this cluster produces the chain; only a follower can be paused")
@@ -234,13 +235,18 @@ class Role:
             raise Rejected("this cluster follows the chain; only its producer can change it")
 
     def note_time(self, clock_ms: int) -> None:
-        """Record a reading of the wall clock."""
+        """Pass the wall clock's time `clock_ms` on to the check of proposals' expiry. In a follower, also store it as
+        the time at which following began, unless that is set."""
         self.attester.expiries.clock_s = clock_ms // 1_000
         if self.follows and not self._stored.since_s:
             self._store(since_s=max(1, clock_ms // 1_000))
 
     def batch(self, parent: RootBlock, block: RootBlock) -> WriteBatch:
-        """Update the role for `block`, the child of `parent`. Return the rows to write with the block."""
+        """Update the role for the new `block`, the child of `parent`, and return the rows to write with the block.
+
+        A follower becomes the producer if `block` hands the chain over to one of its keys, was made while it was
+        following, and is the newest known block. A producer becomes a follower if `block` names a key that it lacks.
+        """
         before, after = (rules_after(self._genesis, root).producer for root in (parent, block))
         old, followed, self.appointed = self._stored, self.follows, None
         rows = self.tenures.follow(block) | self.landmarks.batch() | self.anchor.batch()
@@ -266,7 +272,8 @@ class Role:
         return rows if self._stored == old else rows | self._stored.batch()
 
     def learn(self, succession: SignedBlock) -> bool:
-        """If `succession` leads to a higher tenure, admit it and become a follower. Return whether it does."""
+        """If the signer change `succession` proves a later producer (a higher tenure), persist it and become a
+        follower. Return whether it does."""
         is_higher = not self._is_superseded(succession.root) and self.tenures.learn([succession])
         if is_higher:
             self.appointed, self._stored = None, replace(self._stored, follows=True)
@@ -299,7 +306,9 @@ class Role:
         return None if number in self._proven else number
 
     def take_proven(self, block: RootBlock) -> None:
-        """Record that the members have certified `block` or one of its descendants."""
+        """Record that the members have certified `block` or one of its descendants, if that decides a pending
+        appointment, a held import or a conflict with this chain. Drop the signer changes and held blocks that it
+        rules out."""
         held = self._importer.held
         if block.number in (self.unproven, held and held.number) or self._has_conflicting_block(
             block
@@ -363,8 +372,9 @@ class Role:
         return self.tenures.is_valid_continuation(head, later) and self.allows(later)
 
     def witness(self, head: RootBlock, shown: BlockSignature) -> None:
-        """Handle `shown`, a follower's signature of a block that this chain may lack. Stop signing if this
-        cluster's own key made it. Raises InvalidInput."""
+        """Check `shown`, a block signature that a follower has sent, against this chain, which ends with `head`. If
+        this producer's own key has signed a block that the chain lacks, stop signing, so that the key never signs two
+        histories. Raises InvalidInput."""
         signer = shown.signer(self._genesis)
         if signer == self.tenures.own.producer:
             self._witnessed = max(self._witnessed, shown.number)
@@ -416,7 +426,8 @@ class Role:
         self._store(sources=(url,))
 
     def resume(self, head: RootBlock) -> None:
-        """Produce and sign from the head on, whatever was signed before. Raises Rejected."""
+        """Produce and sign blocks after `head`, on the operator's request, even if the key may have signed later
+        blocks before. Raises Rejected."""
         producer = rules_after(self._genesis, head).producer
         if producer is None:
             raise Rejected("this chain has no producer")
@@ -468,7 +479,8 @@ class Role:
         )
 
     def check_loses_nothing(self, head: RootBlock, sources: Sequence[SourceStatus]) -> None:
-        """Raise Rejected if an appointment would drop blocks that are known to exist, or are still being made."""
+        """Raise Rejected if appointing this cluster at `head` would orphan blocks: later ones are known to exist, or
+        the producer is among `sources` and still answers."""
         advice = "or add --force, which loses their receipts"
         if self.tenures.ahead:
             raise Rejected(
@@ -516,12 +528,14 @@ class Role:
         return self.tenures.highest.appointment.number + 1
 
     def _appointment_after(self, head: RootBlock) -> int:
-        """Choose the number of an appointment after `head`. Equal numbers rank by their blocks."""
+        """Return the number for an appointment after `head`: one more than the highest known, capped at the maximum
+        that the rules allow. Appointments with equal numbers rank by their blocks."""
         revision = rules_after(self._genesis, head).revision
         return min(self._next_appointment, appointment_number_max(revision, head.number + 1))
 
     def _check_outranks_known(self, appointment: Appointment) -> None:
-        """Raise Rejected if clusters would ignore an appointment. That only happens at the highest number."""
+        """Raise Rejected unless `appointment` outranks the highest known one, because other clusters would ignore it.
+        That can only fail once the numbers have reached their maximum."""
         known = self.tenures.highest.appointment
         if appointment > known:
             return

@@ -56,7 +56,8 @@ class Tenures:
         return self._highest.tenure
 
     def learn(self, successions: Iterable[SignedBlock]) -> bool:
-        """Admit those of `successions` that lead to a higher tenure. Return whether any does."""
+        """Append to `ahead` each signer change in `successions` that is validly signed and leads to a higher tenure.
+        Return whether there was any."""
         before = self._highest
         for succession in successions:
             if (after := admitting(self._highest, succession)) is not self._highest:
@@ -72,7 +73,8 @@ class Tenures:
         return self.batch() if ahead else {}
 
     def replace_ahead(self, successions: Iterable[SignedBlock]) -> None:
-        """Replace `ahead` with those of `successions` that are still admissible."""
+        """Rebuild `ahead`, the signer changes that the chain hasn't reached, from those of `successions` that are
+        still valid after the chain's own tenure."""
         self._highest, self.ahead = self.authority, ()
         self.learn(successions)
 
@@ -93,7 +95,8 @@ class Tenures:
         return min(filter(None, numbers), default=0)
 
     def has_outranked_appointment(self, blocks: Sequence[SignedBlock]) -> bool:
-        """Return whether the next blocks of the chain have an appointment with a lower number than one before it.
+        """Return whether `blocks` contain an appointment that ranks below an earlier one, among them or in this
+        chain.
 
         Light clients and snap sync refuse such an appointment, so they could never prove a later block.
         """
@@ -102,8 +105,10 @@ class Tenures:
         return appointments != sorted(appointments)
 
     def is_valid_continuation(self, head: RootBlock, blocks: Sequence[SignedBlock]) -> bool:
-        """Return whether the blocks after `head` can lead to the highest tenure."""
-        # An appointment may go on from any block, so the signer changes before the last one needn't be on the way.
+        """Return whether `head` and the `blocks` after it can still lead to the highest tenure: none of them
+        conflicts with a pending signer change in `ahead`."""
+        # An appointment may fork off at any block, so the chain needn't contain the signer changes before the last
+        # appointment.
         appointments = [
             index for index, succession in enumerate(self.ahead) if is_appointed(succession.root)
         ]
