@@ -21,9 +21,9 @@ stored            reads and checks its rows
 history           what each row held in earlier epochs
 view              the state after an epoch, for readers
 proof             accounts with their Merkle proofs
-    saved_tries       copy-on-write versions of the tries, for proofs of earlier states
-    rewinding         restores the state of an earlier epoch from the history
-    first_state       the state after the chain's first block, from which replays start
-    word_table        the whole cluster's state as a table of numbers, for sums and predictions
-    well_known_parts  where data format 2 kept the state of predeploys
+saved_tries       copy-on-write versions of the tries, for proofs of earlier states
+rewinding         restores the state of an earlier epoch from the history
+first_state       the state after the chain's first block, from which replays start
+word_table        the whole cluster's state as a table of numbers, for sums and predictions
+well_known_parts  where data format 2 kept the state of predeploys
 """

@@ -21,22 +21,24 @@ from quarkparsec.errors import InvalidInput
 from quarkparsec.types import Hash32, Nonce, Recipient, ShardKey, Wei
 
 RESERVED_BYTE: Final = 0xEF
-"""No code of the EVM begins with it (EIP-3541). Delegations do, and the code of other machines (runners.machines)."""
+"""The first byte that no EVM code may have (EIP-3541). It starts delegations, and code in other languages
+(runners.machines)."""
 
 DELEGATION_PREFIX: Final = b"\xef\x01\x00"
 """Code of 23 bytes that starts with this names another account, whose code runs instead (EIP-7702)."""
 
 NO_STORAGE_NO_CODE: Final = b"\xa0" + EMPTY_TRIE_ROOT + b"\xa0" + EMPTY_HASH
-"""The middle of most accounts' encodings."""
+"""The encoded storage root and code hash of an account that has neither storage nor code, as most accounts."""
 
 UNSEALED_ROOT: Final = Hash32(bytes(32))
-"""Stands for the root of storage that was only created in this epoch."""
+"""A placeholder for the root of storage that isn't empty, but whose root isn't computed, such as storage created in
+this epoch."""
 
 _scalar_of: Final = rlp.encode_scalar
 
 
 class Spread(IntEnum):
-    """What an account spreads over the shards."""
+    """Whether a contract's storage is spread over all shards, or a user's future contracts will be."""
 
     NOTHING = 0
     STORAGE = 1
@@ -66,7 +68,7 @@ class Account(NamedTuple):
 
     @property
     def is_blank(self) -> bool:
-        """Whether nothing is left, so that the account needn't exist."""
+        """Whether the account has no balance, nonce, code or storage, so that it needn't be stored."""
         return not (self.balance or self.is_taken)
 
     def encode(self) -> bytes:
@@ -79,7 +81,7 @@ class Account(NamedTuple):
 
     @classmethod
     def decode(cls, encoded: bytes) -> Account:
-        """Return the inverse of `encode`. Raises InvalidInput."""
+        """Decode an account from its RLP. Raises InvalidInput."""
         if (usual := _USUAL.fullmatch(encoded)) and encoded[1] == len(encoded) - 2:
             count, wei, root, code, key = usual.groups()
             numbers = Nonce(_number(count)), Wei(_number(wei))
@@ -114,7 +116,7 @@ def _scalar(size: int) -> bytes:
 _USUAL: Final = re.compile(
     rb"\xf8.(%b)(%b)\xa0(.{32})\xa0(.{32})(%b)" % (_scalar(8), _scalar(32), _scalar(4)), re.DOTALL
 )
-"""A well-formed account that spreads nothing, apart from the length of its list."""
+"""Matches the RLP of an account without the sixth field. The length in its list prefix must be checked separately."""
 
 _PLAIN_USER: Final = re.compile(
     rb"\xf8(.)%b(%b)%b(%b)"
@@ -129,10 +131,8 @@ _PLAIN_USER: Final = re.compile(
 
 
 def plain_user(encoded: bytes) -> tuple[int, ShardKey] | None:
-    """Balance and shard key of a well-formed account without code and storage; None for anything else.
-
-    It is faster than `Account.decode`.
-    """
+    """Return the balance and shard key of the `encoded` account if it is well-formed and has neither code nor
+    storage; else None. This is faster than `Account.decode`."""
     found = _PLAIN_USER.fullmatch(encoded)
     if found is None or encoded[1] != len(encoded) - 2:
         return None
@@ -152,8 +152,9 @@ def delegate_of(code: bytes) -> Recipient | None:
 
 
 def is_portable(code: bytes) -> bool:
-    """Return whether code runs in the shard of whoever calls it, and not where the contract lives.
+    """Return whether `code` is portable: it runs in the shard of whoever calls it, and not where the contract lives.
 
-    All code of other machines than the EVM does. Its contracts keep in rows what belongs to their users (chain.rows).
+    That holds for all code that isn't for the EVM, such as Lua. Such contracts keep each user's data in that user's
+    shard (chain.rows).
     """
     return code != b"" and code[0] == RESERVED_BYTE and delegate_of(code) is None

@@ -29,19 +29,22 @@ _NO_CODE_LONG_KEY: Final = encode_bytes(EMPTY_HASH) + string_prefix(SHARD_KEY_BY
 
 
 class Facts(NamedTuple):
-    """All that a run can learn from a copy. Code isn't among it, because a run finds code only by its hash."""
+    """Everything that a transaction can observe of an account borrowed from another shard. The code isn't included,
+    because it is only looked up by its hash."""
 
     recipient: Recipient
     account: Account | None
-    """The account, with one bit in place of its storage root, which is outdated in the middle of an epoch.
+    """The account, with its storage root reduced to one bit, because the real root is outdated in the middle of an
+    epoch.
 
-    The root is UNSEALED_ROOT if only storage keeps the address taken (`Entry.is_taken`), and otherwise the empty one.
+    The root is UNSEALED_ROOT if storage alone prevents a contract creation at this address (`Entry.is_taken`), and
+    otherwise the empty root.
     """
     is_reference: bool
     words: tuple[tuple[Slot, bytes], ...]
 
     def entry(self) -> Entry:
-        """Return a working copy."""
+        """Return a new working copy with this account, and with these words already loaded."""
         entry = Entry(self.recipient, self.account, home_key(self.recipient))
         for slot, word in self.words:
             entry.storage[slot] = entry.loaded[slot] = int.from_bytes(word, "big")
@@ -49,17 +52,19 @@ class Facts(NamedTuple):
 
 
 def has_changed(copy: EntryCopy, entry: Entry, slot: Slot) -> bool:
-    """Return whether `entry`, the working copy of the lent `copy`, has changed in `slot`; for an empty `slot`, in
-    its account fields.
-    """
+    """Return whether `entry`, the working copy of the borrowed `copy`, differs from what was lent in `slot`. If
+    `slot` is b"", compare the account's fields instead."""
     if slot:
         return entry.storage.get(slot) != entry.loaded.get(slot)
     return (entry.to_account() if entry.exists else None) != _visible_account(copy.account)
 
 
 def returned_copy(copy: EntryCopy, entry: Entry, code_of: CodeOf) -> EntryCopy | None:
-    """Return the changes that the lender of `copy` must apply, or None if there are none. For a new contract,
-    which lives in the borrower's shard, the lender keeps a forwarding pointer.
+    """Return the changes in `entry`, the working copy of the borrowed `copy`, for the lending shard to apply; None if
+    there are none.
+
+    If a contract was created at the address, it lives in the borrowing shard, so the lender gets a forwarding
+    pointer.
     """
     recipient = copy.recipient
     if entry.is_new_contract:
@@ -74,7 +79,8 @@ def returned_copy(copy: EntryCopy, entry: Entry, code_of: CodeOf) -> EntryCopy |
         if not changed:
             return None
     else:
-        if now and (lent := account_of(copy)):  # blocks have this root, which nobody reads
+        # Blocks contain the lent root, though nothing reads it.
+        if now and (lent := account_of(copy)):
             now = now._replace(storage_root=lent.storage_root)
         account = now.encode() if now else b""
     has_new_code = entry.before is None or entry.before.code_hash != entry.code_hash
@@ -83,7 +89,7 @@ def returned_copy(copy: EntryCopy, entry: Entry, code_of: CodeOf) -> EntryCopy |
 
 
 def facts_of(copy: EntryCopy) -> Facts:
-    """Return what a run can learn from a copy. Raises InvalidInput."""
+    """Decode `copy` into what a transaction can observe of it. Raises InvalidInput."""
     return Facts(copy.recipient, _visible_account(copy.account), copy.is_reference, copy.slots)
 
 
@@ -109,10 +115,8 @@ def has_final_code(copy: EntryCopy) -> bool:
 
 
 def is_plainly_at_home(copy: EntryCopy) -> bool:
-    """Return whether a copy's last bytes show an account without code under its home key, as most are.
-
-    That saves decoding it. No other well-formed account can end so.
-    """
+    """Return whether `copy` has an account without code whose shard key is its home key, as most do. This compares
+    only the last bytes, which saves decoding: no other well-formed account can end that way."""
     return copy.account.endswith(_NO_CODE_LONG_KEY + copy.recipient[-SHARD_KEY_BYTES:])
 
 
@@ -122,4 +126,4 @@ def account_of(copy: EntryCopy) -> Account | None:
 
 
 _decoded: Final = lru_cache(1_024)(Account.decode)
-"""All transactions of a batch borrow the same contracts."""
+"""A cached `Account.decode`, because the transactions of a batch mostly borrow the same contracts."""

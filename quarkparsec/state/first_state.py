@@ -50,14 +50,15 @@ SLOT_START: Final = len(STORAGE) + RECIPIENT_BYTES
 """Where the slot begins in the key of a storage row."""
 
 Put = Callable[[bytes, bytes], None]
-"""Takes the key and the value of a row."""
+"""Receives the key and the value of a row to write."""
 
 LONG_STORAGE_SLOTS: Final = 50_000
 """From this many slots on, building a storage trie takes about a second, so its progress is reported."""
 
 
 def save_first_state(store: Store) -> None:
-    """Copy the current flat tables and codes to the table of the first state."""
+    """Save a copy of the current accounts, codes and storage in `store` as the first state, from which replays
+    start."""
     for table in (ACCOUNT, CODE, STORAGE):
         rows = store.snapshot().scan(table, prefix_stop(table))
         write_in_pieces(store, ((FIRST_STATE + key, value) for key, value in rows))
@@ -81,15 +82,17 @@ def first_accounts(reader: Reader) -> dict[Recipient, GenesisEntry]:
 
 
 def first_codes(reader: Reader) -> Iterator[tuple[bytes, bytes]]:
-    """Return the rows of all codes of the first state, also those that no account has: a shard needn't borrow
-    them."""
+    """Yield the key and value of each code in the first state. That includes codes that no account here has, so that
+    the shard needn't borrow them."""
     return ((code_key(keccak(code)), code) for _, code in _rows(reader, CODE))
 
 
 def copy_tables(source: Reader, split_off: Sequence[Reader], epoch: Epoch, store: Store) -> None:
-    """Fill an empty store with the flat tables after an epoch that `source` still shows. Raises Corrupt.
+    """Copy the accounts, storage and codes of the shard `source`, as they were after `epoch`, into the empty `store`.
+    Raises Corrupt.
 
-    The shards that were `split_off` from it since have the history of their own storage.
+    `split_off` are the databases of the shards that were split off from `source` since. Each has the history of the
+    storage that it owns.
     """
     codes = source.scan(CODE, prefix_stop(CODE))
     write_in_pieces(store, ((code_key(keccak(code)), code) for _, code in codes))
@@ -105,9 +108,11 @@ def copy_tables(source: Reader, split_off: Sequence[Reader], epoch: Epoch, store
 def settle_state(
     store: Store, epoch: Epoch, last_block: Epoch, place: Place, sweep: bytes
 ) -> Hash32:
-    """Turn the flat tables and codes in a store into the state after an epoch, and return its root.
+    """Complete the state after `epoch` in `store`, which has only accounts, storage and codes: build and verify its
+    tries, write its head and `place`, and return the state root. Raises Corrupt.
 
-    `last_block` is the shard's last one up to that epoch, and `sweep` its cursor; b"" if it is swept. Raises Corrupt.
+    `last_block` is the shard's last block up to `epoch`. `sweep` is the cursor of the garbage collection after a
+    split; b"" if that is finished.
     """
     if sweep:
         _discard_foreign_storage(store, place)
@@ -130,8 +135,8 @@ def settle_state(
         raise Corrupt(
             f"the state after block {epoch} has storage without an account, or missing code"
         )
-    # Codes have no history. One that the shard borrowed later does no harm, unless it is portable: knowing such a
-    # code leaves a forwarding pointer (`WorkingState.end_leg`).
+    # Codes have no history, so `store` may have some that the shard borrowed later. That only matters for portable
+    # code, because having it makes the shard store a forwarding pointer (`WorkingState.end_leg`).
     known = store.snapshot().scan(CODE, prefix_stop(CODE))
     write_in_pieces(
         store, ((key, None) for key, code in known if is_portable(code) and key not in codes)
@@ -145,7 +150,8 @@ def settle_state(
 
 
 def _discard_foreign_storage(store: Store, place: Place) -> None:
-    """List as garbage the storage that a sweep has still to reach. No block reads it, so a source may lack it."""
+    """Mark as garbage the storage of the accounts that belong to another shard than `place` since a split, and that
+    garbage collection hasn't reached. No block reads that storage, so the source of the copy may lack it."""
     rows = store.snapshot().scan(ACCOUNT, prefix_stop(ACCOUNT))
     accounts = ((key[len(ACCOUNT) :], decode_account(encoded)) for key, encoded in rows)
     listed = (
@@ -167,9 +173,8 @@ def garbage_in(reader: Reader) -> Callable[[bytes], bool]:
 
 
 def foreign_words(reader: Reader, epoch: Epoch) -> Callable[[bytes], bool]:
-    """Return a predicate that is true for the keys of storage words whose history is in another shard, or that
-    were garbage at `epoch`.
-    """
+    """Return a predicate that is true for the keys of storage words that `reader` can't supply as of `epoch`: their
+    account belongs to another shard by now, or had no storage then."""
     place = read_place(reader)
 
     @lru_cache(maxsize=1)

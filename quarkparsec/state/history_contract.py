@@ -25,13 +25,14 @@ HISTORY_NONCE: Final = Nonce(1)
 
 
 def oldest_in_history(since: int, number: int) -> int:
-    """Return the oldest block whose hash the contract has in block `number`, if block `since` was the first to have
-    it."""
+    """Return the oldest block whose hash the history contract holds during block `number`. `since` is the first block
+    that has the contract."""
     return max(since - 1, number - HISTORY_WINDOW)
 
 
 def block_in_slot(since: int, number: int, slot: Slot) -> int | None:
-    """Return the block whose hash a slot holds in block `number`; None if the slot is empty."""
+    """Return the number of the block whose hash is in `slot` of the history contract during block `number`; None if
+    the slot is empty. `since` is the first block that has the contract."""
     index = int.from_bytes(slot, "big")
     found = number - 1 - (number - 1 - index) % HISTORY_WINDOW
     return found if index < HISTORY_WINDOW and found >= oldest_in_history(since, number) else None
@@ -48,12 +49,12 @@ class HistoryContract(NamedTuple):
     since: int
     """The first block that has the contract."""
     number: int
-    """The block that runs."""
+    """The number of the block that is being executed."""
     block_hash: Callable[[int], Hash32 | None]
 
     def word(self, slot: Slot) -> int:
-        """Return the word in a slot. Raises Corrupt if its hash is missing: 0 would be another result than
-        elsewhere."""
+        """Return the block hash in `slot`, or 0 if the slot is empty. Raises Corrupt if this node lacks the hash,
+        because returning 0 would diverge from other nodes."""
         number = block_in_slot(self.since, self.number, slot)
         if number is None:
             return 0

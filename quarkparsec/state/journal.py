@@ -49,14 +49,16 @@ _NewItem = tuple[set[Any], bytes, None]
 
 
 class Fault(NamedTuple):
-    """An unexpected error of this node in a run of a transaction."""
+    """An internal error of this node that interrupted a run of a transaction. It isn't a result of the
+    transaction."""
 
     transaction_hash: Hash32
     error: Exception
 
 
 class Journal:
-    """Working copies, undo log, and the state of the running transaction. Only its methods change its fields."""
+    """The state that the EVM runs on: working copies of accounts, an undo log, and the running transaction's own
+    state. Only its methods change its fields."""
 
     def __init__(self, accounts: AccountReader, contracts: ContractReader) -> None:
         self.accounts: Final = accounts
@@ -76,8 +78,8 @@ class Journal:
         """A token that is replaced whenever a word or a code may have changed. Until then, an interpreter may cache
         those. All such writes go through `_set` or `_set_word`."""
         self.notes_all_spread_slots = True
-        """Whether each transaction must be seen to use its slots of spread contracts, as locks need. Otherwise an
-        interpreter may cache them, too."""
+        """Whether every transaction's use of a spread contract's slot must be recorded, as locks require. If not, an
+        interpreter may cache those slots, too."""
         self.frame_key: ShardKey = ShardKey(0)
         self.warm: Final[set[bytes]] = set()
         """What is warm (EIP-2929): recipients, and recipients ‖ slots."""
@@ -94,7 +96,7 @@ class Journal:
         self.newborn: Final[list[Entry]] = []
         """Entries where this transaction created contracts, even if it was rolled back."""
         self.has_assigned_frame_key = False
-        """Whether one of those contracts got the frames' key."""
+        """Whether one of those contracts got `frame_key` as its shard key."""
         self._has_deleted = False
         self._new_codes: Final[list[Hash32]] = []
         """The codes that this transaction has added. A replay never sees those of an abandoned run."""
@@ -102,15 +104,16 @@ class Journal:
         """The keys whose warmth was queried, in order; None unless `record_accesses` was called."""
 
     def allow_caching_spread_slots(self) -> None:
-        """Let interpreters cache the slots of spread contracts: from now on, only the next use of each is
-        recorded.
-        """
+        """Let interpreters cache the slots of spread contracts. From now on, a slot is recorded in `spread_slots` on
+        its next use, but not necessarily again for later transactions."""
         self.notes_all_spread_slots, self.version = False, object()
 
     # --- one transaction
 
     def begin_transaction(self, frame_key: ShardKey, named: Iterable[Address] = ()) -> None:
-        """Start a transaction. `named`: accounts that it names with explicit keys."""
+        """Start a transaction, and clear all state of the previous one, including the undo log. `frame_key` is the
+        shard key that new contracts get, and `named` are the accounts that the transaction names with explicit
+        keys."""
         if self.accounts.begin(named):
             self.version = object()
         self.contracts.begin()
@@ -156,9 +159,8 @@ class Journal:
                 self.version = object()
 
     def forget_run(self, accessed: Set[bytes] = frozenset()) -> None:
-        """After a rollback, clear the records that survive even a failed frame. The keys in `accessed` stay
-        accessed.
-        """
+        """After a rollback, clear what a rollback keeps: the accessed keys, except those in `accessed`, and the list
+        of created contracts."""
         self.accessed.intersection_update(accessed)
         self.newborn.clear()
         self.has_assigned_frame_key = False
@@ -176,7 +178,7 @@ class Journal:
         return self.accounts.find(recipient) if found is None else found
 
     def nonce(self, recipient: Recipient) -> int:
-        """Return the nonce of an account, also of a contract that is never stored. Raises KeysNeeded."""
+        """Return the nonce of `recipient`, even of the history contract, which is never stored. Raises KeysNeeded."""
         return self.entry(recipient).nonce or self.contracts.contract(recipient).nonce
 
     def is_dead(self, recipient: Recipient) -> bool:
@@ -185,16 +187,18 @@ class Journal:
         return not entry.exists or entry.is_empty
 
     def is_free(self, recipient: Recipient) -> bool:
-        """Return whether a contract can be created at an address. Raises KeysNeeded.
+        """Return whether a contract can be created at `recipient`. Raises KeysNeeded.
 
-        An account that the transaction names with a key away from its home says nothing about that.
+        The answer is False if the transaction names `recipient` under another key than its home key, because that
+        account doesn't show whether the address is taken.
         """
         return not (
             self.contracts.contract(recipient).is_taken or recipient in self.accounts.named
         )
 
     def key_of_new(self, recipient: Recipient) -> ShardKey:
-        """Return the key that a new user gets in this transaction."""
+        """Return the shard key that `recipient` gets if this transaction creates it as a user account: the key that
+        the transaction names for it, or else its home key."""
         return self.accounts.named.get(recipient, home_key(recipient))
 
     def set_nonce(self, recipient: Recipient, nonce: int) -> None:
@@ -222,14 +226,16 @@ class Journal:
         entry.balance -= cost
 
     def ensure(self, address: Address) -> None:
-        """Create an empty account at an address, unless its recipient has one."""
+        """Create an empty account with the recipient and shard key of `address`, unless that recipient exists
+        already."""
         entry = self.entry(address.recipient)
         if not entry.exists:
             self._set(entry, "exists", True)
             self._set(entry, "shard_key", address.shard_key)
 
     def touch(self, recipient: Recipient) -> None:
-        """Count a payment of nothing as a change, so that an empty account is deleted (EIP-161)."""
+        """Mark `recipient` as touched if it exists and is empty, as a payment of zero does, so that it is deleted
+        when the transaction ends (EIP-161)."""
         entry = self.contracts.contract(recipient)
         if entry.exists and entry.is_blank:
             self.add_balance(recipient, 0)
@@ -258,10 +264,10 @@ class Journal:
         self.dirty.add(recipient)
 
     def overwrite(self, entry: Entry, account: Account | None, words: Mapping[Slot, int]) -> None:
-        """Give `entry` the fields of `account`, and `words` in its loaded slots. If `account` is None, delete the
-        entry.
+        """Set the fields of `entry` to those of `account`, and its loaded slots to `words`. If `account` is None,
+        delete the entry.
 
-        That belongs to no transaction, so no rollback undoes it.
+        This happens outside of any transaction, so no rollback undoes it.
         """
         checkpoint = self.begin()
         self.dirty.add(entry.recipient)
@@ -277,22 +283,22 @@ class Journal:
         del self.undo[checkpoint:]
 
     def adopt_account(self, entry: Entry, nonce: int, balance: int) -> None:
-        """Set a resident's nonce and balance outside of any transaction, as `overwrite` does."""
+        """Set the `nonce` and `balance` of `entry`, an account of this shard, and create it if necessary. No rollback
+        undoes that."""
         if not entry.exists:
             entry.exists, entry.shard_key = True, home_key(entry.recipient)
         entry.nonce, entry.balance = nonce, balance
         self.dirty.add(entry.recipient)
 
     def adopt_words(self, entry: Entry, words: Mapping[Slot, int]) -> None:
-        """Set loaded slots of a resident outside of any transaction, as `overwrite` does."""
+        """Set already loaded slots of `entry`, an account of this shard, to `words`. No rollback undoes that."""
         entry.storage.update(words)
         self.dirty.add(entry.recipient)
         self.version = object()
 
     def clear_words(self, entry: Entry, committed: Mapping[Slot, int]) -> None:
-        """Zero a resident's slots outside of any transaction. `committed` has their words at the start of the
-        epoch.
-        """
+        """Set the slots in `committed` to 0 in `entry`, an account of this shard. `committed` has their words at the
+        start of the epoch. No rollback undoes that."""
         entry.loaded.update(committed)
         self.adopt_words(entry, dict.fromkeys(committed, 0))
 
@@ -320,7 +326,7 @@ class Journal:
         return contracts.code(contracts.contract(recipient))
 
     def code_hash(self, recipient: Recipient) -> Hash32:
-        """Return the hash of `code`."""
+        """Return the hash of the code of `recipient`. Raises KeysNeeded."""
         return self.contracts.contract(recipient).code_hash
 
     def has_code(self, recipient: Recipient) -> bool:
@@ -339,9 +345,8 @@ class Journal:
             self._new_codes.append(code_hash)
 
     def assume_code(self, recipient: Recipient, code: bytes) -> None:
-        """Override an account's code, as if it had had `code` when the epoch began. This also works for a contract
-        that is never stored.
-        """
+        """Override the code of `recipient` for a simulated call, as if it had had `code` when the epoch began. This
+        also works for the history contract, which is never stored."""
         self.set_code(recipient, code)
         self._set(self.contracts.contract(recipient), "code_hash", keccak(code))
         self.set_nonce(recipient, self.nonce(recipient))  # the new code may create contracts
@@ -349,9 +354,11 @@ class Journal:
     def create_contract(
         self, recipient: Recipient, *, is_spread: bool = False, at_home: bool = False
     ) -> None:
-        """Turn an account without code into a new contract, with the frames' key or `at_home`.
+        """Turn `recipient`, which has no code, into a new contract. It gets the transaction's shard key
+        (`frame_key`), or with `at_home` its home key. `is_spread` spreads its storage over all shards.
 
-        A contract at home stays the account that it was. If that is borrowed, it goes back with its code and storage.
+        A contract at home stays in the same shard as the account was. If that account is borrowed, it is returned
+        with its code and storage.
         """
         entry = self._written(recipient)
         invariant(not entry.has_code, "a contract keeps its key", recipient=recipient.hex())
@@ -365,9 +372,10 @@ class Journal:
         self.newborn.append(entry)
 
     def _assign_frame_key(self, entry: Entry) -> None:
-        """Give a new contract the frames' key, so that it lives in this shard.
+        """Give the new contract `entry` the transaction's shard key, so that it lives in this shard.
 
-        If its entry hides another one of the same recipient, the contract takes that one's place and money.
+        If `entry` is a borrowed copy that hides this shard's own entry for the same address, the contract replaces
+        that entry, and takes over its balance.
         """
         if (hidden := self.accounts.hidden_by(entry)) is not None:
             self._set(entry, "before", hidden.before)
@@ -398,7 +406,8 @@ class Journal:
         return self.contracts.load_word(holder, slot) if word is None else word
 
     def spread_word(self, contract: Recipient, slot: Slot) -> int:
-        """Return the word in a slot of a spread contract, even if that doesn't exist yet. Raises KeysNeeded."""
+        """Return the word in `slot` of the spread `contract`, directly from its storage partition, even if the
+        contract doesn't exist yet. Raises KeysNeeded."""
         part = part_of(contract, slot)
         self.contracts.spread_slots[part + slot] = contract
         return self.storage(part, slot)
@@ -418,8 +427,8 @@ class Journal:
         if old is None:
             old = self.contracts.load_word(entry, slot)
         self.originals.setdefault(holder + slot, old)
-        # A partition that is missing here most likely exists. A lock to create it would stop all who use other slots
-        # of it.
+        # A storage partition that is only a placeholder here most likely exists in its own shard. Creating it would
+        # need a write lock on the account, which would block all who use its other slots.
         if not entry.exists and (holder == recipient or not self.accounts.is_placeholder(holder)):
             self._written(holder)
         self.dirty.add(holder)
@@ -428,9 +437,8 @@ class Journal:
     def assume_storage(
         self, recipient: Recipient, words: Mapping[Slot, int], *, is_all: bool
     ) -> None:
-        """Override storage, as if the account had had `words` when the epoch began. With `is_all`, all other slots
-        are empty.
-        """
+        """Override the storage of `recipient` for a simulated call, as if it had had `words` when the epoch began.
+        With `is_all`, all other slots are empty."""
         entry = self.contracts.contract(recipient)
         if entry.spread is Spread.STORAGE and not is_all:
             for part, some in by_part(recipient, words).items():
@@ -445,7 +453,8 @@ class Journal:
         entry.loaded.update(words)
 
     def credit_word_later(self, recipient: Recipient, slot: Slot, amount: int) -> None:
-        """Add to a word, modulo 2^256, when the block ends."""
+        """Record that `amount` is to be added to `slot` of `recipient` when the block ends, modulo 2^256. The slot
+        isn't read now."""
         key = recipient + slot
         before = self.row_credits.get(key)
         self.undo.append((self.row_credits, key, before))
@@ -461,10 +470,10 @@ class Journal:
             self.undo.append((self.row_credits, key, self.row_credits.pop(key)))
 
     def credit_word(self, recipient: Recipient, slot: Slot, amount: int) -> None:
-        """Add to a word, modulo 2^256. Raises KeysNeeded."""
+        """Add `amount` to `slot` of `recipient` now, modulo 2^256. Raises KeysNeeded."""
         key = recipient + slot
-        # Whoever pays for a credit pays the same whatever the word was. So there must be no refund for undoing it: it
-        # counts as older than the transaction.
+        # A credit costs the same whatever the word was, so undoing it must earn no refund. Therefore the new word
+        # counts as the original one (EIP-2200).
         original = self.originals.get(key)
         self.set_storage(recipient, slot, (self.storage(recipient, slot) + amount) & WORD_MAX)
         self.undo.append((self.originals, key, original))
@@ -520,9 +529,11 @@ class Journal:
         self.undo.extend(zip(repeat(self.warm), keys, repeat(None)))
 
     def touches(self, warm_before: Iterable[bytes]) -> dict[bytes, LockType]:
-        """Return everything that the transaction has read or written, even in frames that failed.
+        """Return the lock that the transaction needs for each account and slot that it has read or written, even in
+        frames that failed.
 
-        `warm_before`: what was warm before its first frame, so that the journal can't know whether it was used.
+        `warm_before`: the keys that were warm from the start. They count as read, because the journal can't tell
+        whether they were used.
         """
         found = dict.fromkeys((*warm_before, *self.accessed), LockType.READ)
         for key in self.contracts.spread_slots:

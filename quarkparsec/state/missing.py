@@ -30,7 +30,8 @@ an escalated ticket."""
 STALE_CONTRACTS_MAX: Final = 4_096
 """Contracts of which a shard keeps stale copies. Each takes about 400 bytes."""
 STALE_CODES_MAX: Final = 64
-"""A code is only needed here until a transaction that has borrowed it is in a block."""
+"""How many contracts' codes a shard keeps stale copies of. A code is only needed here until a transaction that has
+borrowed it is in a block."""
 STALE_WORDS_MAX: Final = 50_000
 """Storage words of which a shard keeps stale copies. Each takes about 200 bytes."""
 
@@ -52,7 +53,8 @@ class KeysNeeded(QuarkparsecError):
 
 
 class Missing:
-    """The entries of other shards that one transaction has needed and not found."""
+    """Collects the accounts, slots and codes of other shards that one run of a transaction has needed and not
+    found."""
 
     def __init__(self) -> None:
         self.is_reconnaissance = False
@@ -60,7 +62,8 @@ class Missing:
         """Whether a run stops at MISSING_MAX. Otherwise only its gas limits it."""
         self._needs: Final[dict[bytes, Need]] = {}
         self._codes = 0
-        """How many of the needs are codes. Each belongs to an account, and doesn't count."""
+        """How many of the needs are codes. They don't count towards MISSING_MAX, because each belongs to an account
+        that does."""
 
     def __bool__(self) -> bool:
         return bool(self._needs)
@@ -84,7 +87,8 @@ class Missing:
             known[need.key] = need
 
     def needs(self, touches: Mapping[bytes, LockType]) -> tuple[Need, ...]:
-        """Return everything that is missing, with a lock for writing where the transaction has written."""
+        """Return all missing keys, sorted, each with the lock type that `touches` gives it: a write lock where the
+        transaction has written."""
         return tuple(
             [
                 replace(need, lock_type=touches.get(key, need.lock_type))
@@ -94,7 +98,8 @@ class Missing:
 
 
 def is_variable(slot: Slot) -> bool:
-    """Return whether a slot is a variable's position, and not a hash, as that of an entry of a mapping is."""
+    """Return whether `slot` is a small number, as for a plain state variable, and not a hash, as for an entry of a
+    mapping."""
     return slot.startswith(_SMALL_SLOT)
 
 
@@ -128,7 +133,8 @@ class StaleCopies:
     def remember_contract(
         self, recipient: Recipient, account: Account | None, code: bytes = b""
     ) -> None:
-        """Keep an account if it is a contract's, and otherwise forget it."""
+        """Cache `account` and its `code` for `recipient` if it is a contract. Otherwise, drop any cached account of
+        `recipient`."""
         if account is None or not account.has_code or delegate_of(code) is not None:
             self._contracts.pop(recipient)
         else:
@@ -137,20 +143,22 @@ class StaleCopies:
                 self._codes.put(recipient, code)
 
     def contract(self, recipient: Recipient) -> Account | None:
-        """Return a contract's account, which also says where it lives."""
+        """Return the last seen account of the contract `recipient`, including its shard key; None if it isn't
+        cached."""
         return self._contracts.get(recipient)
 
     def code(self, recipient: Recipient) -> bytes:
         return self._codes.get(recipient) or b""
 
     def word(self, recipient: Recipient, slot: Slot) -> int:
-        """Return the word in a slot, or a guess if it has never been seen."""
+        """Return the last seen word in `slot` of `recipient`. If there is none, guess: 0 for a plain variable, and
+        UNSEEN_AMOUNT for an entry of a mapping."""
         word = self.seen_word(recipient + slot)
         if word is None:
             return 0 if is_variable(slot) else UNSEEN_AMOUNT
         return word
 
     def seen_word(self, key: bytes) -> int | None:
-        """Return the word in a recipient ‖ slot; None if it has never been seen."""
+        """Return the last seen word for `key`, which is recipient ‖ slot; None if it isn't cached."""
         word = self._words.get(key)
         return None if word is None else int.from_bytes(word, "big")

@@ -23,9 +23,8 @@ class Place(NamedTuple):
     shard_count: int
 
     def share_of(self, amount: int) -> int:
-        """Return this shard's share of `amount`, a limit for all shards together, so that more shards don't
-        lengthen an epoch.
-        """
+        """Return this shard's equal share of `amount`, at least 1. `amount` limits the work of all shards together,
+        so that more shards don't lengthen an epoch."""
         return max(1, amount // self.shard_count)
 
     def owns(self, key: ShardKey) -> bool:
@@ -38,7 +37,8 @@ class Place(NamedTuple):
         return Place(self.shard_id, count), Place(ShardId(self.shard_id + self.shard_count), count)
 
     def divided(self, shard_count: int) -> Place:
-        """Return the half that keeps this id. `shard_count` must be twice the current one."""
+        """Return this shard's place after a split into `shard_count` shards, which must be twice the current number.
+        The id stays."""
         invariant(
             shard_count == 2 * self.shard_count, "a split doubles the shards", to=shard_count
         )
@@ -53,7 +53,7 @@ class Place(NamedTuple):
     @classmethod
     @lru_cache(maxsize=1_024)  # every query reads its shard's record
     def decode(cls, encoded: bytes) -> Place:
-        """Return the inverse of `encode`. Raises Corrupt."""
+        """Decode a stored record. Raises Corrupt."""
         try:
             shard_id, shard_count = rlp.decode_list(encoded)
             place = cls(ShardId(rlp.scalar(shard_id, bits=32)), rlp.scalar(shard_count, bits=40))

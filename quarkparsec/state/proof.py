@@ -69,7 +69,8 @@ def prove(
         )
     try:
         return _prove(snapshot, NodeCache(PROOF_CACHE_NODES_MAX), head, then, recipient, slots)
-    except HistoryMismatch as error:  # earlier releases left sweeps out of the history
+    # Earlier releases didn't record garbage collection in the history.
+    except HistoryMismatch as error:
         raise PrunedHistory(f"{refusal}: {error}") from error
 
 
@@ -90,7 +91,7 @@ def _prove(
     """Prove `recipient` and `slots` in the state `then`, from the stored tries of `start`: the same state or a
     later one.
     """
-    # An account can be proved without its storage, which the sweep after a split may have deleted here.
+    # Without slots, the storage isn't needed. Garbage collection after a split may have deleted it here.
     holder = recipient if slots else None
     is_stored = start.root == then.root
     earlier = {} if is_stored else earlier_nodes(snapshot, cache, start, then, holder)

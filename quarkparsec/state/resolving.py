@@ -36,8 +36,11 @@ def next_key(recipient: Recipient, reference: Account | None) -> ShardKey:
 def resolve(
     recipient: Recipient, shard_key: ShardKey, ask: Callable[[ShardKey], EntryCopy | None]
 ) -> Found | None:
-    """Follow forwarding pointers to `recipient`'s account, from `shard_key` on. `ask` returns None for an
-    unreachable shard.
+    """Find the account of `recipient`: query the shard of `shard_key` with `ask`, and follow forwarding pointers
+    until a shard has the account.
+
+    Stop early at a cycle, or if `ask` returns None for an unreachable shard. Return the last answer, or None if there
+    was none.
     """
     found, asked = None, []
     while shard_key not in asked and (copy := ask(shard_key)) is not None:

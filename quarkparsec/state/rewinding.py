@@ -69,9 +69,8 @@ def earlier_nodes(
     then: StateHead,
     recipient: Recipient | None,
 ) -> WriteBatch:
-    """Return the nodes that turn the tries of `start` into those of the earlier state `then`: for the account
-    trie, and for `recipient`'s storage unless that is None.
-    """
+    """Return the trie nodes in which the earlier state `then` differs from the state `start`: those of the account
+    trie, and of `recipient`'s storage trie unless that is None."""
     _, values = _forget_changes(reader, then.epoch, start.epoch)
     found = _rewind_accounts(reader, nodes, start.root, then, values)
     if recipient is None:
@@ -84,6 +83,8 @@ def earlier_nodes(
 def _rewind_accounts(
     reader: Reader, nodes: NodeCache, now: Hash32, then: StateHead, values: Values
 ) -> WriteBatch:
+    """Return the nodes that rewind the account trie from the root `now`, by restoring the old `values`. Raises
+    HistoryMismatch unless that gives the root of `then`."""
     accounts: dict[bytes, bytes | None] = {
         keccak(key[len(ACCOUNT) :]): value
         for key, value in values.items()
@@ -100,9 +101,8 @@ def _rewind_accounts(
 def _forget_changes(
     reader: Reader, epoch: Epoch, last: Epoch | None = None
 ) -> tuple[WriteBatch, dict[bytes, bytes | None]]:
-    """Return the deletions of the history after `epoch`, up to `last`, and the values that the changed keys had
-    after `epoch`.
-    """
+    """Collect the history after `epoch`, up to `last` or else the head. Return the deletions of its rows, and the
+    value that each changed key had after `epoch`. Nothing is written. Raises PrunedHistory."""
     if epoch < read_oldest(reader):
         raise PrunedHistory(f"the state of block {epoch} is no longer kept")
     batch: WriteBatch = {}
@@ -120,7 +120,8 @@ def _forget_changes(
 
 
 def _storage_leaves(values: Values) -> Mapping[Recipient, dict[bytes, bytes | None]]:
-    """Return the changes of each account's storage trie."""
+    """Group the storage words in `values` by account, as trie leaves: hashed slot → encoded word, or None for a
+    deletion."""
     start, stop = len(STORAGE), len(STORAGE) + RECIPIENT_BYTES
     found: dict[Recipient, dict[bytes, bytes | None]] = defaultdict(dict)
     for key, word in values.items():
@@ -138,9 +139,8 @@ def _rewind_storage(
     leaves: Mapping[bytes, bytes | None],
     values: Values,
 ) -> WriteBatch:
-    """Return the nodes that rewind `recipient`'s storage trie. `later` is the encoded account from which to go
-    back.
-    """
+    """Return the nodes that rewind `recipient`'s storage trie, by applying the old `leaves` to the root in the
+    encoded account `later`. Raises HistoryMismatch unless that gives the root of its old account in `values`."""
     key, prefix = account_key(recipient), storage_node_prefix(recipient)
     before, after = _storage_root(later), _storage_root(values.get(key, later))
     root, changed = Trie(_node_reader(reader, prefix), before, nodes).update(leaves)

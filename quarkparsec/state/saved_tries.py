@@ -53,13 +53,14 @@ class Saving(NamedTuple):
     batch: WriteBatch
     begins_period: bool
     size_bytes: int
-    """The size of its changed keys."""
+    """The size of the list of keys that the epoch changed."""
     node_keys: set[bytes]
-    """The rows of the nodes that it writes or deletes, and that the period needn't copy again."""
+    """The keys of the nodes that the epoch writes or deletes, and that needn't be copied again in this period."""
 
 
 class TrieSaver:
-    """The current period of one database. After a restart, some nodes are copied again."""
+    """Decides which trie nodes are copied before an epoch overwrites them, so that earlier states can be proved.
+    After a restart, some nodes are copied again."""
 
     def __init__(self, reader: Reader) -> None:
         self._reader: Final = reader
@@ -68,9 +69,11 @@ class TrieSaver:
         self._read()
 
     def saving(self, root: Hash32, epoch: Epoch, size_bytes: int, tries: TrieWriter) -> Saving:
-        """Return the rows to save for `epoch`, which starts from `root`, and whose changed keys take `size_bytes`.
+        """Return the copies of the old nodes that `tries` overwrites in `epoch`. `root` is the state root before the
+        epoch, and `size_bytes` the size of its changed keys.
 
-        An epoch that doesn't fit begins the next period. So no proof has to undo it, however large it is.
+        An epoch that would exceed PERIOD_BYTES begins a new period, for which `root` is saved. So no proof has to
+        undo that epoch, however large it is.
         """
         begins_period = self._size_bytes + size_bytes > PERIOD_BYTES
         if not (begins_period or self._has_saved):
@@ -98,9 +101,8 @@ class TrieSaver:
         self._touched |= saving.node_keys
 
     def rewound(self) -> None:
-        """Reload the period after the database was rewound. Without a saved trie, a period that seems too long
-        does no harm.
-        """
+        """Reload the current period after the database was rewound. If no trie has been saved yet, the count of
+        changes stays, which at worst saves one early."""
         self._touched = set()
         if self._has_saved:
             self._read()
@@ -127,8 +129,10 @@ class SavedNodes(NodeCache):
         return super().pop(key) or self._copied(key)
 
     def _copied(self, reference: Reference) -> bytes | None:
+        """Return the saved copy of the node with the hash `reference`, or None. Copies are found by a prefix of the
+        hash, so each is verified."""
         for epoch, form in self._copies(reference[1 : 1 + NAME_BYTES], 0):
-            with suppress(InvalidInput, IndexError):  # a delta has met another node than its own
+            with suppress(InvalidInput, IndexError):  # a delta was applied to the wrong node
                 node = self._whole(epoch, form)
                 if hash_reference(keccak(node)) == reference:
                     return node
@@ -150,7 +154,8 @@ class SavedNodes(NodeCache):
         return reduce(old_branch, reversed(deltas), form)
 
     def _copies(self, name: bytes, first: int) -> Iterator[tuple[Epoch, bytes]]:
-        """Yield the copies of the nodes with a name that were made in the epoch `first` or later."""
+        """Yield the saved copies, each with its epoch, of the nodes whose hashes start with `name`, from epoch
+        `first` on."""
         prefix = OLD_NODE + name
         for key, form in self._reader.scan(prefix + encode_epoch(first), prefix_stop(prefix)):
             yield decode_epoch(key[-EPOCH_BYTES:]), form

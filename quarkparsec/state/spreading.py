@@ -38,7 +38,7 @@ SPREAD_ADDRESS: Final = Recipient((0x5350).to_bytes(RECIPIENT_BYTES, "big"))
 
 SWITCH_OFF: Final = b"\x00"
 SWITCH_ON: Final = b"\x01"
-"""A call of that address with this data does the same for all later transactions of its sender."""
+"""The data of a call to SPREAD_ADDRESS that makes all later transactions of its sender create spread contracts."""
 
 DEPLOYER_LIST: Final = Recipient(bytes.fromhex("0200000000000000000000000000000000000000"))
 SENDER_LIST: Final = Recipient(bytes.fromhex("0200000000000000000000000000000000000002"))
@@ -53,21 +53,24 @@ Word = TypeVar("Word")
 
 @lru_cache(maxsize=1_024)
 def prefix_of(contract: Recipient) -> bytes:
-    """Return the beginning that the addresses of a contract's partitions have in common."""
+    """Return the 19 bytes with which the addresses of all storage partitions of `contract` begin."""
     return keccak(b"spread" + contract)[:PREFIX_BYTES]
 
 
 @lru_cache(maxsize=16_384)
 def part_of(contract: Recipient, slot: Slot) -> Recipient:
-    """Return the account that has a slot of a spread contract. Cached, because a transaction asks several times."""
+    """Return the address of the storage partition that holds `slot` of the spread `contract`. Cached, because a
+    transaction needs it several times."""
     deciding = slot if contract in (SENDER_LIST, DEPLOYER_LIST) else keccak(contract + slot)
     return Recipient(prefix_of(contract) + _ENDINGS[deciding[-1]])
 
 
 def outbox_of(contract: Recipient, shard_key: ShardKey) -> Recipient:
-    """Return the account with the changes that a contract's partitions still lack (`shard.lanes.live_spreading`).
+    """Return the address of the account that buffers the changes which the partitions of `contract` still lack, while
+    it is being spread (`shard.lanes.live_spreading`).
 
-    Its last byte keeps it in the contract's shard through all splits.
+    The address ends with the last byte of the contract's `shard_key`, so it stays in the contract's shard through all
+    splits.
     """
     return Recipient(
         keccak(b"outbox" + contract)[:PREFIX_BYTES] + _ENDINGS[shard_key % len(_ENDINGS)]
@@ -79,7 +82,8 @@ def gather(
     shard_count: int,
     words_in: Callable[[ShardId, Recipient], Mapping[Slot, Word]],
 ) -> dict[Slot, Word]:
-    """Return the whole storage of a spread contract. `words_in` reads that of a partition in its shard."""
+    """Return the whole storage of the spread `contract`, by reading each of its 256 partitions with `words_in(shard,
+    partition)`."""
     parts = (Recipient(prefix_of(contract) + ending) for ending in _ENDINGS)
     found = (words_in(shard_of(home_key(part), shard_count), part) for part in parts)
     return {slot: word for words in found for slot, word in words.items()}

@@ -54,7 +54,8 @@ def read_place(reader: Reader) -> Place:
 
 
 def read_sweep(reader: Reader) -> bytes:
-    """Return the recipient from which the sweep continues; b"" if it is finished. Raises Corrupt."""
+    """Return the address at which the garbage collection after a split continues; b"" if it is finished. Raises
+    Corrupt."""
     cursor = reader.get(SWEEP_KEY)
     if cursor is None or len(cursor) not in (0, RECIPIENT_BYTES):
         raise Corrupt("the garbage collection cursor is missing or malformed")
@@ -78,7 +79,7 @@ def read_oldest(reader: Reader) -> Epoch:
 
 
 def read_first_kept(reader: Reader) -> Epoch:
-    """Return the first block that isn't pruned; 0 if none is."""
+    """Return the first block that isn't pruned; 0 if nothing is pruned."""
     return decode_epoch(reader.get(KEPT_KEY) or b"")
 
 
@@ -89,7 +90,8 @@ def read_finalized(reader: Reader) -> Epoch | None:
 
 
 def read_joined(reader: Reader, epoch: Epoch) -> tuple[bytes, ...]:
-    """Return the contracts whose storages, one for each shard key, were joined by a migration after `epoch`."""
+    """Return the contracts that still had a separate storage for each shard key at `epoch`, because the migration
+    that merged those came later."""
     encoded = reader.get(JOINED_KEY) or b""
     if decode_epoch(encoded[:EPOCH_BYTES]) <= epoch:
         return ()
@@ -119,7 +121,7 @@ def decode_word(encoded: bytes | None) -> int:
 
 
 def decode_flat_keys(encoded: bytes) -> list[bytes]:
-    """Return the flat keys that an epoch changed. Raises Corrupt."""
+    """Decode the stored list of the account and storage keys that an epoch changed. Raises Corrupt."""
     try:
         items = rlp.decode_list(encoded)
     except InvalidInput as error:

@@ -54,7 +54,7 @@ pruned."""
 PLACE_KEY: Final = b"m:shard"
 """Which shard the database belongs to."""
 SWEEP_KEY: Final = b"m:sweep"
-"""The recipient from which the sweep after the last split continues; b"" if it is finished."""
+"""The address at which the garbage collection after the last split continues; b"" if it is finished."""
 JOINED_KEY: Final = b"m:joined"
 """epoch (8 bytes) ‖ recipients: contracts that had a state for each shard key before the migration in that epoch."""
 

@@ -80,7 +80,8 @@ class StateView:
         self._joined: Final = () if self._is_head else read_joined(snapshot, self.epoch)
 
     def account(self, recipient: Recipient, key: ShardKey | None = None) -> Account | None:
-        """Return an account as this shard sees it (`visibility`). `key` only chooses its `holder`."""
+        """Return the account of `recipient`, in reduced form if it belongs to another shard (`visibility`). `key`
+        only matters before a migration, when a predeploy had a balance for each shard key (`holder`)."""
         encoded = self._value(account_key(recipient))
         if encoded is None:
             return None
@@ -88,22 +89,21 @@ class StateView:
         if account is None or recipient not in self._joined:
             return account
         part = self.account(self.holder(recipient, key)) or account
-        # With the empty root, a call would take the storage for zeros without asking.
+        # With the empty root, a call would assume that all slots are 0, and never read them.
         return account._replace(
             nonce=max(part.nonce, account.nonce), balance=part.balance, storage_root=UNSEALED_ROOT
         )
 
     def holder(self, recipient: Recipient, key: ShardKey | None) -> Recipient:
-        """Return the recipient whose entry has an account's balance and storage: itself, or before a migration,
-        its entry for `key`.
-        """
+        """Return the address under which the balance and storage of `recipient` are stored. That is `recipient`
+        itself, except for a predeploy before a migration, which had a separate account for each shard `key`."""
         if recipient not in self._joined:
             return recipient
         return part_of(recipient, home_key(recipient) if key is None else key)
 
     def recipients(self, after: bytes, count: int) -> list[Recipient]:
-        """Return the next recipients that may have an account, in order. Those deleted since are only in the
-        diffs."""
+        """Return up to `count` addresses that sort after `after`, and may have an account in this state, in order.
+        For an earlier state, that includes addresses from the history, whose accounts may have been deleted since."""
         start = prefix_stop(ACCOUNT + after) if after else ACCOUNT
         stop = prefix_stop(ACCOUNT)
         keys = {key for key, _ in islice(self._snapshot.scan(start, stop), count)}
@@ -112,15 +112,15 @@ class StateView:
         return [Recipient(key.removeprefix(ACCOUNT)) for key in sorted(keys)[:count]]
 
     def storage(self, recipient: Recipient, slot: Slot) -> int:
-        """Return the word in a slot. Raises Rejected if the contract had no single storage yet."""
+        """Return the word in `slot` of `recipient`. Raises Rejected for a predeploy before a migration, when it had a
+        separate storage for each shard key."""
         if recipient in self._joined:
             raise _not_joined(recipient)
         return decode_word(self._value(storage_key(recipient, slot)))
 
     def own_words(self, holders: bytes) -> dict[Slot, bytes]:
-        """Return the storage of this shard's own accounts whose recipients have the prefix `holders`. Raises
-        Rejected if it is too large.
-        """
+        """Return all storage words of this shard's accounts whose addresses start with `holders`: one contract, or
+        the partitions of a spread one. Raises Rejected if there are too many."""
         if holders in self._joined:
             raise _not_joined(holders)
         prefix = STORAGE + holders

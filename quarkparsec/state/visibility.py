@@ -4,10 +4,9 @@ An account lives in one place: a contract under the shard key that it got at its
 also have entries of others, which are *foreign*:
 
 - A *forwarding pointer* (`reference` in names) says where a contract lives, and what its code is. The home of a
-contract's address has one, so
-  whoever looks for the contract finds it, and nobody can create another one there. Code never changes, so any shard
-  with a forwarding pointer can run it. A shard that borrows a contract's code keeps one, too
-  (`WorkingState.end_leg`).
+  contract's address has one, so whoever looks for the contract finds it, and nobody can create another one there.
+  Code never changes, so any shard with a forwarding pointer can run it. A shard that borrows a contract's code keeps
+  one, too (`WorkingState.end_leg`).
 - Of a user, only the nonce is left, so that no old transaction is accepted again.
 
 After a split, both halves have all entries. Those whose keys belong to the other half are visible only in this
@@ -41,21 +40,23 @@ from quarkparsec.state.tables import ACCOUNT, account_key
 from quarkparsec.types import RECIPIENT_BYTES, Hash32, Recipient, ShardKey, Wei
 
 CodeOf = Callable[[Hash32], bytes]
-"""The code with this hash."""
+"""Returns the code with the given hash."""
 
 SWEEP_ENTRIES_MAX: Final = 256
 """Foreign entries that all shards together rewrite in one epoch after a split. With a million accounts, this takes
 about 40 ms of one core, so epochs stay close to their normal length."""
 
 SWEEP_SCANNED_MAX: Final = 1_024
-"""Entries that they read to find these. Half of them are foreign, unless somebody has chosen the keys."""
+"""The most entries that all shards together read in one epoch to find foreign ones. Half are foreign, unless somebody
+has chosen the keys."""
 
 FIRST: Final = Recipient(bytes(RECIPIENT_BYTES))
 """Where a sweep starts."""
 
 
 def seen_in(place: Place, account: Account, code_of: CodeOf) -> Account | None:
-    """Return a stored `account` as the shard at `place` sees it, or None if it doesn't exist there."""
+    """Return the stored `account` as the shard at `place` sees it: unchanged if the shard owns it, and otherwise
+    without balance, storage and delegation. Return None if neither a nonce nor code is left then."""
     if place.owns(account.shard_key):
         return account
     reduced = _reduced(account, code_of)
@@ -84,14 +85,15 @@ def _reduced(account: Account, code_of: CodeOf) -> Account:
 
 
 class Rewrite(NamedTuple):
-    """An entry whose stored form differs from the visible one."""
+    """An account that belongs to another shard since a split, as it is `stored`, and in the reduced form that is
+    `seen`."""
 
     stored: Account
     seen: Account | None
 
 
 class Piece(NamedTuple):
-    """The entries that one block sweeps."""
+    """The accounts that one block garbage-collects after a split, by rewriting them in their reduced form."""
 
     cursor: bytes
     """Where the next piece starts; b"" after the last one."""

@@ -11,6 +11,7 @@ from quarkparsec.types import RECIPIENT_BYTES, SHARD_KEY_BYTES, Recipient, Shard
 
 
 def part_of(contract: Recipient, key: ShardKey) -> Recipient:
-    """Return the address of a predeploy's part. `key` is its home key."""
+    """Return the address at which data format 2 kept the state of the predeploy `contract` for the shard key `key`.
+    The address ends with `key`, so that is its home key."""
     suffix = key.to_bytes(SHARD_KEY_BYTES, "big")
     return Recipient(keccak(contract + suffix)[: RECIPIENT_BYTES - SHARD_KEY_BYTES] + suffix)

@@ -34,7 +34,7 @@ from quarkparsec.types import (
 )
 
 NONCE: Final = WORD_MAX + 1
-"""What the next nonce adds to an account's word."""
+"""The unit of the nonce in an account's word: adding this increments the nonce."""
 
 EXISTS: Final = b"?"
 SLOT_KEY_BYTES: Final = RECIPIENT_BYTES + SLOT_BYTES
@@ -47,13 +47,14 @@ MASKS: Final = {
 """The largest word, by the length of its key. Sums wrap around there."""
 
 KEYS_MAX: Final = 100_000
-"""The keys of a table. With their words, they fill less than a third of a frame."""
+"""The most keys in a table. With their words, they fill less than a third of the largest message."""
 
 _NO_KEY: Final = b""
 
 
 class WordTable:
-    """The words, and the reader of a `WordJournal`."""
+    """A flat table of words on which calls run speculatively, guessing what other shards hold. It is the reader of a
+    `WordJournal`."""
 
     def __init__(
         self, shard: ShardReader, stale: StaleCopies, recent: Mapping[bytes, int]
@@ -67,10 +68,11 @@ class WordTable:
         self.words: Final[dict[bytes, int]] = {}
         self.guessed: Final[set[bytes]] = set()
         self.unseen_word = 0
-        """The guess for an entry of a mapping that this shard has never seen."""
+        """The value that is guessed for an entry of a mapping that this shard has never seen."""
         self.barred: Final[set[bytes]] = {_NO_KEY}
         self.contracts: Final[dict[bytes, Entry | None]] = {}
-        """Code hash, key and spread of the accounts with code; None for the others."""
+        """For each account that was looked up: an entry with its code hash, shard key and spread mode, or None if it
+        seems to have no code."""
         self.at_hand: Final[set[bytes]] = set()
         """The contracts whose code this shard has locally, and so can run without a loan."""
         self.codes: Final[dict[Hash32, bytes]] = {EMPTY_HASH: b""}
@@ -85,7 +87,8 @@ class WordTable:
         self.missing: Final = Missing()
 
     def fork(self, words: Mapping[bytes, int]) -> WordTable:
-        """Return a new table that starts with `words`."""
+        """Return a new table that starts with `words`, and with this table's codes. It takes its guesses from this
+        table's words."""
         other = WordTable(self.shard, self.stale, self.words)
         other.words.update(words)
         other.codes.update(self.codes)
@@ -95,7 +98,8 @@ class WordTable:
         return other
 
     def word(self, key: bytes) -> int:
-        """Return the current word of a key, or a guess."""
+        """Return the current word of `key`. On first use, read it from this shard or guess it, and record it in
+        `guessed`."""
         word = self.words.get(key)
         if word is None:
             self.guessed.add(key)
@@ -124,7 +128,8 @@ class WordTable:
         return holder, home_key(holder)
 
     def known_code(self, contract: Entry) -> bytes | None:
-        """Return a contract's code, unless that has yet to come from another shard."""
+        """Return the code of `contract` from this shard, or from a stale copy with the right hash. Return None if it
+        must first be borrowed from another shard."""
         code_hash = contract.code_hash
         if code_hash not in self.codes:
             code = self.shard.code(contract)
@@ -133,11 +138,14 @@ class WordTable:
         return self.codes.get(code_hash)
 
     def bar(self, *_: object) -> NoReturn:
-        """Abort the running call and mark it as barred, because sums can't express its effects."""
+        """Abort the running call by raising KeysNeeded, and mark it as barred: it does something that additions to
+        words can't express, so it can't run speculatively."""
         self.read.add(_NO_KEY)
         raise KeysNeeded
 
     def _guess(self, key: bytes) -> int:
+        """Return the first value for `key`: the real one if this shard holds it, or else a recently seen one, or a
+        default."""
         (holder, shard_key), slot = self.place(key), Slot(key[RECIPIENT_BYTES:])
         if slot == EXISTS:
             return 0
@@ -186,12 +194,12 @@ class WordTable:
     def have_same_home_shard(self, one: Recipient, other: Recipient) -> bool:
         return not (home_key(one) - home_key(other)) % self.shard.shard_count
 
-    # Only explicit keys, creations and earlier revisions of the rules lead to these.
+    # Only explicit keys, creations and earlier revisions of the rules call these methods.
     has_word = is_placeholder = is_vacant = hidden_by = holder = load_word = bar
 
 
 class WordJournal(Journal):
-    """A journal on a table of words."""
+    """A journal that reads and writes a `WordTable`, so that calls run without changing any shard."""
 
     def __init__(self, table: WordTable) -> None:
         super().__init__(table, table)
@@ -200,7 +208,7 @@ class WordJournal(Journal):
         """The words before the running call, for the slots that it has written."""
 
     def add(self, amounts: Mapping[bytes, int], sign: int = 1) -> None:
-        """Add to words between two calls, or subtract."""
+        """Add `amounts` to the table's words, or subtract them if `sign` is -1. Call this only between two calls."""
         words, self.version = self.table.words, object()
         for key, amount in amounts.items():
             words[key] = (words[key] + sign * amount) & MASKS[len(key)]
@@ -210,9 +218,8 @@ class WordJournal(Journal):
         return self.entries.get(recipient) or self.table.find(recipient)
 
     def add_balance(self, recipient: Recipient, amount: int) -> None:
-        """Add to a balance without recording a read, so that a refund doesn't count as reading the sender's
-        balance. The sum wraps, because a wrong promise may make it overflow.
-        """
+        """Add `amount` to the balance of `recipient` without recording a read, so that a gas refund doesn't count as
+        reading the sender's balance. The sum wraps, because a wrong guess may make it overflow."""
         self.set_balance(recipient, (self._written(recipient).balance + amount) & WORD_MAX)
 
     def storage(self, recipient: Recipient, slot: Slot) -> int:

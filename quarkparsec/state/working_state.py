@@ -63,24 +63,27 @@ class WorkingState:
         return is_history or self.shard.row(recipient).has_code
 
     def runs_with_caller(self, recipient: Recipient) -> bool:
-        """Return whether the code of an account that the transaction has called is portable."""
+        """Return whether the contract `recipient`, which the transaction has called, runs in its caller's shard: it
+        is spread, or its code is portable."""
         is_spread = self.journal.contracts.contract(recipient).spread is Spread.STORAGE
         return is_spread or is_portable(self.journal.code(recipient))
 
     # --- execution legs
 
     def keep_for_leg(self) -> None:
-        """Keep the borrowed accounts until `end_leg`, because the last transaction is included in the block."""
+        """Keep the borrowed accounts for the next transactions of the same execution leg, until `end_leg`. Call this
+        once the last transaction is included in the block."""
         self.borrowed.keep_for_leg()
         if self.spread.spread_slots:
             self._spread_in_leg.update(self.spread.spread_slots.values())
 
     def end_leg(self, borrowed: Sequence[EntryCopy], *, refers_to_all: bool = False) -> None:
-        """End an execution leg that has used the `borrowed` copies. Their codes stay in this shard.
+        """End an execution leg, the transactions that ran with the `borrowed` copies of other shards' accounts. Keep
+        the codes that came with them in this shard.
 
-        If a code can run anywhere, its contract gets a forwarding pointer, too. So the next leg needn't borrow it. A
-        spread contract gets one if its storage was used, because then every replay has its code. With
-        `refers_to_all`, so does each contract whose copy has brought its code.
+        Also store a forwarding pointer to each borrowed contract whose code can run anywhere, so that the next leg
+        needn't borrow it. A spread contract gets one only if its storage was used, because then every replay has its
+        code. With `refers_to_all`, so does each contract whose copy has brought its code.
         """
         codes = {keccak(copy.code): copy.code for copy in borrowed if copy.code}
         self.shard.codes.update(codes)
@@ -96,11 +99,14 @@ class WorkingState:
         self._spread_in_leg.clear()
 
     def _is_referable(self, recipient: Recipient, contract: Account) -> bool:
+        """Return whether the borrowed `contract` gets a forwarding pointer here: it is spread and this leg has used
+        its storage, or its code is portable."""
         is_spread = bool(contract.spread) and recipient in self._spread_in_leg
         return is_spread or is_portable(self.borrowed.local_code(contract.code_hash))
 
     def _store_forwarding_pointer(self, recipient: Recipient, contract: Account) -> None:
-        """Keep a forwarding pointer to a contract, unless this shard has an entry of its recipient."""
+        """Store a forwarding pointer to `contract`, which lives in another shard, unless this shard already has an
+        entry for `recipient`."""
         row = self.shard.row(recipient)
         if not row.exists:
             self.shard.codes[contract.code_hash] = self.borrowed.local_code(contract.code_hash)
@@ -109,7 +115,7 @@ class WorkingState:
     # --- what arrives from other shards
 
     def take_back(self, copy: EntryCopy) -> None:
-        """Apply the changes that a leg in another shard has made to an account that it borrowed from this shard."""
+        """Apply `copy`, the changes that another shard has made to an account that it borrowed from this shard."""
         self.journal.begin_transaction(self.journal.frame_key)
         row = self.shard.row(copy.recipient)
         for slot, _ in copy.slots:
@@ -127,7 +133,7 @@ class WorkingState:
         self.journal.end_transaction()
 
     def credit_row(self, credit: RowCredit) -> None:
-        """Apply an incoming `credit` to its row."""
+        """Apply `credit`, a deferred addition to a number that a Lua contract keeps in this shard."""
         self.journal.begin_transaction(home_key(credit.recipient))
         self.journal.credit_word(credit.recipient, credit.slot, credit.amount)
         self.journal.end_transaction()

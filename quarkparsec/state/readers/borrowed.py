@@ -60,7 +60,8 @@ class Lender(Protocol):
 
 
 class BorrowedReader:
-    """An `AccountReader`: the residents of a shard, and what its transactions have borrowed."""
+    """An `AccountReader` for the accounts that live in this shard, and those that its transactions have borrowed from
+    others."""
 
     def __init__(self, shard: ShardReader, placeholders: Placeholders) -> None:
         self.entries: Final = shard.entries
@@ -73,18 +74,18 @@ class BorrowedReader:
         self._placeholders: Final = placeholders
         self._lender: Lender | None = None
         self._covered: Final[set[Recipient]] = set()
-        """All borrowed accounts. Each has an entry in `entries`, which hides this shard's own entry or stands for
-        it."""
+        """The addresses of all borrowed accounts. Each has an entry in `entries`, in place of this shard's own
+        entry."""
         self._copies: Final[dict[Recipient, EntryCopy]] = {}
-        """The borrowed accounts of other shards, as they came. They go back in that form."""
+        """The copies that other shards have lent, unchanged. The changes to return are computed against them."""
         self._placeholder_accounts: Final[set[Recipient]] = set()
         """The borrowed accounts that are placeholders."""
         self._references: Final[dict[Recipient, Entry]] = {}
         """The answers of other shards about accounts that don't live there: forwarding pointers, or empty entries."""
         self._lent_codes: Final[dict[Hash32, bytes]] = {}
         self._read_codes: Final[dict[Hash32, bytes]] = {}
-        """The codes that the running transaction has read from the source. It can use more codes than the source
-        caches, each again for 100 gas."""
+        """The codes that the running transaction has read from the source. It may use more codes than the source
+        caches, and can access each again for only 100 gas."""
         self._has_released = False
 
     # --- loans
@@ -116,16 +117,19 @@ class BorrowedReader:
         self._lender = None
 
     def keep_for_leg(self) -> None:
-        """Keep the borrowed accounts until `end_leg`, because the last transaction is included in the block."""
+        """Keep the borrowed accounts for the next transactions of the same execution leg, until `end_leg`. Call this
+        once the last transaction is included in the block."""
         self.is_in_leg = True
 
     def end_leg(self) -> None:
-        """Let the next transaction begin without borrowed accounts. Until then, `returned` still answers."""
+        """End the execution leg, so that the next transaction begins without borrowed accounts. Until it begins,
+        `returned` still works."""
         self.is_in_leg = False
         self._lent_codes.clear()  # some may be those of a run that was undone, which no replay has
 
     def release(self) -> None:
-        """Forget all borrowed accounts, except for new contracts with the frames' key: they live here now."""
+        """Drop all borrowed accounts. A contract that was created at a borrowed address, under this shard's key,
+        stays, because it lives here now."""
         self._has_released = True
         for recipient in self._covered:
             self._shard.uncover(recipient)
@@ -180,8 +184,11 @@ class BorrowedReader:
     # --- accounts
 
     def find(self, recipient: Recipient, slot: Slot | None = None) -> Entry:
-        """Load a resident, or borrow an account. Raises KeysNeeded for the account, and for `slot` if one is
-        given.
+        """Return the working copy of `recipient`: this shard's own if the account lives here, or else a copy from the
+        lender, or else a placeholder.
+
+        A placeholder is recorded as missing, together with `slot` if one is given. Raises KeysNeeded if the run may
+        not continue with one.
         """
         row = self._shard.row(recipient)
         if recipient in self.entries:
@@ -197,7 +204,8 @@ class BorrowedReader:
         return placeholder
 
     def reference(self, recipient: Recipient) -> Entry | None:
-        """Return the forwarding pointer to a contract, or None if there is none or the account itself is visible."""
+        """Return the forwarding pointer to the contract `recipient`, which says in which shard it lives. Return None
+        if there is none, or the account itself is loaded."""
         known = self._references.get(recipient) or self._shard.row(recipient)
         return known if recipient not in self.entries and self._is_reference(known) else None
 
@@ -226,8 +234,8 @@ class BorrowedReader:
     # --- codes and words
 
     def contract(self, recipient: Recipient) -> Entry:
-        """Return the account, or if it lives elsewhere, a forwarding pointer to it: that suffices for its code.
-        Raises KeysNeeded."""
+        """Return an entry that has the code hash of `recipient`: the account itself, or a forwarding pointer if it
+        lives elsewhere, which saves borrowing it. Raises KeysNeeded."""
         found = self.entries.get(recipient) or self.reference(recipient)
         if found is not None:
             return found
@@ -235,10 +243,11 @@ class BorrowedReader:
         return self.contract(recipient) if is_taken else self.find(recipient)
 
     def code(self, contract: Entry) -> bytes:
-        """Return the code of an entry that `contract` has given. Raises KeysNeeded."""
+        """Return the code of the entry `contract`, which the method of that name has returned. Raises KeysNeeded."""
         code_hash = contract.code_hash
         if code_hash == EMPTY_HASH:
-            # A new contract may have the frames' key by now, which isn't where its address must be locked.
+            # A contract created at a placeholder may have this shard's key by now, which isn't where its address must
+            # be locked.
             is_guessed = contract.recipient in self._placeholder_accounts and not contract.created
             return self._placeholders.no_code(contract) if is_guessed else b""
         code = (
@@ -257,7 +266,7 @@ class BorrowedReader:
         """
         recipient = holder.recipient
         is_copy = recipient in self._copies
-        # A contract begins without storage, and the lock of its whole account keeps others from its slots.
+        # A new contract has no storage yet, and the lock on its account covers all its slots.
         is_new = holder.created or holder.is_new_contract
         if is_new or not (is_copy or recipient in self._placeholder_accounts):
             return self._shard.word(holder, slot)
@@ -268,7 +277,8 @@ class BorrowedReader:
         return word
 
     def _foreign_code(self, contract: Entry) -> bytes:
-        """Return a code that this shard has never had. Raises KeysNeeded."""
+        """Borrow the code of `contract`, which this shard doesn't have, or else return a placeholder for it. Raises
+        KeysNeeded, or Corrupt if the contract lives here."""
         recipient = contract.recipient
         is_guessed = recipient in self._placeholder_accounts
         if recipient in self.entries and not (is_guessed or recipient in self._copies):
@@ -283,7 +293,8 @@ class BorrowedReader:
     # --- borrowing
 
     def _name(self, address: Address) -> None:
-        """Let the transaction see an account away from its home. If its key isn't of this shard, it is borrowed."""
+        """Register that the transaction names an account by `address`, with another key than its home key. If this
+        shard owns that key, make its entry visible. Otherwise, the account will be borrowed."""
         recipient, shard_key = address
         if shard_key == home_key(recipient):
             return
@@ -306,10 +317,12 @@ class BorrowedReader:
         return copy is not None
 
     def _borrow(self, copy: EntryCopy) -> None:
+        """Make the lent `copy` visible to transactions, or keep it as a forwarding pointer if it is only that. Ignore
+        it if the account lives here."""
         self._add_lent_code(copy.code)
         recipient, row = copy.recipient, self._shard.row(copy.recipient)
         if recipient in self.entries and recipient not in self.named:
-            return  # it lives here, whatever the agent was told
+            return  # The account lives here, so the copy is ignored.
         entry = facts_of(copy).entry()
         if not copy.is_reference:
             self._cover(entry)
@@ -347,10 +360,11 @@ class Placeholders:
     def account(
         self, recipient: Recipient, reference: Account | None, slot: Slot | None, *, is_user: bool
     ) -> Entry:
-        """Return a placeholder for an account, of which `slot` is read next. `reference` is its forwarding
-        pointer, if one is known.
+        """Return a placeholder for the account `recipient`, and record it as missing, with `slot` if that is read
+        next.
 
-        `is_user`: whether another shard has said that it knows of no such contract.
+        `reference` is its forwarding pointer, if one is known. `is_user`: another shard has reported that it knows no
+        such contract, so no stale copy is used.
         """
         account = reference
         if self._stale is not None and not is_user:
@@ -364,13 +378,13 @@ class Placeholders:
         return Entry(recipient, account, shard_key)
 
     def word(self, holder: Entry, slot: Slot) -> int:
-        """Return a word of an account that is borrowed without it, or is a placeholder itself."""
+        """Record `slot` of `holder` as missing, and return a guess for its word."""
         self.missing.note(Need(holder.recipient + slot, holder.shard_key))
         return 0 if self._stale is None else self._stale.word(holder.recipient, slot)
 
     def code(self, contract: Entry) -> bytes:
-        """Return a code that this shard has never had."""
-        # Both from where the contract lives: a transaction gets one copy of an account, from one shard.
+        """Record the code of `contract` as missing, and return a stale copy of it, or b""."""
+        # Both are requested from the contract's own shard, because a transaction gets only one copy of an account.
         keys = contract.recipient, code_key_of(contract.recipient)
         self.missing.note(*[Need(key, contract.shard_key) for key in keys])
         return b"" if self._stale is None else self._stale.code(contract.recipient)

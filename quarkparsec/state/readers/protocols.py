@@ -40,7 +40,7 @@ class AccountReader(Protocol):
         """Load an account that isn't in `entries` yet. Raises KeysNeeded."""
 
     def has_word(self, recipient: Recipient, slot: Slot) -> bool:
-        """Return whether a slot can be read without anything missing."""
+        """Return whether `slot` of `recipient` is available, so that reading it records nothing as missing."""
 
     def have_same_home_shard(self, one: Recipient, other: Recipient) -> bool:
         """Return whether two recipients have their homes in the same shard."""
@@ -49,7 +49,8 @@ class AccountReader(Protocol):
         """Return whether an account in `entries` is only a guess."""
 
     def is_vacant(self, entry: Entry) -> bool:
-        """Return whether an entry is only the nonce that a user has left behind. A payment gives it a new key."""
+        """Return whether `entry` is a user account of another shard, of which only the nonce is left here. A payment
+        to it assigns it a new shard key."""
 
     def hidden_by(self, entry: Entry) -> Entry | None:
         """Return this shard's own entry that a new contract at the borrowed `entry` would replace, or None."""
@@ -66,14 +67,16 @@ class ContractReader(Protocol):
         """Start a transaction."""
 
     def contract(self, recipient: Recipient) -> Entry:
-        """Return an entry that says whether an account has code, and which. Its balance may be wrong. Raises
-        KeysNeeded."""
+        """Return an entry with the code hash of `recipient`. It may be a forwarding pointer, whose balance is wrong.
+        Raises KeysNeeded."""
 
     def code(self, contract: Entry) -> bytes:
-        """Return the code of an entry that `contract` has returned; b"" if it has none. Raises KeysNeeded."""
+        """Return the code of the entry `contract`, which the method of that name has returned; b"" if it has none.
+        Raises KeysNeeded."""
 
     def holder(self, recipient: Recipient, slot: Slot) -> Entry:
-        """Return the entry whose storage has a slot of an account. Raises KeysNeeded."""
+        """Return the entry that stores `slot` of `recipient`: the account itself, or a storage partition if it is a
+        spread contract. Raises KeysNeeded."""
 
     def load_word(self, holder: Entry, slot: Slot) -> int:
         """Load a slot that isn't in the holder's storage yet, and return its word. Raises KeysNeeded."""

@@ -39,7 +39,8 @@ class ShardReader:
         self.owns: Final = place.owns
         self.shard_count: Final = place.shard_count
         self.entries: Final[dict[Recipient, Entry]] = {}
-        """What transactions see: the loaded residents, and borrowed accounts until `uncover`."""
+        """The entries that transactions see: the loaded accounts that live here, and borrowed ones until
+        `uncover`."""
         self.codes: Final[dict[Hash32, bytes]] = {}
         """Codes that this epoch deployed or borrowed."""
         self._rows: Final[dict[Recipient, Entry]] = {}
@@ -60,7 +61,8 @@ class ShardReader:
         return seen if seen.is_new_contract else row
 
     def place(self, row: Entry) -> None:
-        """Register `row`, which is new or has been overwritten, and decide whether it is a resident."""
+        """Register the entry `row`, which is new or has been overwritten, and make it visible to transactions only if
+        its account lives in this shard."""
         recipient = row.recipient
         self._rows[recipient] = row
         home = home_key(recipient)
@@ -77,7 +79,8 @@ class ShardReader:
             self._non_residents.add(recipient)
 
     def uncover(self, recipient: Recipient) -> None:
-        """Take a borrowed account out of `entries`. If it has become a contract, it stays as a resident."""
+        """Remove the borrowed account `recipient` from `entries`. If it has become a contract of this shard, it stays
+        there as this shard's own entry."""
         row = self.row(recipient)
         if self.is_resident(row):
             self._rows[recipient] = self.entries[recipient] = row
@@ -86,7 +89,8 @@ class ShardReader:
             del self.entries[recipient]
 
     def is_resident(self, row: Entry) -> bool:
-        """Return whether the account of an own entry lives here."""
+        """Return whether the account of `row`, an entry of this shard, lives here. If not, the entry is only a
+        forwarding pointer, or is hidden from ordinary transactions."""
         return row.recipient not in self._non_residents or row is not self._rows[row.recipient]
 
     def is_reference(self, row: Entry) -> bool:
@@ -95,7 +99,7 @@ class ShardReader:
         return is_foreign and (row.has_code or self.owns(home_key(row.recipient)))
 
     def is_vacant(self, row: Entry) -> bool:
-        """Return whether this is a foreign user account, of which only the nonce is left."""
+        """Return whether `row` is a user account of another shard, of which only the nonce is left here."""
         return not (self.owns(row.shard_key) or row.has_code)
 
     def word(self, row: Entry, slot: Slot) -> int:
@@ -126,7 +130,8 @@ class ShardReader:
     # --- what the lanes ask
 
     def key_of(self, address: Address) -> ShardKey:
-        """Return the key under which the recipient of a payment to `address` is found in this shard."""
+        """Return the shard key of the account that a payment to `address` would credit in this shard: that of the
+        existing entry, or the key in `address` if there is no account yet."""
         row = self.row(address.recipient)
         if self.is_resident(row) or self.is_reference(row):
             return row.shard_key
@@ -149,8 +154,12 @@ class ShardReader:
     # --- what other shards ask
 
     def lend(self, address: Address, slots: Iterable[Slot], *, with_code: bool) -> EntryCopy:
-        """Return a copy of what this shard has of an account, for a transaction in another shard that has locked
-        it."""
+        """Return a copy of the account at `address`, with `slots`, and its code if `with_code`, for another shard's
+        transaction that has locked it.
+
+        If the account doesn't live here, the copy is marked `is_reference`: a forwarding pointer, or empty if this
+        shard knows nothing of it.
+        """
         recipient, shard_key = address
         row = self.row(recipient)
         is_named = row.exists and row.shard_key == shard_key and self.owns(shard_key)
@@ -172,7 +181,8 @@ class ShardReader:
 
 
 def as_lent(row: Entry) -> Account:
-    """Return `row` as an account whose storage root is non-empty if the epoch has given it storage."""
+    """Return the account of `row` for lending. If the epoch has given it its first storage, whose root isn't computed
+    yet, use UNSEALED_ROOT, so that the borrower doesn't take the storage for empty."""
     account = row.to_account()
     if account.storage_root == EMPTY_TRIE_ROOT and any(row.storage.values()):
         return account._replace(storage_root=UNSEALED_ROOT)

@@ -33,7 +33,8 @@ class SpreadReader:
         self._referred.clear()
 
     def holder(self, recipient: Recipient, slot: Slot) -> Entry:
-        """Return the account's own entry, or a partition. Raises KeysNeeded."""
+        """Return the entry that stores `slot` of `recipient`: the account itself or, for a spread contract, a storage
+        partition, whose use is recorded. Raises KeysNeeded."""
         entry = self._entries.get(recipient)
         if entry is None and recipient not in self._referred:
             reference = self._below.reference(recipient)
@@ -48,5 +49,5 @@ class SpreadReader:
         return self._entries.get(part) or self._below.find(part, slot)
 
     def used_parts(self) -> set[bytes]:
-        """Return the accounts in which the running transaction has used slots of spread contracts."""
+        """Return the addresses of the storage partitions in which the running transaction has used slots."""
         return {key[:RECIPIENT_BYTES] for key in self.spread_slots}
