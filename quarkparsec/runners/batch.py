@@ -38,8 +38,8 @@ from quarkparsec.types import (
 )
 
 BATCH_GAS_MAX: Final = 2**21
-"""The gas limits of a batch. The time isn't checked within a batch, and the slowest takes about a tenth of a
-second."""
+"""The most that the gas limits in one batch may add up to. The time isn't checked within a batch, and the slowest
+takes about a tenth of a second."""
 
 BATCH_MIN: Final = 4
 """Fewer transactions aren't worth a batch."""
@@ -67,27 +67,28 @@ class BatchAborts:
             self._counts[_function_of(given_up)] += 1
 
     def excludes(self, call: Transaction) -> bool:
-        """Return whether `call`'s function has aborted too many batches: two, plus one for every 16 executed
-        calls.
-        """
+        """Return whether `call` is kept out of batches, because calls of its function have aborted too many: at least
+        two, plus one for every 16 executed calls."""
         return bool(self._counts) and self._counts[_function_of(call)] >= 2 + self._executed // 16
 
 
 class Batches:
-    """The batches of lane 1 in one block. `add` forms one, and `run` executes it."""
+    """Executes runs of simple transactions in lane 1 of one block, without the journal's overhead. `begin` and `add`
+    form a batch, and `run` executes it."""
 
     def __init__(self, state: WorkingState, block: BlockContext) -> None:
         permissions = block.permissions
         self.are_possible: Final = (
             block.any_key and block.checks_places and not permissions.role_lists
         )
-        """Whether this block has batches at all."""
+        """Whether the block's rules allow batches at all."""
         self._state: Final = state
         self.block: Final = block
         self._special: Final = special_targets(block)
         self._checks_senders: Final = bool(permissions.senders or permissions.denied_senders)
         self._codes: Final[dict[Recipient, bytes]] = {}
-        """The codes of the ordinary contracts. A contract that outlasts a transaction never changes its code."""
+        """The cached codes of the contracts that batches may call. A contract that outlasts a transaction never
+        changes its code."""
         self._aborts: Final = BatchAborts()
         self._checked: Final[list[_Checked]] = []
         self._calls: Final[list[BatchCall]] = []
@@ -104,8 +105,8 @@ class Batches:
         self._gas_left = min(gas_left, BATCH_GAS_MAX)
 
     def add(self, transaction: Transaction, frame_key: ShardKey, *, is_call: bool | None) -> bool:
-        """Add `transaction` if it is ordinary, certainly valid, and fits into the batch. Returns whether it was
-        added.
+        """Add `transaction` to the batch if it is certainly valid, fits, and is *ordinary*: a plain payment, or a
+        call without value to an EVM contract, all within this shard. Return whether it was added.
 
         `is_call` admits only calls (True), only payments (False), or both (None). A call's `frame_key` must be the
         shard key of its contract.
@@ -150,7 +151,8 @@ class Batches:
         return True
 
     def run(self) -> list[Executed]:
-        """Execute the batch, up to a call that the interpreter gives up."""
+        """Execute the batch, apply its effects to the journal, and return the outcomes in order. Stop before the
+        first call that needs more than a batch supports, so the list may be shorter than the batch."""
         journal, block, calls = self._state.journal, self.block, self._calls
         results, version = list[BatchResult](), journal.version
         if calls:
@@ -185,6 +187,7 @@ class Batches:
         return executed
 
     def _adopt(self, words: dict[bytes, bytes]) -> None:
+        """Write the changed `words`, keyed by recipient ‖ slot, into the journal's working copies."""
         journal, by_holder = self._state.journal, defaultdict[bytes, dict[Slot, int]](dict)
         for key, word in words.items():
             by_holder[key[:RECIPIENT_BYTES]][Slot(key[RECIPIENT_BYTES:])] = int.from_bytes(word)
@@ -192,6 +195,7 @@ class Batches:
             journal.adopt_words(journal.entries[Recipient(holder)], own)
 
     def _resident(self, recipient: Recipient) -> Entry | None:
+        """Load and return the entry of `recipient` if that account lives in this shard; else None."""
         shard = self._state.shard
         if (entry := shard.entries.get(recipient)) is None:
             shard.row(recipient)
@@ -199,15 +203,15 @@ class Batches:
         return entry
 
     def _nonce_and_balance(self, sender: Recipient) -> tuple[int, int]:
-        """Return a resident user's nonce and balance. Any other account gets the nonce -1, which no transaction
-        has.
-        """
+        """Return the nonce and balance of `sender` if it lives in this shard and has no code. Otherwise return the
+        nonce -1, which no transaction has."""
         entry = self._resident(sender)
         is_user = entry is not None and entry.code_hash == EMPTY_HASH
         return (entry.nonce, entry.balance) if entry and is_user else (-1, 0)
 
     def _ordinary_code(self, contract: Entry) -> bytes:
-        """Return the code of a contract of the EVM that has its own storage; else b""."""
+        """Return and cache the code of `contract` if a batch may call it: it is EVM code, and its storage isn't
+        spread. Otherwise return b""."""
         code = self._state.shard.code(contract)
         if not code or code[0] == RESERVED_BYTE or contract.spread is Spread.STORAGE:
             return b""
@@ -215,7 +219,8 @@ class Batches:
         return code
 
     def _word(self, recipient: Recipient, slot: Slot) -> int | None:
-        """Return a word of a resident's own storage. None makes the interpreter give the call up."""
+        """Return the word in `slot` of `recipient` for the interpreter. Return None, which aborts the call, unless
+        this shard has that storage itself."""
         shard = self._state.shard
         entry = shard.entries.get(recipient)
         if entry is None or entry.spread is Spread.STORAGE or recipient == HISTORY_ADDRESS:

@@ -91,8 +91,8 @@ class BlockContext(NamedTuple):
     """Whether a factory's children get their home keys (chain/contract_keys.py)."""
 
     def creates_at_home(self, transaction: Transaction) -> bool:
-        """Return whether the contracts that a transaction creates get their home keys, and not the key of its
-        frames."""
+        """Return whether the contracts that `transaction` creates get their own home keys, and not the shard key
+        under which the transaction runs."""
         return (
             self.children_at_home
             and self.any_key
@@ -101,17 +101,20 @@ class BlockContext(NamedTuple):
 
     @property
     def checks_places(self) -> bool:
-        """Whether every place that can change a result follows from the state (shard/lanes/frame_keys.py)."""
+        """Whether the rules are of revision 4 or later, in which followers verify the shard keys and accounts that
+        the producer has chosen (shard/lanes/frame_keys.py)."""
         return self.revision >= CHECKED_PLACES
 
     @property
     def asks_homes(self) -> bool:
-        """Whether a target under an explicit key must be known to be no contract (runners/named_targets.py)."""
+        """Whether a target that is named under an explicit shard key must be looked up in its home shard, to rule out
+        that it is a contract (runners/named_targets.py)."""
         return self.any_key and self.checks_places
 
     @property
     def credits_by_sender(self) -> bool:
-        """Whether a transaction's sender decides when its credits arrive, and not the shard that runs it."""
+        """Whether the timing of a row credit depends on the home shard of the transaction's sender, and not on the
+        shard that runs the transaction."""
         return self.checks_places and not self.is_development
 
     @property
@@ -126,7 +129,7 @@ class BlockContext(NamedTuple):
 
     @property
     def pays_coinbase_at_home(self) -> bool:
-        """Whether tips can't follow the coinbase to another shard, as before data format 6."""
+        """Whether tips are always credited in the coinbase's home shard, as they were before data format 6."""
         return not self.cluster_gas_limit
 
     @property

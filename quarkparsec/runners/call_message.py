@@ -43,7 +43,8 @@ class CallMessage(NamedTuple):
     """The call's overrides of accounts and of its block."""
 
     def with_fee_cap(self, base_fee: Wei) -> CallMessage:
-        """If the call only names a priority fee, give it the cap that geth chooses for such a transaction."""
+        """Return this call with a fee cap if it only names a priority fee: that fee plus twice `base_fee`, as geth
+        chooses."""
         tip = self.max_priority_fee_per_gas
         if self.max_fee_per_gas or not tip:
             return self
@@ -95,7 +96,7 @@ def encode_call(call: CallMessage, frame_key: ShardKey) -> UnsignedCall:
 
 
 def decode_call(unsigned: UnsignedCall) -> CallMessage:
-    """Read what `encode_call` has made."""
+    """Decode the call that `encode_call` has made."""
     return CallMessage(
         sender=Recipient(unsigned.sender),
         to=Recipient(unsigned.to) if unsigned.to else None,

@@ -73,7 +73,8 @@ def execute(
     except (Rejected, KeysNeeded) as obstacle:
         return _not_run(obstacle)
     recipient = transaction.to
-    # Under another key than the named one, the run may have to be undone, which a transfer can't be.
+    # If the transaction runs under another key than the one it names, it may have to be undone. The fast path for
+    # transfers can't be undone.
     is_final = transaction.to_key is None or transaction.to_key == frame_key
     try:
         if recipient and is_final and is_transfer(journal, transaction, recipient, block):
@@ -93,9 +94,10 @@ def execute_ticketed(
     trial: Trial = FIRST_TRIAL,
     lender: Lender | None = None,
 ) -> Outcome:
-    """Run a transaction as `execute` does, but so that `rollback(0)` on the journal undoes all of it.
+    """Run `transaction` as `execute` does, but with the `borrowed` copies of other shards' accounts, and always in
+    the EVM, so that `rollback(0)` on the journal undoes all of it.
 
-    `lender` gives copies beyond the `borrowed` ones when the run asks for them.
+    `lender` supplies further copies when the run needs them.
     """
     state.journal.begin_transaction(frame_key, transaction.named)
     state.borrowed.begin_loan(borrowed, lender)
@@ -112,7 +114,8 @@ def execute_ticketed(
 
 
 def check_on_journal(journal: Journal, transaction: Transaction, block: BlockContext) -> GasTerms:
-    """Check a transaction without explicit keys, which needs no more than a journal. Raises Rejected, KeysNeeded."""
+    """Run `validity.check` with only a `journal`, which suffices for a `transaction` without explicit shard keys.
+    Raises Rejected, KeysNeeded."""
     return check(
         cast("WorkingState", SimpleNamespace(journal=journal)),
         transaction,

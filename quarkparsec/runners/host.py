@@ -16,7 +16,7 @@ from quarkparsec.types import Hash32, Recipient
 
 
 class CallReturn(NamedTuple):
-    """How a call that a contract made has ended."""
+    """The result of a call that a contract has made."""
 
     succeeded: bool
     output: bytes
@@ -69,10 +69,10 @@ class Host(Protocol):
         """Pay `amount`."""
 
     def hash_pair(self, first: bytes, second: bytes) -> Hash32:
-        """Return the keccak256 of two words, at the EVM's price.
+        """Return the keccak256 of the words `first` ‖ `second`, at the EVM's price.
 
-        For the slots of values with keys: as in Solidity, `hash_pair(key, slot of the mapping)`. The host remembers
-        the pairs, so it can foresee what other calls of a function will need.
+        Use this to compute the slots of mappings, as Solidity does: `hash_pair(key, slot of the mapping)`. The host
+        records the inputs, so that it can predict the slots of other calls of the same function.
         """
 
     def load(self, slot: Hash32) -> int:
@@ -82,16 +82,16 @@ class Host(Protocol):
         """Set a word of the contract's own storage."""
 
     def load_row(self, holder: Recipient, slot: Hash32) -> int:
-        """Return a word that the contract keeps where `holder` lives."""
+        """Return the word in `slot` of the contract's row for `holder`, which is stored in the shard of `holder`."""
 
     def store_row(self, holder: Recipient, slot: Hash32, word: int) -> None:
-        """Set a word that the contract keeps where `holder` lives."""
+        """Set `slot` of the contract's row for `holder`, which is stored in the shard of `holder`, to `word`."""
 
     def credit_row(self, holder: Recipient, slot: Hash32, amount: int) -> None:
-        """Add to a word that the contract keeps where `holder` lives, without reading it.
+        """Add `amount` to `slot` of the contract's row for `holder`, without reading it.
 
-        The sum appears when the block ends, or at once if the row is at hand. It wraps at 2^256, so whoever credits
-        must know that no sum gets that high, as the supply of a token does.
+        The sum appears when the block ends, or at once if the row is local. It wraps at 2^256, so the caller must
+        know that no sum gets that high, as a token does from its supply.
         """
 
     def balance(self, recipient: Recipient) -> int:
@@ -109,7 +109,7 @@ class Host(Protocol):
         gas: int | None = None,
         is_static: bool = False,
     ) -> CallReturn:
-        """Call another contract, or pay an account. Without `gas`, it gets 63 of 64 parts of what is left."""
+        """Call the contract `to`, or pay an account. Without `gas`, forward all but one 64th of the remaining gas."""
 
     def log(self, topics: tuple[Hash32, ...], data: bytes) -> None:
         """Emit an event."""

@@ -18,8 +18,8 @@ from quarkparsec.runners.host import Host
 PREFIX_BYTES: Final = 4
 
 CALL_GAS_MIN: Final = 400
-"""The gas below which a call of any machine fails before it has done anything. An empty source in Lua costs so
-much."""
+"""The gas below which a call of any machine fails before it has done anything. It is the cost of an empty Lua
+program."""
 
 Machine = Callable[[Host], None]
 """Runs a call or a creation, and sets the host's output; for a creation, that is the new code. Raises VMError."""

@@ -18,7 +18,8 @@ from quarkparsec.types import Address, Recipient, ShardKey, home_key, shard_of
 
 
 def may_miss_contract(transaction: Transaction, block: BlockContext, shard_count: int) -> bool:
-    """Return whether a transaction may be a call of a contract that the shard of its named key doesn't know."""
+    """Return whether the target of `transaction` may be a contract that the shard of its explicit `to_key` doesn't
+    know, because the target's home is in another shard."""
     to, key = transaction.to, transaction.to_key
     if to is None or key is None or not block.asks_homes:
         return False
@@ -30,14 +31,16 @@ def may_miss_contract(transaction: Transaction, block: BlockContext, shard_count
 
 
 def is_contract(state: WorkingState, recipient: Recipient) -> bool:
-    """Return whether the account that the running transaction sees is the same under every key. Raises KeysNeeded."""
+    """Return whether `recipient`, as the running transaction sees it, is a contract, and so the same account under
+    every shard key. Raises KeysNeeded."""
     found = state.journal.contracts.contract(recipient)
     is_named = found.shard_key == state.borrowed.named.get(recipient)
     return _is_contract(found, state.journal.code(recipient)) and (found.has_code or not is_named)
 
 
 def key_of_contract(home: ShardReader, recipient: Recipient) -> ShardKey | None:
-    """Return the key of the contract at an address that has its home in this shard; None if there is none."""
+    """Return the shard key of the contract at `recipient`, as recorded in `home`, the home shard of that address.
+    Return None if there is no contract."""
     row = home.row(recipient)
     return row.shard_key if _is_contract(row, home.code(row)) else None
 
@@ -52,10 +55,10 @@ def _is_contract(account: Entry, code: bytes) -> bool:
 
 
 def find_target(state: WorkingState, transaction: Transaction, block: BlockContext) -> None:
-    """Decide whether a transaction that names a key of this shard targets this shard's entry or a contract
-    elsewhere. Raises KeysNeeded.
+    """Resolve the target of `transaction` if it is named under an explicit key of this shard. Make the run see the
+    contract at that address if its home shard knows one, and otherwise this shard's own account. Raises KeysNeeded.
 
-    Whatever else its leg has borrowed of that recipient doesn't count.
+    In the second case, any copy of that address that earlier transactions have borrowed is dropped.
     """
     to, key, borrowed = transaction.to, transaction.to_key, state.borrowed
     if to is None or key is None or not (block.checks_places and state.shard.owns(key)):
@@ -73,8 +76,8 @@ def find_target(state: WorkingState, transaction: Transaction, block: BlockConte
 def is_between_own_accounts(
     state: WorkingState, transaction: Transaction, block: BlockContext
 ) -> bool:
-    """Return whether a transaction pays its sender's account in this shard from one in another. Only lane 3 can do
-    that, because a run sees one account of each recipient."""
+    """Return whether `transaction` moves money between two accounts of its sender: from one in another shard to one
+    in this shard. Only lane 3 can do that, because a run sees only one account for each address."""
     key, sender = transaction.to_key, transaction.sender
     if key is None or transaction.to != sender or not block.checks_places:
         return False

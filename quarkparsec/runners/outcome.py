@@ -68,7 +68,7 @@ BatchCall = tuple[Transaction, int, int, bytes]
 """A call for the interpreter in a `batch`: the gas of its outermost frame, its gas price, and its target's code."""
 
 ReadWord = Callable[[Recipient, Slot], int | None]
-"""Gives a word from before a batch, or None if the call that wants it can't be in one."""
+"""Returns a storage word as it was before the batch, or None if a call that reads it can't run in a batch."""
 
 
 class BatchResult(Struct, frozen=True, gc=False, array_like=True):

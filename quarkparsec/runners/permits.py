@@ -29,12 +29,14 @@ from quarkparsec.wire.borrowing import Need
 
 
 def roles_of_sender(journal: Journal) -> HasRole:
-    """Return a function that reads the roles which every transaction needs. `role_needs` lists their keys."""
+    """Return a function that reads from `journal` whether an account has a role, for checking a transaction's sender.
+    `role_needs` lists the keys that it reads."""
     return lambda contract, account: bool(journal.storage(*role_place(contract, account)))
 
 
 def role_needs(transaction: Transaction, permissions: Permissions) -> tuple[Need, ...]:
-    """Return the words that decide whether a transaction's sender may send it, and their accounts."""
+    """Return the accounts and slots that hold the roles which the sender of `transaction` needs under `permissions`:
+    to send and, for a creation, to deploy."""
     if not (permissions.sender_roles or permissions.deployer_roles):
         return ()
     sender, needs = transaction.sender, tuple[Need, ...]()
@@ -50,7 +52,8 @@ def role_needs(transaction: Transaction, permissions: Permissions) -> tuple[Need
 
 
 def may_delegate(journal: Journal, block: BlockContext, account: Recipient) -> bool:
-    """Return whether an account's authorizations and its delegation count (EIP-7702). Both let it spend."""
+    """Return whether EIP-7702 authorizations and delegations of `account` take effect. From revision 4 on, they do
+    only if it may send transactions, because both let it spend."""
     has_role = partial(_has_role, journal)
     return block.revision < CHECKED_PLACES or block.permissions.may_send(account, has_role)
 
@@ -63,9 +66,11 @@ def may_create(
 
 
 def is_direct_mint(journal: Journal, block: BlockContext, caller: Recipient) -> bool:
-    """Return whether a CALL by this account only adds to a balance, and runs no code.
+    """Return whether a CALL by `caller` is the minter contract's payment, which only credits the recipient and
+    doesn't run its code.
 
-    The minter's only call is its payment. As a rule of the EVM, this needs no other code in existing chains' state.
+    The minter makes no other call. This is a rule of the EVM, so that existing chains needn't replace the minter's
+    code.
     """
     return (
         caller == MINTER and block.direct_mints and journal.code(MINTER) == ROLE_CONTRACTS[MINTER]
@@ -73,14 +78,16 @@ def is_direct_mint(journal: Journal, block: BlockContext, caller: Recipient) -> 
 
 
 def grants_admin_role(block: BlockContext, sender: Recipient, to: Recipient, data: bytes) -> bool:
-    """Return whether a transaction makes its sender an admin of the contract that it calls, as the rules say."""
+    """Return whether a transaction first makes `sender` an admin of the role contract `to`. That happens for any call
+    with `data` by one of the `role_admins` in the chain's rules."""
     return to in ROLE_CONTRACTS and bool(data) and sender in block.permissions.role_admins
 
 
 def make_admin(journal: Journal, contract: Recipient, account: Recipient) -> None:
-    """Make an account an admin of a contract of roles, and create that if it is missing. Raises KeysNeeded.
+    """Make `account` an admin of the role `contract`, and deploy that contract first if it is missing. Do nothing if
+    the address has other code. Raises KeysNeeded.
 
-    So a running chain can get the contracts, and can't lose them to whoever steals an admin's key.
+    So a running chain can get the role contracts, and can't lose them to whoever steals an admin's key.
     """
     journal.make_warm(contract)
     if not journal.has_code(contract) and journal.is_free(contract):
@@ -99,8 +106,8 @@ def make_admin(journal: Journal, contract: Recipient, account: Recipient) -> Non
 
 
 def refill_reserve(journal: Journal, block: BlockContext, to: Recipient, data: bytes) -> None:
-    """Refill the minter's reserve before a mint by one of `role_admins`, if the rules allow that. Raises
-    KeysNeeded.
+    """Top the minter's balance up to RESERVE if the call of `to` with `data` is a mint, and the rules allow a refill
+    that hasn't been made yet. It is called only for `role_admins`. Raises KeysNeeded.
 
     Other calls don't refill it, so that the admin can first take a thief's roles away.
     """

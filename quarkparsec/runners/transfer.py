@@ -20,7 +20,8 @@ from quarkparsec.types import Recipient, Wei
 def is_transfer(
     journal: Journal, transaction: Transaction, recipient: Recipient, block: BlockContext
 ) -> bool:
-    """Return whether nothing runs: no code, no precompiled contract, no delegation to set. Raises KeysNeeded."""
+    """Return whether `transaction` is a plain payment to `recipient`, which needs no EVM: it runs no code or
+    precompiled contract, and sets no delegation, role or spread mode. Raises KeysNeeded."""
     return (
         not transaction.authorizations
         and recipient not in PRECOMPILES[block.fork]

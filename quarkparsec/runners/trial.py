@@ -18,7 +18,8 @@ from quarkparsec.chain.transaction import Transaction
 from quarkparsec.types import Gas
 
 ABANDONED_RUNS_MAX: Final = 8
-"""An entry of an old block was given up if its abandoned gas is this many times its gas limit."""
+"""In blocks before revision 1, a transaction was given up once its abandoned runs had used this many times its gas
+limit."""
 
 OutOfTime = Callable[[], bool]
 """Whether a run has used up its time."""
@@ -28,18 +29,19 @@ class Trial(NamedTuple):
     """The parameters of one run of a transaction."""
 
     abandoned_gas: Gas = Gas(0)
-    """The abandoned gas that the entry of an old block records."""
+    """When an old block is replayed: the gas of the transaction's abandoned runs, as the block records it."""
     out_of_time: OutOfTime | None = None
     """The time limit of a trace. In a block, only gas limits the run."""
     hashed: dict[int, bytes] | None = None
-    """Gets the short inputs that the run hashes, by their hashes (`prediction`)."""
+    """A dict that collects the short inputs that the run hashes, by their hashes (`prediction`)."""
 
 
 FIRST_TRIAL: Final = Trial()
 
 
 def is_given_up(transaction: Transaction, abandoned_gas: int) -> bool:
-    """Return whether the abandoned runs used so much gas that the transaction isn't run again."""
+    """Return whether `transaction` fails without running, because its earlier, undone runs have used `abandoned_gas`.
+    That only happens in blocks before revision 1."""
     return abandoned_gas >= ABANDONED_RUNS_MAX * transaction.gas_limit
 
 

@@ -62,7 +62,8 @@ class GasTerms(Struct, frozen=True, gc=False):
 def check(
     state: WorkingState, transaction: Transaction, block: BlockContext, gas_left: int
 ) -> GasTerms:
-    """Check a transaction in the journal's open transaction. Raises Rejected and KeysNeeded."""
+    """Validate `transaction` against `state` and `block`, which has `gas_left`, and return what it has to pay. The
+    journal's transaction must have begun. Raises Rejected and KeysNeeded."""
     sender = state.journal.entry(transaction.sender)
     if transaction.nonce != sender.nonce:
         check_nonce(transaction, sender.nonce)
@@ -118,7 +119,8 @@ def is_named_account(sender: Entry, from_key: ShardKey | None) -> bool:
 
 
 def check_target(state: WorkingState, transaction: Transaction, fork: Fork) -> None:
-    """Raise Rejected if `to` can't have the explicit key that the transaction names."""
+    """Raise Rejected if `transaction` names its target under an explicit key of this shard, but the user account here
+    has another key."""
     to, to_key = transaction.to, transaction.to_key
     if to is None or to_key is None or not state.shard.owns(to_key):
         return
@@ -138,7 +140,8 @@ def check_type(transaction: Transaction, fork: Fork) -> None:
 
 
 def gas_terms(transaction: Transaction, block: BlockContext) -> GasTerms:
-    """Return what a transaction has to pay, whatever the state. Raises Rejected."""
+    """Run the checks of `transaction` that need no state (type, permissions, intrinsic gas), and return what it has
+    to pay. Raises Rejected."""
     check_type(transaction, block.fork)
     check_permitted(transaction, block.permissions)
     intrinsic, floor = intrinsic_and_floor_gas(transaction, block.fork)

@@ -35,9 +35,10 @@ def list_accesses(
     *,
     buys_gas: bool = True,
 ) -> tuple[AccessList, CallResult]:
-    """Return the access list, and the result of the call with it. Raises the same errors as `call`.
+    """Find the access list for the call `wanted`, by repeating the call until the list stops growing. Return the
+    list, and the result of the call with it. Raises the same errors as `call`.
 
-    Without `buys_gas`, the sender keeps its ether for the call's payments, as in an estimate's run with plenty.
+    Without `buys_gas`, the sender isn't charged for gas, so all its ether is available for the call's payments.
     """
 
     def run(call: CallMessage) -> CallResult:
@@ -100,6 +101,9 @@ def _add_accesses(listed: Accesses, accessed: Iterable[bytes], warm: set[bytes])
 
 
 def _in_order(journal: Journal, listed: Accesses, given: Mapping[Recipient, int]) -> AccessList:
+    """Return `listed` as an access list: first the entries that the caller has `given`, then contracts, those with
+    the most slots first. The first contract decides in which shard a creation lives."""
+
     def rank(recipient: Recipient) -> tuple[int, bool, int, Recipient]:
         place = given.get(recipient, len(given))
         return place, not journal.has_code(recipient), -len(listed[recipient]), recipient

@@ -78,7 +78,7 @@ class Trial(NamedTuple):
     effects: Effects
     failed_frames: int
     replaced: dict[object, int]
-    """The former words of the slots among `effects`."""
+    """The previous words of the slots that the call has changed."""
     gas_limit: int
 
     @property
@@ -94,7 +94,8 @@ def call_with_effects(
     out_of_time: Callable[[], bool],
     bought: int,
 ) -> Trial:
-    """Run and undo a call whose sender pays for `bought` gas, whatever its limit. Raises the errors of `call`."""
+    """Run `call`, record its effects, and undo it. The sender pays in advance for `bought` gas, whatever the call's
+    limit. Raises the errors of `call`."""
     seen, terms = prepare(journal, call, block, bought)
     try:
         world = _begin(journal, call._replace(gas_limit=Gas(bought)), seen, terms, out_of_time)
@@ -110,6 +111,8 @@ def call_with_effects(
 
 
 def _effects(world: World) -> Effects:
+    """Collect what the finished run in `world` has done, for comparing runs: its logs, destroyed contracts, row
+    credits, and changed accounts and slots."""
     journal = world.journal
     effects: Effects = dict(enumerate(world.logs))
     effects["destroyed"], effects["credits"] = world.destroyed, dict(journal.row_credits)
@@ -132,10 +135,11 @@ def call_each(
     rules: Rules | None = None,
     hashed: dict[int, bytes] | None = None,
 ) -> Iterator[CallResult]:
-    """Run calls on top of the journal, and undo each before the next. Raises the errors of `call`.
+    """Run each of `calls` on top of the journal, yield its result, and undo it before the next. Raises the errors of
+    `call`.
 
-    Neighbours that differ only in their data begin together: their sender pays once, and the same keys are warm.
-    `rules` take the place of the block's. `hashed` gets the short inputs that the calls hash.
+    Consecutive calls that differ only in their data share their setup: charging the sender and warming keys. `rules`
+    replace those of `block`. `hashed` collects the short inputs that the calls hash.
     """
     for _, group in groupby(calls, _ALL_BUT_DATA):
         alike = list(group)

@@ -27,6 +27,8 @@ class Window:
     __slots__ = ("_memory", "_size", "_start")
 
     def __init__(self, memory: bytearray, start: int, size: int) -> None:
+        """A read-only view of `size` bytes of `memory` from `start`, which copies only what is sliced. Slices end
+        where the memory ends."""
         self._memory = memory
         self._start = start
         self._size = size
@@ -40,7 +42,7 @@ class Window:
 
 
 def call_data(memory: bytearray, start: int, size: int) -> CallData:
-    """Return the input at `start`."""
+    """Return `size` bytes of `memory` from `start` as a call's input: a copy if it is short, and otherwise a view."""
     if size > COPIED_BYTES_MAX:
         return Window(memory, start, size)
     return bytes(memory[start : start + size])

@@ -39,6 +39,8 @@ def visible_code_hash(world: World, recipient: Recipient) -> Hash32:
 
 
 def _is_barred(world: World, recipient: Recipient) -> bool:
+    """Return whether the `same_key` rule hides the code of `recipient`, because it is a contract with another shard
+    key than the transaction. If so, record it in `world.stubs`."""
     journal, block = world.journal, world.block
     if recipient in block.everywhere or (recipient == HISTORY_ADDRESS and block.history_since):
         return False

@@ -21,7 +21,7 @@ _INSTRUCTIONS: Final = re.compile(
     + b"|".join(re.escape(bytes((0x5F + size,))) + b".{%d}" % size for size in range(1, 33))
     + b")*+"
 )
-"""As many whole instructions as possible."""
+"""Matches as many whole instructions as possible, each PUSH with its data."""
 
 
 class Destinations:
@@ -51,7 +51,8 @@ class Destinations:
         return True
 
     def _instruction_from(self, start: int, position: int) -> int:
-        """Return the first instruction at `position` or later. `start` must be the position of an instruction."""
+        """Return the position of the first instruction that begins at `position` or later, by scanning the code from
+        `start`, which must begin an instruction."""
         if start >= position:
             return start
         found = _INSTRUCTIONS.match(self._code, start, position)

@@ -44,18 +44,20 @@ from quarkparsec.state.journal import Journal
 from quarkparsec.types import RECIPIENT_BYTES, SLOT_BYTES, Gas, Wei
 
 SAMPLES_MAX: Final = 12
-"""Further runs with plenty of gas, which show what depends on the exact limit. They miss an effect that has even odds
-once in 4,096 times."""
+"""The most further runs with plenty of gas, which show what depends on the exact limit. They miss an effect that has
+even odds once in 4,096 times."""
 STEP_GAS: Final = 2_501
-"""A word that changes with every such step records the gas. With coarser steps, it may count work that is due."""
+"""The step between nearby gas limits that are compared. A word that changes with every such step records the gas. One
+that changes only with coarser steps may count work that is left undone."""
 PURCHASES_MAX: Final = 3
-"""How often the search begins again because buying the gas has changed what the call does."""
+"""How often the search restarts at most, because paying for the gas has changed what the call does."""
 
 BRANCH_GAS: Final = 50
-"""Runs that differ by less have done the same work. That covers the branch of a `min`, but no write, log or call."""
+"""Runs whose gas differs by less than this have done the same work. That covers the branch of a `min`, but no write,
+log or call."""
 
 SERIES_MIN: Final = 7
-"""The runs that show a word moving steadily with the limit. A random word does that once in 2,520 times."""
+"""How many runs must show a word moving steadily with the gas limit. A random word does that once in 2,520 times."""
 
 COMPARED_BYTES_MAX: Final = 4_096
 """A longer log or output is compared as a whole, which bounds the time."""
@@ -81,7 +83,8 @@ class ExceedsAllowance(NeedsMoreGas):
 
 
 class _Estimator:
-    """The runs of a call in one block."""
+    """Searches for the gas limit of one call in one block, and caches its runs. The *baseline* is the run with plenty
+    of gas, the highest limit."""
 
     def __init__(
         self,
@@ -97,10 +100,11 @@ class _Estimator:
         self._block: Final = block if wanted.max_fee_per_gas else block._replace(base_fee=Wei(0))
         self._trials: Final[dict[tuple[int, int], Trial]] = {}
         self._bought = 0
-        """The gas that the sender pays for in the run with plenty."""
+        """The gas that the sender pays for in the baseline run."""
 
     def run(self, gas_limit: int, bought: int | None = None) -> Trial | None:
-        """Run the call, and return None if it fails. By default, the sender buys all gas, as in a transaction."""
+        """Run the call with `gas_limit`, and return None if it fails. The sender pays for `bought` gas; by default
+        for all of it, as in a transaction."""
         trial = self._try(gas_limit, gas_limit if bought is None else bought)
         return trial if trial and trial.result.error is None else None
 
@@ -116,19 +120,20 @@ class _Estimator:
         if (affordable := self._highest_beside_payments()) is None:
             return self._estimate_without_payments()
         self._highest = affordable
-        # A call that is cut short burns its gas, so what that run has spent is no lower bound.
+        # A call that is cut short burns its gas, so the gas that the baseline has spent is no lower bound here.
         return _bisect(
             self.suffices, TRANSACTION_GAS, affordable, _guess(self._baseline_run().spent)
         )
 
     def suffices(self, gas_limit: int, bought: int | None = None) -> bool:
-        """Return whether the call does with this limit everything that it always does with plenty."""
+        """Return whether the call succeeds with `gas_limit`, and has the same effects as with plenty of gas, apart
+        from values that merely depend on the limit, such as a logged `gasleft()`. `bought` is as in `run`."""
         plenty, trial = self._baseline_run(), self.run(gas_limit, bought)
         if trial is None:
             return False
         if trial.effects == plenty.effects and trial.failed_frames <= plenty.failed_frames:
             return True
-        # Samples cost runs. They aren't worth it while a little more gas may be all that the call lacks.
+        # Each sample costs a run. So only cached ones are used while the call may simply need a little more gas.
         has_failures = trial.failed_frames > plenty.failed_frames
         ample = plenty.spent * 3 // 2 if has_failures else _guess(plenty.spent)
         may_run = trial.spent == plenty.spent or gas_limit >= ample
@@ -142,13 +147,14 @@ class _Estimator:
         )
 
     def _highest_beside_payments(self) -> int | None:
-        """Find the highest limit with which the call succeeds and makes its payments, if there is one."""
+        """Find the highest gas limit that the sender can pay for and still afford the payments that the call makes.
+        Return None if there is none, or if the sender's funds aren't what limits the call."""
         limits = range(self._highest + 1)
         gas = bisect_left(limits, True, key=lambda limit: self._is_unaffordable(limit, limit)) - 1
         # A contract may begin work that this limit can't finish, and skip that work with a lower one.
         while gas >= TRANSACTION_GAS and (not self.run(gas) or self._is_unaffordable(gas, gas)):
             gas -= gas // 8
-        # If no purchase could harm the run, the limit is too low to reach the payments.
+        # If even paying for the highest limit doesn't harm this run, it has too little gas to reach the payments.
         return gas if self._is_unaffordable(gas, self._highest) else None
 
     def _is_unaffordable(self, gas_limit: int, bought: int) -> bool:
@@ -157,13 +163,14 @@ class _Estimator:
             return False
         if (trial := self.run(gas_limit, bought)) is None:
             return True
-        # Buying a single gas shows the effects that only record the sender's exact balance.
+        # A run that pays for one unit of gas reveals the effects that merely record the sender's exact balance.
         return trial.effects != free.effects and not is_like(
             trial, [free, self.run(gas_limit, 1) or free]
         )
 
     def _estimate_without_payments(self) -> Gas:
-        """Find the exact limit for what a call does once buying the gas has made its payments fail."""
+        """Estimate the gas for a sender that can't afford both the gas and the call's payments: find the exact limit
+        for what the call does once the gas is paid. Raises ExceedsAllowance or AlwaysFails."""
         for _ in range(PURCHASES_MAX):
             suffices = partial(self.suffices, bought=self._bought)
             gas = bisect_left(range(self._highest), True, self._bought, key=suffices)
@@ -176,10 +183,11 @@ class _Estimator:
         return Gas(self._bought)
 
     def _samples(self, plenty: Trial, *, may_run: bool) -> Iterator[Trial]:
-        """Yield successful runs with other plentiful limits. Without `may_run`, yield only cached runs.
+        """Yield successful runs with the highest limit and with higher ones, to compare with the baseline `plenty`.
+        Without `may_run`, yield only cached runs.
 
-        No limit lies below the highest, which may be only just enough. They buy the least gas that any
-        transaction does, which shows the effects that depend on the sender's exact balance.
+        No lower limit is tried, because the highest may be only just enough. The runs pay for at least 21,000 gas, as
+        any transaction does, which reveals the effects that depend on the sender's exact balance.
         """
         unused, bought = self._highest - plenty.spent, max(self._bought, TRANSACTION_GAS)
         higher = [
@@ -242,7 +250,7 @@ def estimate_gas(
     gas = first.estimate()
     expected = first.run(gas)
     for other in others:
-        # Mostly the call takes the same course there, which takes one run to see.
+        # Usually the call behaves the same in the other block, and one run confirms that.
         run = other.run(gas)
         is_alike = (
             run is not None
@@ -268,13 +276,13 @@ def _bisect(suffices: Callable[[int], bool], too_low: int, enough: int, guess: i
             enough = guess
         else:
             too_low = guess
-            # Deep calls keep several 64ths back. Bisection would come down to this limit in six runs.
+            # Nested calls keep several 64ths back. Bisection would need six runs to reach this limit.
             near = guess + guess // 32
             if near < enough and suffices(near):
                 enough = near
     step = int(enough * TOLERANCE)
     if step < enough - too_low <= 3 * step:
-        # A large call mostly needs nearly all of that limit. One run shows it, where bisection takes two.
+        # A large call usually needs nearly all of `enough`. One run confirms that, where bisection takes two.
         if suffices(enough - step):
             enough -= step
         else:
@@ -307,24 +315,25 @@ def _is_plain(journal: Journal, wanted: CallMessage) -> bool:
 
 
 class _Word(NamedTuple):
-    """A word of an effect, in the run with one limit."""
+    """The value of one word of an effect, in the run with `gas_limit`."""
 
     gas_limit: int
     value: int
 
 
 def does_same_work(trial: Trial, plenty: Trial) -> bool:
-    """Return whether two runs cost the same, apart from writes that happen to change nothing in one of them."""
+    """Return whether the runs `trial` and `plenty` have as many failed frames, and spent nearly the same gas, not
+    counting the extra price of stores that change a word."""
     costs_the_same = abs(_work(trial) - _work(plenty)) < BRANCH_GAS
     return costs_the_same and trial.failed_frames == plenty.failed_frames
 
 
 def is_like(trial: Trial, samples: Sequence[Trial], nearby: Sequence[Trial] = ()) -> bool:
-    """Return whether `trial` does the work of the first sample, and differs only in what *follows the limit*, such
-    as a stored `gasleft()` or a random number that it seeds. The other runs show which bits follow the limit, so a
-    flag in the same log or slot still counts as a difference.
+    """Return whether the run `trial` does the same work as `samples[0]`, and its effects differ only in values that
+    depend on the gas limit, such as a stored `gasleft()` or a random number that it seeds.
 
-    `samples` have had plenty of gas. The runs in `nearby` have had a little more than `trial`.
+    `samples` are runs with plenty of gas, and `nearby` runs with a little more than `trial`. They show which bits
+    depend on the limit, so a flag in the same log or slot still counts as a difference.
     """
     plenty = samples[0]
     if not (does_same_work(trial, plenty) or _works_as_much(trial, samples)):
@@ -343,7 +352,7 @@ def is_like(trial: Trial, samples: Sequence[Trial], nearby: Sequence[Trial] = ()
 
 
 def _work(trial: Trial) -> int:
-    """Return the gas of a run, less what its SSTOREs cost for changing a word, or for filling an empty one
+    """Return the gas that `trial` has spent, less the surcharge of its SSTOREs for changing or filling a word
     (EIP-2929)."""
     prices = (RESET_GAS if word else SET_GAS for word in trial.replaced.values())
     return trial.spent - sum(price - WARM_SLOT_GAS for price in prices)
@@ -362,7 +371,8 @@ def _works_as_much(trial: Trial, samples: Sequence[Trial]) -> bool:
 
 
 def _adds_other_amounts(trial: Trial, samples: Sequence[Trial]) -> bool:
-    """Return whether all samples add the same amounts to the slots that their limits choose, and `trial` doesn't."""
+    """Return whether, in slots that differ between runs because the gas limit selects them, all `samples` add the
+    same amounts, but `trial` adds others."""
     fixed = set.intersection(*({*sample.replaced} for sample in samples))
     own, first, *others = (
         sorted(
@@ -375,7 +385,7 @@ def _adds_other_amounts(trial: Trial, samples: Sequence[Trial]) -> bool:
 
 def _unused_by(trial: Trial, names: Sequence[object]) -> list[bytes]:
     """Return the accounts and slots among `names` that `trial` neither changes nor reads."""
-    # Without their accounts, because a spread contract's effects have the addresses of its parts.
+    # Slots are compared without their accounts, because a spread contract's effects name its storage partitions.
     slots = {key[RECIPIENT_BYTES:] for key in trial.result.accessed} - {b""}
     keys = (name for name in names if isinstance(name, bytes) and name not in trial.effects)
     return [key for key in keys if key[RECIPIENT_BYTES:] not in slots]
@@ -384,7 +394,8 @@ def _unused_by(trial: Trial, names: Sequence[object]) -> list[bytes]:
 def _follows_limit(
     name: object, trial: Trial, samples: Sequence[Trial], nearby: Sequence[Trial]
 ) -> bool:
-    """Return whether the limit explains every bit in which an effect of `trial` differs from the first sample's."""
+    """Return whether the effect `name` differs between `trial` and `samples[0]` only in bits that depend on the gas
+    limit, judging by how it varies among `samples` and the `nearby` runs."""
     runs = trial, *samples, *nearby
     unchanged = next((run.replaced[name] for run in runs if name in run.replaced), None)
     values = [run.effects.get(name, unchanged) for run in runs]
@@ -403,19 +414,20 @@ def _follows_limit(
 
 
 def _explains(low: Sequence[_Word], high: Sequence[_Word]) -> bool:
-    """Return whether a word's variation among `low` limits and among `high` limits explains why `low[0]` and
-    `high[0]` differ.
-    """
+    """Return whether the difference between `low[0]` and `high[0]` is due to the gas limit alone. `low` are one
+    word's values in runs with low limits, and `high` in runs with plenty of gas. Each differing bit must also vary
+    within one of the two series, or lie within the reach of a steady trend."""
     own, wanted = low[0], high[0]
     # Runs with the same limit differ only in the gas that their sender has bought.
     records_balance = any(word != wanted for word in high if word.gas_limit == wanted.gas_limit)
     if own.value == wanted.value or records_balance:
         return True
-    # A record of the gas may have a cap, which all plentiful limits reach. Unlike a count, it has fine steps.
+    # A recorded gas value may have a cap, which all high limits reach. Unlike a count of work, it changes in fine
+    # steps among the low limits.
     fine = low if len({word.value for word in low}) >= SERIES_MIN else ()
     explained = reduce(or_, [word.value ^ wanted.value for word in high])
     for byte in _BYTE_MASKS:
-        # Among low limits, a flag has two values if its threshold lies between them.
+        # Among low limits, even a flag takes two values if its threshold lies between them, so three are required.
         if not explained & byte and len({word.value & byte for word in fine}) > 2:
             explained |= byte
     # A number's highest bits change only between distant limits.
@@ -426,8 +438,8 @@ def _explains(low: Sequence[_Word], high: Sequence[_Word]) -> bool:
 
 
 def _slope(words: Sequence[_Word]) -> float:
-    """Return how much a word changes for each gas of the limit, in its flattest step; 0 unless it keeps one
-    direction."""
+    """Return the smallest change of a word's value per unit of gas limit between neighbouring `words`. Return 0
+    unless there are enough of them, and all changes have the same direction."""
     slopes = [
         (after.value - before.value) / (after.gas_limit - before.gas_limit)
         for before, after in pairwise(sorted({*words}))
@@ -438,6 +450,7 @@ def _slope(words: Sequence[_Word]) -> float:
 
 
 def _bytes_of(value: object) -> bytes:
+    """Return an effect's `value` (a log, a word or an output) as bytes for comparing; b"" for anything else."""
     match value:
         case Log(recipient, topics, data):
             return (bytes([len(topics)]) + recipient).rjust(SLOT_BYTES) + b"".join(topics) + data

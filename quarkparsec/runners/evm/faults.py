@@ -67,5 +67,5 @@ _REASONS: Final[dict[type[VMError], str]] = {
 
 
 def reason_for(fault: VMError) -> str:
-    """Return the message for users. Faults that aren't in the table have their own."""
+    """Return geth's error message for `fault`, or the fault's own text if its class has no fixed message."""
     return _REASONS.get(type(fault)) or str(fault)

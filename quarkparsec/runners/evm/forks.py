@@ -40,7 +40,8 @@ def use_interpreter(
 
 
 def rules_in(block: BlockContext) -> Rules:
-    """Return the rules in a block, in which a call may have moved precompiled contracts."""
+    """Return the EVM's rules for `block`: those of its fork, with precompiled contracts at other addresses if a
+    call's overrides have moved them."""
     rules = RULES[block.fork]
     if block.precompiles is None:
         return rules

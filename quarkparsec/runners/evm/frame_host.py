@@ -29,7 +29,8 @@ PAIR_HASH_GAS: Final = 42
 
 
 def run_reserved(frame: Frame) -> None:
-    """Run a frame whose code begins with the reserved byte. Raises VMError, also if no machine has this prefix."""
+    """Run `frame`, whose code begins with 0xEF, in the machine for its prefix, such as Lua. Raises VMError, also if
+    no machine has that prefix: the EVM then meets an invalid opcode."""
     machine = machine_of(frame.code)
     if machine is None:
         run(frame)
@@ -172,7 +173,8 @@ class FrameHost:
         execute(frame)
 
     def _row(self, holder: Recipient, slot: Hash32) -> RowPlace:
-        """Pay for access to the account of a holder's rows, and find a row there."""
+        """Charge for access to the account that stores this contract's rows for `holder`, and return the account and
+        slot in which the row's `slot` is stored."""
         row = row_of(self.contract, holder, slot, self._hash)
         charge_access(self._frame, row.account)
         return row

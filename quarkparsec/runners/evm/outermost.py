@@ -44,7 +44,8 @@ def make_warm(world: World, to: Recipient | None, access_list: AccessList) -> No
 def run_outermost(
     world: World, to: Recipient | None, value: int, data: bytes, gas: int
 ) -> Outermost:
-    """Run a call, or a creation if `to` is None. `gas` is what the intrinsic gas leaves."""
+    """Run a transaction's outermost frame: a call of `to`, or a creation if `to` is None. `gas` is what is left after
+    the intrinsic gas."""
     if to is None:
         return _create(world, value, data, gas)
     if is_spread_switch(to, data, world.block):
@@ -67,7 +68,8 @@ def run_outermost(
 
 
 def give_up(world: World, to: Recipient | None) -> Outermost:
-    """Return the result of a transaction that is given up without a run: no effects, and no gas left."""
+    """Return the result of a transaction in an old block that fails without running, because it needed too many runs
+    or too long: no effects, and no gas left."""
     return Outermost(0, b"", None if to else _contract(world), VMError(faults.GIVEN_UP))
 
 

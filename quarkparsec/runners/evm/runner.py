@@ -59,10 +59,11 @@ def run_in_evm(
     terms: GasTerms,
     trial: Trial = FIRST_TRIAL,
 ) -> Outcome:
-    """Run any checked transaction in the EVM, in the journal's open transaction.
+    """Run the validated `transaction` in the EVM, in the journal's open transaction. After an internal error of this
+    node, undo the run and retry once with the plain interpreter.
 
-    Raises ExecutionFault if the plain interpreter fails, too. The transaction has changed nothing then. After any
-    other error, the journal can't be used any more.
+    Raises ExecutionFault if that fails, too. The transaction has changed nothing then. After any other error, the
+    journal can't be used any more.
     """
     rules = rules_in(block)
     for _ in range(2):
@@ -74,7 +75,7 @@ def run_in_evm(
             if _must_end_run(error):
                 raise
             journal.faults.append(Fault(transaction.hash, error))
-            # Another run would take the placeholders for the true values.
+            # A retry would take the placeholders for real values.
             if journal.accounts.missing:
                 return _missing(journal, transaction)
             journal.rollback(0)
@@ -93,10 +94,12 @@ def run_batch(
     read_word: ReadWord,
     reports_accesses: bool,
 ) -> tuple[list[BatchResult], object]:
-    """Run the first calls of a batch, perhaps none (`native.batches`). Only the readers of the journal change.
+    """Run `calls` in the native interpreter, up to the first that a batch doesn't support (`native.batches`). Nothing
+    is written to `journal`.
 
-    Returns their results, and the version that the journal may take once it has their words. After a fault of this
-    node, it has run none: `run_in_evm` will meet the fault again, or get by without the native interpreter.
+    Return the results, and the value for `journal.version` once the caller has written their changed words. Without
+    the native interpreter, or after an internal error, return no results: `run_in_evm` then runs the calls one by
+    one.
     """
     rules = rules_in(block)
     if rules.run_batch is not None:
@@ -158,7 +161,7 @@ def _run_once(
     except (QuarkparsecError, InvariantBroken):
         if not journal.accounts.missing:
             raise
-        return _missing(journal, transaction)  # placeholders have led the run into this error
+        return _missing(journal, transaction)  # the error may be due to placeholders
     fault, credited = outermost.fault, journal.row_credits
     return Done(
         FAILURE if fault else SUCCESS,
@@ -177,7 +180,8 @@ def _run_once(
 def _missing(
     journal: Journal, transaction: Transaction, stop: KeysNeeded | None = None
 ) -> NeedKeys:
-    """Undo the run, and return the entries of other shards that it has needed."""
+    """Undo the run of `transaction`, and return NeedKeys with the entries of other shards that it lacked, including
+    those in the exception `stop`."""
     noted = journal.accounts.missing.needs(journal.touches(()))
     last = () if stop is None else stop.needs
     left = 0 if stop is None else stop.gas_left
@@ -189,6 +193,8 @@ def _missing(
 def _run(
     world: World, transaction: Transaction, terms: GasTerms, abandoned_gas: Gas
 ) -> tuple[Outermost, Gas]:
+    """Charge the sender for the gas limit, run the outermost frame, and refund the unused gas. Return the frame's
+    result and the gas used. Raises KeysNeeded if the run has used placeholders."""
     journal, sender, limit = world.journal, transaction.sender, transaction.gas_limit
     journal.charge(sender, limit * terms.gas_price)
     if abandoned_gas and is_given_up(transaction, abandoned_gas):
@@ -201,7 +207,8 @@ def _run(
         gas = limit - terms.intrinsic_gas
         outermost = run_outermost(world, transaction.to, transaction.value, transaction.data, gas)
         if journal.accounts.missing:
-            # In a variable, it would form a cycle with its traceback, and keep the whole round in memory.
+            # The exception isn't kept in a variable: it would form a cycle with its traceback, and keep the whole
+            # round in memory.
             raise KeysNeeded(gas_left=outermost.gas_left)
     gas_used = gas_after_refund(limit - outermost.gas_left, world.refund, terms.floor_gas)
     journal.add_balance(sender, (limit - gas_used) * terms.gas_price)

@@ -177,7 +177,8 @@ class _Reporter:
         callee: Frame,
         precompile: Precompile | None,
     ) -> VMError | None:
-        """Run or refuse a call from `own` whose frame the native interpreter has made."""
+        """Run and report the call of `to` by `own`, for which the native interpreter has prepared the frame `callee`.
+        Report it as failed, without running it, if it is too deep or lacks funds."""
         world, message, kind = callee.state, callee.msg, CALLS[opcode]
         spent = message.value if opcode in _WITH_VALUE else 0
         is_too_deep = message.depth > CALL_DEPTH_MAX
@@ -228,7 +229,8 @@ class _Reporter:
         return run
 
     def _refused(self, frame: Frame, kind: str, requested: _CallRequest) -> None:
-        """Report a call that couldn't start. Its gas is already back in `frame`."""
+        """Report a call or creation that couldn't start, for lack of funds or because it is too deep. Its gas is
+        already back in `frame`, so the amount is reconstructed."""
         world, own = frame.state, frame.msg.storage_address
         stipend = CALL_STIPEND_GAS if requested.value and requested.to is not None else 0
         available = frame.gas - stipend

@@ -123,11 +123,8 @@ class World:
         del self.destroyed[destroyed:]
 
     def restart(self, checkpoint: Checkpoint, accessed: Set[bytes]) -> None:
-        """Roll back to `checkpoint`, before the outermost frame, and clear the records that survive even a failed
-        frame.
-
-        `accessed`: the keys that were accessed then.
-        """
+        """Reset this world for another call: roll back to `checkpoint`, taken before the outermost frame, and also
+        clear what a rollback keeps. `accessed` are the keys that were accessed at the checkpoint."""
         self.rollback(checkpoint)
         self.journal.forget_run(accessed)
         self.failed_frames = 0
@@ -144,7 +141,8 @@ class World:
         return hashed
 
     def log_transfer(self, sender: Recipient, recipient: Recipient, value: int) -> None:
-        """Log a payment like a transfer of a token that has the contract of ERC-7528."""
+        """Emit an ERC-20 Transfer log for a payment of `value` in the native currency, from the pseudo-address of
+        ERC-7528."""
         words = (party.rjust(32, b"\0") for party in (sender, recipient))
         topics = (TRANSFER_TOPIC, *map(Hash32, words))
         self.logs.append(Log(MONEY, topics, value.to_bytes(32, "big")))

@@ -25,10 +25,10 @@ class AbiType(NamedTuple):
     """The type of an argument or a result."""
 
     name: str
-    """The canonical one: `uint256`, not `uint`."""
+    """The canonical name: `uint256`, not `uint`."""
     least: int
     most: int
-    """The numbers that it holds."""
+    """The largest number of the type; `least` is the smallest."""
     python: type = int
     shift: int = 0
     """Bits on the right of the word that aren't used, as in bytesN."""

@@ -89,7 +89,8 @@ def digits(value: LuaValue) -> bytes:
 
 
 def read_number(literal: bytes) -> LuaValue:
-    """Return the value of 12, 0xff, 1e18 or 1.5e18. None if it isn't whole, or out of range."""
+    """Return the value of a number `literal` such as 12, 0xff, 1e18 or 1.5e18; None if it isn't whole, or is out of
+    range."""
     if literal[:2] in (b"0x", b"0X"):
         number = int(literal, 16)
     else:

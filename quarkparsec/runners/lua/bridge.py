@@ -28,7 +28,7 @@ class Bridge:
 
     running: Running | None
     arguments: tuple[LuaValue, ...]
-    """The arguments for the part of Lua that begins a program."""
+    """The arguments for the Lua code that starts a program."""
     results: tuple[LuaValue, ...]
     """The values that the program has returned."""
     error: BaseException | None
@@ -63,10 +63,10 @@ class Bridge:
         return call
 
     def service(self, function: LuaCallable) -> LuaCallable:
-        """Wrap `function`, which uses the host. The wrapper takes the rest of the program's gas allowance, and
-        returns a new allowance before the results.
+        """Wrap `function`, which uses the host, for calls from Lua. The wrapper first charges the gas that the
+        program has used, given what is `left` of its allowance. It returns a new allowance, followed by the results.
 
-        As in Lua, it doesn't see the arguments for which it has no parameters.
+        Surplus arguments are dropped, as in Lua. An exception is stored in `error`, and Lua gets None.
         """
         count = _parameters_of(function)
 
@@ -132,9 +132,10 @@ def _fact(running: Running, name: bytes) -> LuaValue:
 
 
 def _sort(running: Running, keys: LuaValue) -> LuaValue:
-    """Return the order of a table's keys, which are all strings in Lua: first the numbers, then the others.
+    """Sort the Lua list `keys` of a table's keys, which are all Lua strings: big numbers first, then real strings.
+    Return their 1-based indexes in that order.
 
-    It is a list of places. The keys themselves would be new strings in Lua, which nobody has paid for.
+    Returning the keys themselves would allocate new strings in Lua, which nobody has paid for.
     """
     found = [(not is_big(key), key) for key in keys.values()]
     return running.make_table(sorted(range(1, len(found) + 1), key=lambda place: found[place - 1]))

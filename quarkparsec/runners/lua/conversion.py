@@ -31,7 +31,7 @@ _BEFORE_RECIPIENT: Final = bytes(WORD_BYTES - RECIPIENT_BYTES)
 
 
 def encode(running: Running, types: tuple[AbiType, ...], values: tuple[LuaValue, ...]) -> bytes:
-    """Encode values of a program."""
+    """ABI-encode a program's `values` as `types`, and charge for their size. Raises ProgramError."""
     size = sum(
         [WORD_BYTES + len(value) if type(value) is bytes else WORD_BYTES for value in values]
     )
@@ -43,7 +43,8 @@ def encode(running: Running, types: tuple[AbiType, ...], values: tuple[LuaValue,
 
 
 def decode(running: Running, types: tuple[AbiType, ...], data: bytes) -> tuple[LuaValue, ...]:
-    """Decode values for a program, which pays for them, and not for other data that somebody has added."""
+    """ABI-decode `data` into Lua values of `types`. The program pays for the decoded values only, and not for extra
+    data that somebody has appended. Raises ProgramError."""
     try:
         values = abi.decode(types, data)
     except InvalidInput as error:
@@ -65,7 +66,7 @@ def to_program(running: Running, value: AbiValue) -> LuaValue:
 
 
 def recipient_of(value: LuaValue) -> Recipient:
-    """Return the account at an address, which is a number to programs."""
+    """Convert the Lua number `value` to an address. Raises ProgramError unless it fits in 160 bits."""
     word = word_of(value)
     if not word.startswith(_BEFORE_RECIPIENT):
         raise ProgramError("this number isn't an address")

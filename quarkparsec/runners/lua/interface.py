@@ -96,7 +96,8 @@ _SIGNATURES: Final[Cache[str, Signature]] = Cache(SIGNATURES_MAX)
 
 
 def signature_of(line: str) -> Signature:
-    """Read one line. The word `function` can be left out. Raises InvalidInput."""
+    """Parse `line`, one declaration in the human-readable ABI, with a cache. The word `function` can be left out.
+    Raises InvalidInput."""
     found = _SIGNATURES.get(line)
     if found is None:
         try:
@@ -108,10 +109,10 @@ def signature_of(line: str) -> Signature:
 
 
 def interface_of(lines: Iterable[str]) -> Interface:
-    """Read the lines of a program. Raises InvalidInput.
+    """Parse the `lines` of a program's interface. Raises InvalidInput.
 
-    Functions of the same name have different numbers of arguments. The program has one function for all of them,
-    which couldn't tell them apart otherwise.
+    Overloaded functions must differ in their number of arguments, because one Lua function implements them all, and
+    couldn't tell them apart otherwise.
     """
     functions: dict[bytes, Signature] = {}
     forms: set[tuple[str, int]] = set()
@@ -133,7 +134,7 @@ def interface_of(lines: Iterable[str]) -> Interface:
 
 
 def types_of(text: str) -> tuple[AbiType, ...]:
-    """Read types between commas. Raises InvalidInput."""
+    """Parse `text`, a comma-separated list of ABI types. Raises InvalidInput."""
     return tuple([parameter.kind for parameter in _parameters(text)])
 
 
@@ -170,7 +171,7 @@ def _parameters(text: str) -> list[Parameter]:
     return [*map(_parameter, text.split(","))] if text.strip() else []
 
 
-@lru_cache(SIGNATURES_MAX)  # the same few stand in most lines
+@lru_cache(SIGNATURES_MAX)  # most lines have the same few parameters
 def _parameter(text: str) -> Parameter:
     words = text.split()
     if not words:

@@ -47,8 +47,8 @@ from quarkparsec.runners.lua.values import (
 from quarkparsec.types import WORD_MAX, Hash32
 
 CAUGHT_BYTES_MAX: Final = 1_024
-"""What a program gets of the revert data of a call that it tries. With more, the called contract could use up its
-caller's gas."""
+"""The most revert data that a program gets from `try`. With more, the called contract could use up its caller's
+gas."""
 
 _ROOT_SLOT: Final = Hash32(bytes(WORD_BYTES))
 _NAME_BYTES_MAX: Final = 32
@@ -57,24 +57,26 @@ _name_hash: Final = lru_cache(1024)(keccak)
 
 
 def get(running: Running, *keys: LuaValue) -> LuaValue:
-    """Return a number of the contract's own storage."""
+    """Return the number that the contract's own storage has under `keys`."""
     return to_lua(running.host.load(_slot(running, keys)))
 
 
 def put(running: Running, *keys_and_value: LuaValue) -> None:
-    """Set a number of the contract's own storage."""
+    """Store a number in the contract's own storage. The last of `keys_and_value` is the number, and the others are
+    its keys."""
     *keys, value = _require_values(keys_and_value)
     running.check_may_change()
     running.host.store(_slot(running, tuple(keys)), unsigned(value))
 
 
 def read(running: Running, holder: LuaValue = None, *names: LuaValue) -> LuaValue:
-    """Return a number that lives with its holder."""
+    """Return the number in the contract's row `names` for `holder`. A row is stored in the shard of its holder."""
     return to_lua(running.host.load_row(recipient_of(holder), _slot(running, names)))
 
 
 def write(running: Running, holder: LuaValue = None, *names_and_value: LuaValue) -> None:
-    """Set a number that lives with its holder."""
+    """Set a row of `holder`, a number that is stored in that account's shard. The last of `names_and_value` is the
+    number, and the others name the row."""
     *names, value = _require_values(names_and_value)
     running.check_may_change()
     slot = _slot(running, tuple(names))
@@ -82,7 +84,8 @@ def write(running: Running, holder: LuaValue = None, *names_and_value: LuaValue)
 
 
 def credit(running: Running, holder: LuaValue = None, *names_and_amount: LuaValue) -> None:
-    """Add to a number that lives with its holder, without reading it."""
+    """Add to a row of `holder`, a number that is stored in that account's shard, without reading it. The last of
+    `names_and_amount` is the amount, and the others name the row."""
     *names, amount = _require_values(names_and_amount)
     running.check_may_change()
     slot = _slot(running, tuple(names))
@@ -97,11 +100,11 @@ def hash_of(running: Running, text: LuaValue) -> Hash32:
 
 
 def _slot(running: Running, keys: tuple[LuaValue, ...]) -> Hash32:
-    """Return the storage slot for `keys`. Each key is hashed with the slot of the keys before it, as in Solidity's
-    mappings.
+    """Return the storage slot for `keys`, and charge for them. Each key is hashed with the slot of the keys before
+    it, as in Solidity's mappings.
 
-    A string counts by its hash. Its place is the next one, because a number could be that hash, too. So no two lists
-    of keys have the same place.
+    A string key is replaced by its hash, and then 1 is added to the slot, because a number key could equal that hash.
+    So no two lists of keys have the same slot.
     """
     if not keys:
         raise ProgramError("a key is missing")
@@ -134,7 +137,8 @@ def balance(running: Running, account: LuaValue = None) -> LuaValue:
 
 
 def call(running: Running, *target_and_values: LuaValue) -> tuple[LuaValue, ...]:
-    """Call a function of another contract. If it fails, the program fails in the same way."""
+    """Call a function of another contract, and return its decoded results. If it fails, revert with its revert
+    data."""
     function, result = _call(running, *target_and_values)
     if not result.succeeded:
         raise ProgramReverted(result.output)
@@ -150,7 +154,7 @@ def try_call(running: Running, *target_and_values: LuaValue) -> tuple[LuaValue, 
 
 
 def pay(running: Running, to: LuaValue = None, amount: LuaValue = None) -> None:
-    """Send wei. If the recipient refuses it, the program fails in the same way."""
+    """Send `amount` wei to `to`. If that fails, revert with the recipient's revert data."""
     running.check_may_change()
     result = running.host.call(recipient_of(to), b"", value=unsigned(amount))
     if not result.succeeded:
@@ -212,7 +216,8 @@ def emit(running: Running, name: LuaValue = None, *values: LuaValue) -> None:
 
 
 def revert(running: Running, reason: LuaValue = None, *values: LuaValue) -> None:
-    """End the program: with an error of the interface and its values, with a text, or with nothing."""
+    """Revert the program: with the custom error named `reason` and its `values` if the interface declares it, or else
+    with `reason` as an `Error(string)`, or without data if there is no reason."""
     if reason is None:
         raise ProgramReverted
     text = text_of(reason)

@@ -34,8 +34,8 @@ _SIZE_BYTES: Final = 3
 _TOKENS_MAX: Final = 8 * CODE_BYTES_MAX
 """More than there are in any program."""
 _SOURCE_BYTES_PER_GAS: Final = 4
-"""Every source costs more than this: 32 bytes count as a token. So a call with less gas can fail before it copies
-and hashes the source, which would take longer than its gas pays for."""
+"""Every source costs more than one gas for so many bytes, because 32 bytes count as a token. So a call with less gas
+can fail before it copies and hashes the source, which would take longer than its gas pays for."""
 
 
 def deployable(source: bytes) -> bytes:
@@ -56,7 +56,8 @@ def run(host: Host) -> None:
     revert_data = _attempt(host)
     if revert_data is not None:
         host.output = revert_data
-        raise Revert(revert_data)  # here, where no other exception refers to the program's frames
+        # Raised outside the handler, so that no other exception keeps the program's frames alive.
+        raise Revert(revert_data)
 
 
 def _attempt(host: Host) -> bytes | None:
@@ -154,10 +155,12 @@ class Runtime:
     def run(
         self, running: Running, program: bytes, name: str, words: int, arguments: list[LuaValue]
     ) -> list[LuaValue]:
-        """Run a function of a program, whose arguments take `words` of memory. Raises what ends it.
+        """Run the function `name` of `program` with `arguments`, which take `words` of memory, and return its
+        results. Raises the error that ends it.
 
-        `str` is lupa's only way into Lua that keeps Python's global lock. With the others, each visit to the host
-        would wait for the lock. While three other shards compute, that makes a payment take three times as long.
+        Lua is entered through `str`, because that is lupa's only way in that keeps the GIL. With the others, each
+        call of the host would wait for the GIL. While three other shards compute, that makes a payment take three
+        times as long.
         """
         bridge = self._bridge
         bridge.running = running
@@ -173,7 +176,8 @@ class Runtime:
             left, has_returned, *results = bridge.results
             if not has_returned:
                 raise self._failure(running, left, results[0])
-            if bridge.error is not None:  # the program has gone on with a wrong value
+            # the program has continued with a wrong value after an error
+            if bridge.error is not None:
                 raise bridge.error
             running.settle(left)
             return results
@@ -188,7 +192,8 @@ class Runtime:
         return function
 
     def _failure(self, running: Running, left: int, line: LuaValue) -> BaseException:
-        """Return the exception that ended the program at `line` or after it, and charge the gas that it has used."""
+        """Return the exception for a program that has failed at `line` or after it, and charge its gas, of which
+        `left` remains. If Lua itself has failed, `line` is instead an exception or a message."""
         if isinstance(line, BaseException):
             return line
         if type(line) is not int:

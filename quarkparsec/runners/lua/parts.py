@@ -40,7 +40,7 @@ _CODES: Final = {
 
 
 class Lua:
-    """A Lua runtime that has nothing but some of our parts."""
+    """A sandboxed Lua runtime that has only the .lua files in `names` loaded, and the functions in `host`."""
 
     def __init__(self, host: Mapping[str, Any], names: Sequence[str]) -> None:
         self._runtime: Final[Any] = LuaRuntime(
@@ -59,7 +59,7 @@ class Lua:
         self._runtime.execute(_CLEANER)
 
     def table(self, content: Mapping[str, Any] | Sequence[Any]) -> Any:
-        """Return a table of Lua, also for the mappings inside."""
+        """Convert `content` to a Lua table. Nested mappings are converted, too."""
         if not isinstance(content, Mapping):
             return self._runtime.table_from(content)
         return self._runtime.table_from(

@@ -15,11 +15,11 @@ from typing import Final
 from quarkparsec.chain.rules import ONLY_GAS_DECIDES
 
 TOKEN: Final = 10
-"""The price of each word, number and sign of the source, on every call: a runtime may have to load the program. A
-line of the interface counts as 30 or so."""
+"""The price of each token of the source, on every call, because a runtime may have to load the program. A line of the
+interface counts as 30 tokens or so."""
 
 INCLUDED_TOKENS: Final = 1_000
-"""The 21,000 gas of a transaction pay for translating so much of the first program that it runs."""
+"""The tokens of a transaction's first program whose translation its 21,000 gas already pay for."""
 
 HASH_WORD: Final = 6
 """The price of each 32 bytes that are hashed, as in the EVM."""
@@ -30,7 +30,8 @@ class Prices:
     """The prices that differ between revisions, or that the parts in Lua need."""
 
     new_token: int
-    """Besides TOKEN, the first time that a transaction runs a source: it may have to be translated."""
+    """The extra price of each token the first time that a transaction runs a source, which may have to be
+    translated."""
     frame: int
     """The price of each call, which needs a runtime."""
     data_word: int
@@ -40,9 +41,9 @@ class Prices:
     line_byte: int
     """The price of each byte of a function's, event's or type's name that the program gives."""
     key: int
-    """The price of each key of a place in the storage, besides its hash."""
+    """The price of each key from which a storage slot is derived, besides its hash."""
     language: Mapping[str, int]
-    """The prices in a program, by what stands there."""
+    """The prices of the language's constructs."""
     library: Mapping[str, int]
     """What some functions of the library cost, besides what the host takes."""
 
@@ -113,5 +114,5 @@ PRICES: Final = Prices(
 
 
 def prices_in(revision: int) -> Prices:
-    """Return the prices in a block."""
+    """Return the prices under the rules' `revision`."""
     return PRICES if revision >= ONLY_GAS_DECIDES else FIRST_PRICES

@@ -48,14 +48,15 @@ _SCRIPTS: Final[Cache[bytes, Script]] = Cache(SCRIPTS_MAX)
 
 
 def script_of(source: bytes, host: Host) -> Script:
-    """Translate a source, and pay for it. Raises ProgramReverted with the reason if it isn't a program."""
+    """Return the translated script for `source`, from a cache if possible, and charge the same gas either way. Raises
+    ProgramReverted with the reason if the source is invalid."""
     kept = host.translations
     script: Script | None = kept.get(source)
     if script is not None:
         host.consume_gas(script.tokens * TOKEN)
         return script
     prices, included = prices_in(host.block.revision), 0 if kept else INCLUDED_TOKENS
-    kept[source] = None  # an attempt that fails uses up what is included, too
+    kept[source] = None  # even a failed attempt uses up the INCLUDED_TOKENS
     script = _SCRIPTS.get(source)
     if script is None or script.prices is not prices:
         script = _pay_and_translate(source, host, prices, included)
@@ -67,10 +68,14 @@ def script_of(source: bytes, host: Host) -> Script:
 
 
 def _first_price(tokens: int, prices: Prices, included: int) -> int:
+    """Return the gas for a transaction's first use of a source with `tokens` tokens, of which `included` are
+    translated for free."""
     return tokens * TOKEN + max(tokens - included, 0) * prices.new_token
 
 
 def _pay_and_translate(source: bytes, host: Host, prices: Prices, included: int) -> Script:
+    """Translate `source`, and charge for it. Stop with OutOfGas as soon as it has more tokens than the remaining gas
+    pays for."""
     affordable = (host.gas + included * prices.new_token) // (TOKEN + prices.new_token)
     translation = translate(source, min(affordable, host.gas // TOKEN), prices)
     if translation is None:
@@ -85,7 +90,8 @@ def _pay_and_translate(source: bytes, host: Host, prices: Prices, included: int)
 def translate(
     source: bytes, tokens_max: int, prices: Prices = PRICES
 ) -> Translation | Refusal | None:
-    """Translate a source. None if it has too many tokens."""
+    """Translate `source` with a pooled translator. Return a Refusal if it is invalid, and None if it has more than
+    `tokens_max` tokens."""
     translator = TRANSLATORS[prices].take()
     try:
         return translator.translate(source, tokens_max)
@@ -103,7 +109,8 @@ def script_from(translation: Translation | Refusal, prices: Prices = PRICES) -> 
 
 
 def _check_names(interface: Interface, translation: Translation) -> None:
-    """Raise InvalidInput unless each line of the interface has a function, and every function can be called."""
+    """Raise InvalidInput unless `translation` defines each function that `interface` declares, and has no function
+    that could never be called."""
     declared = {
         signature.name
         for signature in (*interface.functions.values(), *interface.special.values())
@@ -153,7 +160,7 @@ class Translator:
         return self._lua.bytes_used
 
     def translate(self, source: bytes, tokens_max: int) -> Translation | Refusal | None:
-        """Translate a source. None if it has too many tokens."""
+        """Translate `source`. Return a Refusal if it is invalid, and None if it has more than `tokens_max` tokens."""
         tokens, program, lines, functions, hidden = self._translate(source, tokens_max)
         if program is None:
             return None

@@ -38,7 +38,7 @@ class RuntimePool(Generic[T]):
         return len(self._idle)
 
     def take(self) -> T:
-        """Return a spare object that nobody else uses."""
+        """Remove an idle object from the pool and return it, or make a new one if there is none."""
         try:
             return self._idle.pop()
         except IndexError:

@@ -40,7 +40,7 @@ def to_lua(number: int) -> int | bytes:
 
 
 def is_big(value: bytes) -> bool:
-    """Return whether a string stands for a number."""
+    """Return whether the Lua string `value` encodes a number beyond 64 bits."""
     return len(value) == _NUMBER_BYTES and value.startswith(MARK)
 
 

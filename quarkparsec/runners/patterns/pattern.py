@@ -19,7 +19,8 @@ Sample = tuple[Transaction, WordRun]
 
 
 class Amount(NamedTuple):
-    """A constant, or with a `start`, that multiple of a word in a call's data ‖ value."""
+    """A predicted amount: the constant `factor` or, with a `start`, `factor` times the word at that offset in a
+    call's data ‖ value."""
 
     factor: int
     start: int | None = None
@@ -33,21 +34,23 @@ class Amount(NamedTuple):
 
 
 class Use(NamedTuple):
-    """One key. The numbers are those of formulas, and an account's slot is empty."""
+    """One key that calls use, and what they add to it. `account` and `slot` are numbers of formulas; for an account
+    itself, the slot's value is b""."""
 
     account: int
     slot: int
     amount: Amount | None
     """None if the calls only read the word."""
     is_conflict_key: bool = False
-    """Whether the calls change the word, and what they add anywhere depends on it, as on a pool's reserves."""
+    """Whether the calls change the word, and the amounts that they add depend on it, as on a pool's reserves. Such
+    calls must run one after another."""
 
     def key(self, values: Values) -> bytes:
         return values[self.account] + values[self.slot]
 
 
 class Pattern:
-    """What the calls of one function use."""
+    """Predicts which accounts and slots the calls of one function use, and what they add to each."""
 
     def __init__(self, formulas: Formulas, uses: list[Use], callees: list[int]) -> None:
         self.formulas: Final = formulas
@@ -57,18 +60,20 @@ class Pattern:
         """The average gas that such calls have recently used."""
         offsets = {formulas.offset_of(callee) for callee in callees}
         self.named: Final = sorted([offset for offset in offsets if offset is not None])
-        """Where the data names contracts. Two tokens may keep their balances in different slots."""
+        """The offsets in the call's data that hold addresses of called contracts. They matter because two tokens may
+        keep their balances in different slots."""
         self._named_inputs: Final = frozenset(
             [callee for callee in callees if formulas.offset_of(callee) is not None]
         )
         self._studied: Final = uses
         self._samples = 1
         self.reads_storage = False
-        """Whether runs have mostly needed a key that follows from a stored word, and zero was no good guess."""
+        """Whether most runs have used a key that is derived from a stored word, and whose own word wasn't zero."""
         self._adopt(uses)
 
     def promise(self, call: Transaction, table: WordTable, *, reads: bool) -> dict[bytes, int]:
-        """Predict what `call` adds to each key. Keys that depend on stored words are included only with `reads`."""
+        """Predict the keys that `call` uses, each with the amount that it adds; 0 if it only reads. That includes the
+        contracts whose code this shard lacks. Keys that depend on stored words are included only with `reads`."""
         values, promised = self._values(call, table), dict[bytes, int]()
         callees, uses = (self.callees, self.uses) if reads else self._direct
         for number in callees:
@@ -82,10 +87,11 @@ class Pattern:
         return promised
 
     def conflict_keys(self, call: Transaction, table: WordTable) -> list[bytes]:
-        """Return the names of `call`'s conflict keys: a contract ‖ the arguments that choose the slot, such as a
-        market.
+        """Return a name for each contended word on which the result of `call` depends, such as a pool's reserves.
+        Calls that share a name must run in the same shard.
 
-        So a market has one name, whichever of its words a function depends on.
+        A name is the contract ‖ the arguments that choose the slot. So a market has one name, whichever of its words
+        a function depends on.
         """
         values = self._values(call, table)
         return [b"".join([values[number] for number in name]) for name in self.conflict_names]
@@ -140,8 +146,8 @@ class Pattern:
         self._adopt(kept)
 
     def _values(self, call: Transaction, table: WordTable) -> Values:
-        """Return what follows from the named contracts alone, such as a pair's address, is computed once for a
-        table."""
+        """Return the values of the formulas for `call`. Those that depend only on the contracts that its data names,
+        such as a pair's address, are cached in `table`."""
         known = None
         if self.named:
             name = self, *[call.data[at : at + RECIPIENT_BYTES] for at in self.named]
@@ -152,13 +158,16 @@ class Pattern:
         return self.formulas.values(call, lambda key, _: table.word(key), known)
 
     def _adopt(self, uses: list[Use]) -> None:
+        """Make `uses` the pattern's keys, and derive from them the keys that need no stored word, and the formulas
+        for the names of conflict keys."""
         formulas, self.uses = self.formulas, uses
         direct = [use for use in uses if not formulas.reads_storage(use.account, use.slot)]
         self._direct = (
             [callee for callee in self.callees if not formulas.reads_storage(callee)],
             direct,
         )
-        # Calls that agree in more arguments share a conflict key with fewer, too. So that one stands for both.
+        # Calls that share a conflict key with more inputs also share the one that has a subset of those inputs. So
+        # the latter stands for both.
         names: dict[frozenset[int], list[int]] = {}
         conflict_keys = [
             (formulas.inputs(use.account, use.slot), use) for use in uses if use.is_conflict_key

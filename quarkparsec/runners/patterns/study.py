@@ -18,13 +18,13 @@ from quarkparsec.state.word_table import MASKS, NONCE, SLOT_KEY_BYTES, WordTable
 from quarkparsec.types import RECIPIENT_BYTES, SLOT_BYTES, WORD_MAX, Recipient, Slot
 
 STUDY_GAS_MAX: Final = 500_000
-"""Recording takes the slow interpreter, so a study follows a heavy call only this far."""
+"""The gas limit for a studied call. Recording its hashes needs the slow interpreter, so a heavier call is cut off."""
 
 USES_MAX: Final = 128
-"""The keys in a pattern. A run finds the others."""
+"""The most keys in a pattern. Any others are only found by running the call."""
 
 PROBES_MAX: Final = 12
-"""The words of a call that are tried as conflict keys: those of a swap over three pools."""
+"""How many of a call's words are tested for being conflict keys: enough for a swap over three pools."""
 
 _CALLS_BEFORE: Final = 4_099
 """A probe alters a word as much as this many calls would, which is about a busy epoch. A prime changes every
@@ -32,11 +32,12 @@ remainder."""
 
 
 class Study:
-    """The runs of one call on a table that nobody else uses."""
+    """Runs one call several times on a private table of words, to derive the pattern for similar calls."""
 
     def __init__(self, call: Transaction, table: WordTable, block: BlockContext) -> None:
         self._call: Final = replace(call, gas_limit=min(call.gas_limit, STUDY_GAS_MAX))
-        # In the next block the call is the first, and so also does what happens once a block, as interest does.
+        # The call is run as the first of the next block, so that it also does what happens once a block, such as
+        # accruing interest.
         later = block._replace(number=block.number + 1, timestamp=block.timestamp + 1)
         self._runner: Final = WordRunner(table, later)
         self.faults: Final = self._runner.journal.faults
@@ -44,11 +45,12 @@ class Study:
         table.words[call.sender] = call.nonce * NONCE + cost
 
     def sample(self) -> Sample:
-        """Return the call with a run."""
+        """Run the call, and return it with that run, as a sample against which patterns are checked."""
         return self._call, self._run({})
 
     def pattern(self) -> Pattern:
-        """Return the pattern for similar calls."""
+        """Run the call, derive formulas for the keys and amounts that it uses, and return them as a pattern. Words
+        that all senders share are tested for being conflict keys, by running the call again."""
         call, table, hashed = self._call, self._runner.table, dict[int, bytes]()
         run = self._run({}, hashed)
         accounts = {Recipient(key) for key in table.read if len(key) == RECIPIENT_BYTES}
@@ -82,7 +84,8 @@ class Study:
         return Pattern(formulas, uses, [*map(finder.account, callees)])
 
     def _is_conflict_key(self, key: bytes, run: WordRun, amount: int) -> bool:
-        """Rerun the call with the word of `key` altered, and return whether that changes what it adds."""
+        """Return whether the amounts that the call adds depend on the word of `key`. To find out, rerun it as if many
+        calls had each added `amount` to that word before, and compare with `run`."""
         other = self._run({key: _CALLS_BEFORE * amount})
         fee: dict[bytes, int] = {self._call.sender: 0}
         before, after = run.added | fee, other.added | fee
@@ -98,6 +101,8 @@ class Study:
     def _run(
         self, altered: Mapping[bytes, int], hashed: dict[int, bytes] | None = None
     ) -> WordRun:
+        """Run the call with the amounts in `altered` added to the table's words, and then restore the table. `hashed`
+        collects the inputs of its hashes."""
         journal = self._runner.journal
         journal.add(altered)
         run = self._runner.run(self._call, Trial(hashed=hashed))
@@ -107,7 +112,8 @@ class Study:
 
 
 def _by_slot(key: bytes) -> tuple[bytes, bytes]:
-    """Return a sort key that puts variables first, so that they name the conflict keys."""
+    """Return a sort key that orders a contract ‖ slot by its slot. So plain variables come first, and give the
+    conflict keys their names."""
     return key[RECIPIENT_BYTES:], key
 
 

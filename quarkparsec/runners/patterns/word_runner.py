@@ -23,17 +23,18 @@ from quarkparsec.types import RECIPIENT_BYTES, WORD_MAX, Recipient, Slot
 
 
 class WordRun(Struct, gc=False):
-    """One run of a call. Any run on the same `seen` words gives the same, if the sender has the nonce and can pay."""
+    """One speculative run of a call: the words that it has `seen`, and what it has `added`. Any run on the same
+    `seen` words gives the same result, if the sender has the nonce and can pay."""
 
     done: Done | None
-    """None if the run hasn't come to its end."""
+    """The outcome; None if the run didn't finish."""
     seen: dict[bytes, int]
     added: dict[bytes, int]
     is_barred: bool
 
 
 class WordRunner:
-    """The runs of one block on one table."""
+    """Runs calls of one block speculatively on a `WordTable`, without changing any shard."""
 
     def __init__(self, table: WordTable, block: BlockContext) -> None:
         self.table: Final = table
@@ -45,7 +46,8 @@ class WordRunner:
         table.barred.update([HISTORY_ADDRESS, *ROLE_CONTRACTS])
 
     def run(self, call: Transaction, trial: Trial = FIRST_TRIAL) -> WordRun:
-        """Run a call, and leave its additions in the table."""
+        """Run `call`, and return the words that it has read and the amounts that it has added, which stay in the
+        table. The run is *barred* if the call is invalid, or does something that the table can't express."""
         table, journal, block = self.table, self.journal, self._block
         words, read, added = table.words, table.read, {}
         read.clear()
@@ -64,11 +66,13 @@ class WordRunner:
             if (new := words[key]) != old:
                 added[key] = (new - old) & WORD_MAX
             elif not old and not table.look_up(holder := table.place(key)[0]):
-                # Writing a zero creates and deletes a missing partition or row, and that would end the leg.
+                # Writing a zero to a missing partition or row would create and delete that account, which would end
+                # the leg. So the account must be confirmed to exist.
                 read.add(holder + EXISTS)
                 table.word(holder + EXISTS)
         read.update(journal.accessed, journal.overwritten)
-        if block.coinbase in read:  # always warm, so the next run could use its cached code unseen
+        # The coinbase is always warm, so the next run could use its cached code without recording a read.
+        if block.coinbase in read:
             journal.version = object()
         seen = {key: words[key] for key in read if key in words}
         seen.update(journal.overwritten)
@@ -80,9 +84,8 @@ class WordRunner:
         return WordRun(done if isinstance(done, Done) else None, seen, added, is_barred)
 
     def _run_as_batch(self, call: Transaction, terms: GasTerms) -> WordRun | None:
-        """Run the checked `call` as a `batch` of one, which bypasses the journal. Returns None if it isn't
-        ordinary.
-        """
+        """Run the validated `call` as a `batch` of one, which is faster because it bypasses the journal. Return None
+        if the call needs more than a batch supports."""
         table, journal, block, to = self.table, self.journal, self._block, call.to
         is_usual = not (call.value or call.access_list or call.authorizations)
         if not (is_usual and to in table.at_hand and to and call.gas_limit <= BATCH_GAS_MAX):

@@ -50,10 +50,11 @@ def create2(frame: Frame) -> None:
 
 
 def has_collision(world: World, recipient: Recipient) -> bool:
-    """Return whether the address is already taken (EIP-684, EIP-7610). Its home knows every contract that was created
-    there.
+    """Return whether no contract may be created at `recipient`, because the address is taken (EIP-684, EIP-7610). Its
+    home shard knows every contract that was created there.
 
-    If the coinbase is paid at its home, a contract can only be created at its address under its home key.
+    Under old rules that pay the coinbase in its home shard, the coinbase's address also collides under any key but
+    its home key.
     """
     journal, block = world.journal, world.block
     is_payee = recipient == block.coinbase and block.pays_coinbase_at_home
@@ -140,7 +141,8 @@ def _deploy(frame: Frame) -> VMError | None:
 
 
 def _is_deployable(frame: Frame) -> bool:
-    """Return whether the machine of the returned code has run the init code, too."""
+    """Return whether the code that `frame` returns may start with 0xEF: it must belong to another machine, such as
+    Lua, and so must the init code."""
     machine = machine_of(frame.output)
     return machine is not None and machine is machine_of(frame.code)
 

@@ -56,7 +56,7 @@ def mul_mod(frame: Frame) -> None:
 
 
 def sign_extend(frame: Frame) -> None:
-    """SIGNEXTEND, from the byte that is counted from the lowest."""
+    """Execute SIGNEXTEND. The index of the sign's byte counts from the least significant byte."""
     stack = frame.stack
     index = stack.pop()
     if index < WORD_BYTES:
@@ -83,7 +83,7 @@ def bitwise_xor(frame: Frame) -> None:
 
 
 def byte(frame: Frame) -> None:
-    """BYTE, counted from the highest."""
+    """Execute BYTE. The index counts from the most significant byte."""
     stack = frame.stack
     index = stack.pop()
     stack[-1] = stack[-1] >> 248 - 8 * index & 0xFF if index < WORD_BYTES else 0

@@ -59,14 +59,14 @@ def store(frame: Frame, account: Recipient, slot: Slot, value: int) -> None:
 
 
 def credit(frame: Frame, account: Recipient, slot: Slot, amount: int) -> None:
-    """Charge for adding `amount` to the word in `slot` of `account`, and add it.
+    """Charge for adding `amount` to the word in `slot` of `account`, and add it, now or at the end of the block.
 
-    The price is always that of a new word, because the slot isn't read. With a lower price, all shards
-    together could flood a single shard with new words.
+    The price is always that of a new word, because the slot isn't read. With a lower price, all shards together could
+    flood a single shard with new words.
 
-    It is made at once if the account has its home in the same shard as the sender, or if the transaction uses the
-    word in another way, too. Otherwise it waits for the end of the block, wherever the transaction runs. Before
-    revision 4, and on a development chain, it is made at once if the executing shard has the word or can get it.
+    The addition is made at once if `account` has its home in the same shard as the sender, or if the transaction also
+    uses the word in another way. Otherwise it is deferred, wherever the transaction runs. Before revision 4, and on a
+    development chain, it is made at once if the executing shard has the word or can get it.
     """
     if frame.msg.is_static:
         raise WriteProtection

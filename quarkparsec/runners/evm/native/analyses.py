@@ -18,12 +18,13 @@ ANALYSES_MAX: Final = 512
 
 
 def address_of(code: bytes) -> int:
-    """Return where the bytes are, as long as they live."""
+    """Return the memory address of the contents of `code`. It is valid for as long as that object lives."""
     return ctypes.c_void_p.from_buffer(ctypes.c_char_p(code)).value or 0
 
 
 class Analysis(NamedTuple):
-    """The values for a frame's registers. They are valid as long as this lives."""
+    """A code and its bitmap of PUSH data (`marks`), with their memory addresses for a frame's registers. The
+    addresses are valid for as long as this tuple lives."""
 
     code_address: int
     marks_address: int
@@ -32,23 +33,23 @@ class Analysis(NamedTuple):
 
 
 class Analyses:
-    """The analysed codes of one host."""
+    """A cache of the JUMPDEST analyses of one host's codes."""
 
     def __init__(self, analyse: Callable[[int, int, int], object]) -> None:
         self._analyse: Final = analyse
         self._cached: Final[Cache[bytes, Analysis]] = Cache(ANALYSES_MAX)
         self._has_long_code = False
         self._in_use: Final[dict[bytes, Analysis]] = {}
-        """The analyses whose addresses the host may have. A transaction can call more contracts than the cache
-        holds, each again for 100 gas."""
+        """The analyses that are pinned, because the host may hold their addresses. A transaction can call more
+        contracts than the cache holds, each again for 100 gas."""
 
     @property
     def are_too_many(self) -> bool:
-        """Whether more analyses are in use than should outlast a transaction."""
+        """Whether the pinned analyses take so much memory that they should be released after the transaction."""
         return len(self._in_use) > ANALYSES_MAX or self._has_long_code
 
     def of_contract(self, code: bytes) -> Analysis:
-        """Return the analysis of a code that may run again. It lives until `release`."""
+        """Return the cached analysis of a deployed `code`, or make one. It is pinned in memory until `release`."""
         analysis = self._in_use.get(code)
         if analysis is None:
             analysis = self._cached.get(code)

@@ -26,7 +26,8 @@ from quarkparsec.runners.evm.native.host import (
 from quarkparsec.runners.evm.native.layout import WORD, Mailbox, Registers
 
 CALLS_BYTES_MAX: Final = 2**22
-"""The calls of a batch with their data. Data costs gas, so `runners.batch` stays far below this."""
+"""The maximum size of a batch's packed calls with their data. Data costs gas, so `runners.batch` stays far below
+this."""
 
 _NO_VALUE: Final = bytes(WORD)
 _REVERTED: Final = faults.EXECUTION_REVERTED.encode()
@@ -62,7 +63,8 @@ class BatchHost(Host):
 
     @entry
     def begin_batch(self, calls: Bytes, reports_accesses: bool) -> int:
-        """Take `Call`s, and run them until there is a request. END says that the results are complete."""
+        """Start a batch with the packed `calls`, and run it until the host needs Python. Return that request, or END
+        once the results are complete."""
         self._calls.size, self._position, self._reports_accesses = 0, 0, reports_accesses
         self._calls.add(calls)
         self.results.begin_list()
@@ -71,7 +73,8 @@ class BatchHost(Host):
 
     @entry
     def resume_batch(self) -> int:
-        """Take the answer to the last request, and continue."""
+        """Read Python's answer to the last request from the mailbox, and continue the batch. Return the next request,
+        or END."""
         return self._run_batch(self._take_answer())
 
     @entry
@@ -81,6 +84,8 @@ class BatchHost(Host):
         return END
 
     def _run_batch(self, request: int) -> int:
+        """Run the batch's calls one after another, until a request that Python must answer, or the end. Abort the
+        batch at a call that makes any other request, or whose effects a `BatchResult` can't express."""
         while True:
             request = self._run_until_request(request)
             if request in (READ_WORD, READ_CODE, COMPUTE, CHECK_TIME):
@@ -116,6 +121,7 @@ class BatchHost(Host):
             self.results.pack_text(_REVERTED if self.status == at.REVERTED else _OUT_OF_GAS)
 
     def _report(self) -> None:
+        """Append the `BatchResult` of the call that has just ended to `results`."""
         results, has_output = self.results, self.status != at.OUT_OF_GAS
         results.count += 1
         results.pack_array(8)

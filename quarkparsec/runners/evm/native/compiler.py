@@ -19,8 +19,8 @@ from quarkparsec.versions import RELEASE
 
 
 def target() -> str:
-    """Return everything but source on which the machine code may depend: compiler, system, processor, release, prices
-    and limits."""
+    """Return a text with everything besides the source on which the machine code may depend: compiler, system,
+    processor, release, prices and limits."""
     prices = [instruction[1:] for instruction in ALL]
     numbers = {name: value for name, value in vars(limits).items() if isinstance(value, int)}
     return repr((llvm.target(), RELEASE, prices, numbers))

@@ -14,7 +14,7 @@ from quarkparsec.runners.evm.native.layout import MEMORY_BYTES_MAX, WORD, Regist
 from quarkparsec.runners.evm.native.table import SLOT, Table
 
 STORED, STORED_TRANSIENTLY, TOUCHED, TRIED_TO_STORE, WARMED, TRIED_TO_ACCESS = range(6)
-"""The first four are changes, which the journal gets in their order."""
+"""The kinds of events. The first four are changes, which are applied to the journal in their order."""
 LOGGED, CALLED, UNDONE = range(6, 9)
 
 EVENTS_MAX: Final = 1_024
@@ -92,7 +92,8 @@ class Events(Record):
                 event.kind = UNDONE
 
     def flush(self, arena: memoryview, running: int, table: Table) -> None:
-        """Write the events to `flushed`, and forget them. `running` is the innermost frame."""
+        """Encode the events into `flushed`, for Python to apply to the journal, and clear them. `running` is the
+        offset of the innermost frame in `arena`."""
         out, frame = self.flushed, Registers(arena[running:])
         out.size = 0
         out.pack_array(4)
@@ -112,10 +113,10 @@ class Events(Record):
         self.reset()
 
     def can_summarize(self, table: Table, reports_accesses: bool) -> bool:
-        """Return whether `summarize` captures every effect that a whole transaction's events would have on the
-        journal.
+        """Return whether `summarize` captures every effect that this transaction's events would have on the journal.
 
-        A payment of nothing may delete an account. So may a zero in place of a zero, where accesses matter.
+        It doesn't after a payment of zero, which may delete an empty account. With `reports_accesses`, the same goes
+        for a store that leaves a zero slot at zero.
         """
         for index in range(self.count):
             event = self._events[index]
@@ -152,7 +153,8 @@ class Events(Record):
         out.close_array(start, count)
 
     def _write_segment(self, depth: int, first: int, end: int, table: Table) -> None:
-        """Write all of a segment but its refund."""
+        """Encode the events from `first` to before `end` as a segment of `flushed`, except for the refund, which the
+        caller appends."""
         self.flushed.pack_array(5)
         self.flushed.pack_number(depth)
         self._write_list(self.flushed, WARMED, first, end, table)
@@ -160,7 +162,8 @@ class Events(Record):
         self._write_list(self.flushed, LOGGED, first, end, table)
 
     def _write_list(self, out: Buffer, kind: int, first: int, end: int, table: Table) -> None:
-        """Write the events of a kind. STORED stands for all changes."""
+        """Encode the events of `kind` from `first` to before `end` into `out`, as a list. STORED selects all four
+        kinds of changes."""
         start, count = out.open_value(), 0
         for index in range(first, end):
             event = self._events[index]

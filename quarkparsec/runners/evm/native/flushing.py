@@ -31,11 +31,12 @@ _number: Final = int.from_bytes
 
 
 class Flusher:
-    """The journal's side of one host."""
+    """Applies one host's events to the journal, and tracks whether the host's cached words are still valid."""
 
     def __init__(self, host: Host) -> None:
         self.checkpoints: Final[dict[int, Checkpoint]] = {}
-        """By depth, for the frames that the host has begun, and that were running at a flush."""
+        """The journal's checkpoints, by depth, for the frames that the host has begun and that were running at a
+        flush."""
         self.version: object = None
         """The journal's version with which the table agrees; None if that isn't known."""
         self._host: Final = host
@@ -65,7 +66,8 @@ class Flusher:
         self.version = journal.version
 
     def catch_up(self, world: World) -> None:
-        """Tell the host that Python may have changed the journal since the last flush."""
+        """Invalidate the host's cache after Python may have changed the journal: always its warmth, and its words and
+        codes if the journal's version has changed."""
         self._host.forget(world.journal.version is not self.version)
         self.version = world.journal.version
 
@@ -78,7 +80,7 @@ def _change_otherwise(
         journal.set_transient_storage(recipient, slot, _number(word))
     elif kind == TOUCHED:
         interpreter.pay(world, recipient, recipient, 0)
-    else:  # a store in a frame that has failed leaves behind that the slot was written
+    else:  # a failed frame's store is undone, but its slot still counts as written
         checkpoint = journal.begin()
         journal.set_storage(recipient, slot, _number(word))
         journal.rollback(checkpoint)

@@ -49,7 +49,8 @@ GAS_MAX: Final = 2**62
 """A frame with more gas than a register holds is left to the plain interpreter. Only test vectors have such."""
 
 _LARGE_GAS: Final = at.KEPT_BYTES // 2
-"""The gas below which a transaction can't touch much more of the arena than is kept, unless it nests calls deeply."""
+"""Below this much gas, a transaction can't touch much more of the arena than KEPT_BYTES, unless it nests calls
+deeply."""
 
 _write_frame: Final = Struct("<q2Q7q12x20s12x20s32s").pack_into
 """Writes `Registers` from `gas` to `value`."""
@@ -87,7 +88,8 @@ class MachineCode(NamedTuple):
 
 
 class NativeInterpreter:
-    """Runs frames for any number of threads."""
+    """Runs EVM frames in machine code. It is thread-safe, because each running transaction gets a host of its own
+    from a pool."""
 
     def __init__(self, machine: MachineCode, secret: bytes) -> None:
         """Make the first host. `secret` seeds the tables (`table`). Raises OSError if there is no room for a host."""
@@ -110,10 +112,10 @@ class NativeInterpreter:
     def run_batch(
         self, world: World, calls: Sequence[BatchCall], read_word: ReadWord, reports_accesses: bool
     ) -> tuple[list[BatchResult], object]:
-        """Run `calls` in order, and stop before the first call that the host aborts (`batches`). The journal
-        doesn't change.
+        """Run `calls` in order, and stop before the first call that the host aborts (`batches`). The journal doesn't
+        change.
 
-        Returns their results, and the version that the journal may take once it has their words.
+        Return the results, and the value for `journal.version` once the caller has written their changed words.
         """
         runner = self._take()
         try:
@@ -146,19 +148,22 @@ class _HostRunner:
         """The block that the mailbox describes."""
         self._is_watched = False
         self._may_have_spread_words = False
-        """Whether the table may have lasting words of spread contracts, which a batch must be seen to use."""
+        """Whether the table may have cached words of spread contracts. A batch must not use those, because its reads
+        of them have to be recorded."""
 
     def run_first(self, frame: Frame) -> None:
-        """Execute the first frame that the host gets of a transaction. Raises VMError."""
+        """Execute `frame`, the first one of its transaction to run in this host, after preparing the table and the
+        mailbox. Raises VMError."""
         world, message = frame.state, frame.msg
         journal, is_watched = world.journal, world.rules.run_watched_call is not None
-        # What an access list has made warm is never noted as accessed, so the journal must see it being read.
+        # A key that an access list has warmed is never recorded as accessed. So the cache is emptied, and the journal
+        # sees the key being read.
         is_outdated = bool(journal.originals) or world.has_access_list
         self._prepare(world, is_watched=is_watched, is_outdated=is_outdated)
         self._may_have_spread_words = not journal.notes_all_spread_slots
         price = world.gas_price.to_bytes(WORD)
         _write_transaction(self._arena, BOX.origin, world.origin, price, message.storage_address)
-        # A watcher sees each access, because the host asks what is warm.
+        # With a watcher, the host has to ask Python about each key's warmth, so that the watcher sees each access.
         has_more = journal.accessed or journal.transient or world.has_access_list or message.depth
         self._numbers[_ANSWER] = not (has_more or is_watched)
         self._run(frame, at.FRAMES, self._host.begin)
@@ -197,13 +202,15 @@ class _HostRunner:
         return _decode_results(host.results.packed_list()), version
 
     def run_on_top(self, frame: Frame) -> None:
-        """Execute a frame that an instruction of the plain interpreter or another machine has made."""
+        """Execute `frame`, a nested call or creation that Python has started while this host is running, above the
+        current frames in the arena."""
         below = self._requests.running_frame()
         self._flusher.catch_up(frame.state)
         self._run(frame, below.memory_start + below.memory_bytes, self._host.resume)
 
     def release(self, gas_used: int) -> None:
-        """Free what a transaction with much gas or deep calls has needed."""
+        """Free memory after a transaction that has used `gas_used`: the pinned analyses if there are too many, and
+        the arena's pages after much gas or deep calls."""
         host = self._host
         if self._analyses.are_too_many:
             self._flusher.version = None
@@ -213,7 +220,8 @@ class _HostRunner:
             shrink(host)
 
     def _prepare(self, world: World, *, is_watched: bool, is_outdated: bool) -> None:
-        """Empty the table unless it agrees with the journal and the block."""
+        """Write the block of `world` to the mailbox if it has changed. Empty the host's table of cached words and
+        codes if it `is_outdated`, or the block or the journal has changed since it was filled."""
         if world.block is not self._block or is_watched or self._is_watched:
             self._describe(world.block, is_watched=is_watched)
         if is_outdated or world.journal.version is not self._flusher.version:
@@ -245,7 +253,8 @@ class _HostRunner:
         self._block, self._is_watched = block, is_watched
 
     def _run(self, frame: Frame, start: int, begin: Callable[[], int]) -> None:
-        """Execute a frame whose input goes to `start`, above the frames that are running. Raises VMError."""
+        """Copy the input and registers of `frame` into the arena at the offset `start`, above the running frames, and
+        execute it by calling `begin`. Raises VMError."""
         numbers, arena, message, size = self._numbers, self._arena, frame.msg, len(frame.msg.data)
         base = start + -size % WORD + size
         if frame.gas > GAS_MAX or base > at.BASE_MAX:
@@ -281,7 +290,8 @@ class _HostRunner:
         plain.run(frame)
 
     def _serve(self, frame: Frame, base: int, request: int) -> None:
-        """Answer requests until the frame at `base` has ended. Raises its fault."""
+        """Answer the host's requests, starting with `request`, until the frame at the offset `base` has ended. Copy
+        its gas and output to `frame`, and raise its fault if it has failed."""
         host, world = self._host, frame.state
         answers, resume, flusher = self._requests.answers, host.resume, self._flusher
         while request != END:

@@ -29,9 +29,9 @@ class Mailbox(Record):
     """The beginning of an arena."""
 
     frame: int
-    """The running frame."""
+    """The offset of the running frame."""
     resume: int
-    """How the running frame continues."""
+    """How the running frame continues: CONTINUE, PUSH_RESULT and so on."""
     returned_bytes: int
     callee: int
     wanted_gas: int
@@ -46,7 +46,7 @@ class Mailbox(Record):
     """What the host asks Python about: a recipient, or recipient ‖ slot."""
     answer: int
     original: memoryview = sized(WORD)
-    """Beside `result`: Python's answer, and a slot's word from before the transaction."""
+    """With `answer` and `result`, Python's answer to READ_WORD: the slot's word from before the transaction."""
     code: int
     marks: int
     code_bytes: int
@@ -61,7 +61,7 @@ class Mailbox(Record):
     """The cached block hashes, by the block's number modulo 256, and a flag for each that is present."""
 
     has_clz: int
-    """Whether the fork has the one instruction in which forks differ."""
+    """Whether the fork has CLZ, the only instruction in which the forks differ."""
     precompiles: memoryview = sized(2**9)
     """By its address, a flag for each precompiled contract."""
     coinbase: memoryview = sized(WORD)
@@ -80,11 +80,12 @@ class Registers(Record):
     gas: int
     code: int
     marks: int
-    """Addresses in the process: of the code, behind which there is a zero, and of a bit for each of its bytes that
-    says whether it is the data of a PUSH, to which no jump may lead."""
+    """The memory addresses of the code, which is followed by a zero byte, and of `marks`, a bitmap of the bytes that
+    are data of a PUSH, to which no jump may lead."""
     code_bytes: int
     lacks_checkpoint: bool
-    """Whether the host has begun the frame since it has last flushed its events, so that it can undo it alone."""
+    """Whether the frame began after the last flush. The journal then has no checkpoint for it, and the host can undo
+    it alone."""
 
     parent: int
     """The caller's frame; 0 if Python is the caller."""
@@ -105,7 +106,7 @@ class Registers(Record):
     memory_bytes: int
     output: int
     output_bytes: int
-    """Where the frame wants the output of its current call."""
+    """Where the output of the frame's current call is to be copied, and how many bytes at most."""
     has_balance: int
     balance: memoryview = sized(WORD)
     """The frame's own balance, while `has_balance` is set."""
@@ -141,8 +142,8 @@ FRAME_BYTES: Final = STACK + STACK_WORDS_MAX * WORD
 """A frame without its memory. There is always room for one more, so a call needn't check."""
 
 BASE_MAX: Final = ARENA_BYTES - MEMORY_BYTES_MAX - 3 * FRAME_BYTES
-"""A later frame might not have room for its memory, so it is left to the plain interpreter. No block can pay for
-one."""
+"""The highest offset for a frame. One beyond it might not have room for its memory, so it is left to the plain
+interpreter. No block can pay for that."""
 
 # --- how the running frame continues
 

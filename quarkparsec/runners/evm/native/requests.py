@@ -45,7 +45,7 @@ _number: Final = int.from_bytes
 
 
 class Requests:
-    """The answers for one host."""
+    """Answers one host's requests from the journal, and writes each answer to its mailbox."""
 
     def __init__(self, host: Host, flusher: Flusher, analyses: Analyses) -> None:
         self._host: Final = host
@@ -70,7 +70,7 @@ class Requests:
             requests.ROLL_BACK: self._roll_back,
             requests.FREE_CAPACITY: self._free_capacity,
         }
-        """By request. An answer may raise what the plain interpreter's instruction would."""
+        """The handler for each request. A handler may raise what the plain interpreter's instruction would."""
 
     def running_frame(self) -> Registers:
         return Registers(self._arena[self._box.frame :])
@@ -95,6 +95,8 @@ class Requests:
         self._numbers[_ANSWER] = world.journal.is_warm(bytes(box.key[: box.key_bytes]))
 
     def _read_code(self, world: World) -> None:
+        """Answer READ_CODE: write the address of the account's analysed code to the mailbox, and its kind, which says
+        whether the host may cache it and call it."""
         recipient, block = _read_slot(self._arena)[0], world.block
         code = visible_code(world, recipient)
         address, marks, _, _ = self._analyses.of_contract(code)
@@ -114,7 +116,8 @@ class Requests:
         self._numbers[_ANSWER] = kind
 
     def _read_account(self, world: World) -> None:
-        """Answer an instruction that reads a balance or a hash, and has paid for that."""
+        """Answer BALANCE, SELFBALANCE, EXTCODEHASH or BLOCKHASH, which is already paid for. Block hashes and the
+        frame's own balance are also cached in the arena."""
         box, opcode = self._box, self._host.status
         if opcode == op.BLOCKHASH:
             number = _number(box.operands[WORD : 2 * WORD])
@@ -150,7 +153,8 @@ class Requests:
         interpreter.pay(world, own, to, _number(value))
 
     def _compute(self, world: World) -> None:
-        """Run a precompiled contract. Without a value, that changes no state."""
+        """Run the precompiled contract that the host is calling without value, which changes no state. Write its
+        output and remaining gas to the arena, and whether it has succeeded."""
         arena, (base, _, _, to, _) = self._arena, _read_call(self._arena)
         start, size, *_ = _MESSAGE.unpack_from(arena, base)
         precompile, data = world.rules.precompiles[to], call_data(arena, start, size)
@@ -171,6 +175,8 @@ class Requests:
         self._flusher.catch_up(world)
 
     def _free_capacity(self, _: World) -> None:
+        """Answer FREE_CAPACITY, whose flush has already emptied the event log: also empty the table if it is more
+        than half full."""
         if self._host.table.count > ROWS_MAX // 2:
             self._host.forget(True)
 
@@ -201,7 +207,8 @@ class Requests:
         self._box.resume = at.CALL_FAILED if has_failed else at.CALL_SUCCEEDED
 
     def _run_instruction(self, world: World) -> None:
-        """Create a contract, or destroy one. The machine has paid the instruction's constant price."""
+        """Run CREATE, CREATE2 or SELFDESTRUCT with the plain interpreter's code, on the running frame. The machine
+        has charged the instruction's constant price."""
         frame = self._hosted(world)
         execute, _, pops, _ = world.rules.instructions[self._host.status]
         frame.stack = [*map(_number, _read_popped[pops](self._arena)[::-1])]
@@ -247,7 +254,8 @@ class _HostedFrame(Frame):
         self.registers: Final = registers
 
     def extend_memory(self, start: int, size: int) -> None:
-        """Every instruction calls this before it uses the memory."""
+        """Charge for and grow the frame's memory in the arena, and point `memory` at it. Every instruction calls this
+        before it uses the memory."""
         first, had = self.registers.memory_start, self.registers.memory_bytes
         has = self.pay_for_memory(had, start, size)
         if has > min(at.MEMORY_BYTES_MAX, at.ARENA_BYTES - 2 * at.FRAME_BYTES - first):

@@ -1,4 +1,4 @@
-"""The host's table: the slots and the codes that a block has used, and which of them are warm. It is in the subset.
+"""The host's table: the slots and the codes that a block has used, and which of them are warm. It is a kernel.
 
 Rows are found by *multiply-shift hashing* (Dietzfelbinger, 1996) with secret factors. Whatever two keys a contract
 chooses, they share a bucket once in 2^15 times, so a lookup visits hardly more than one row.
@@ -53,7 +53,7 @@ class Row(Record):
 
 
 class Table(Record):
-    """Rows by key."""
+    """A hash table of rows, by kind and key."""
 
     rows: Array[Row] = array(ROWS_MAX)
     count: int

@@ -106,8 +106,11 @@ def _decode_g1(data: bytes) -> Any:
 
 
 def _decode_g2(data: bytes) -> Any:
-    """Return the imaginary parts come first, so reversing the bytes of an Fp² element also puts its parts in mcl's
-    order."""
+    """Decode a point of G2 for mcl. Raises InvalidInput unless it is in G2.
+
+    The imaginary parts come first in `data`, so reversing the bytes of an Fp² element also puts its parts in mcl's
+    order.
+    """
     point = _G2()
     if _read_g2(point, data[63::-1] + data[:63:-1], _G2_BYTES, _AFFINE):
         raise InvalidInput("malformed point")

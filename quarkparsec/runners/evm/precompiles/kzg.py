@@ -59,7 +59,7 @@ def _scalar(data: bytes) -> Scalar:
 
 
 def _point(data: bytes) -> G1Point:
-    """Return a compressed point of the subgroup. Raises InvalidInput."""
+    """Decode a compressed point of G1. Raises InvalidInput unless it is in the subgroup."""
     try:
         return G1Point.from_compressed_bytes(data)
     except ValueError as error:
