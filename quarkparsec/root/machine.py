@@ -279,8 +279,8 @@ class RootMachine:
         return self.request(now_ms, self._rearrangement.set_autopilot, settings)
 
     def hold(self, now_ms: int, shard_id: ShardId) -> list[Effect]:
-        """Pause a shard for a move or a leader transfer: keep it out of new epochs. `Held` is announced once its last
-        block is final. Raises Rejected."""
+        """Pause a shard for a move or a leader transfer: keep it out of new epochs. `Held` is announced once the
+        shard has left them. Raises Rejected."""
         self._rearrangement.hold(shard_id)
         return self.request(now_ms, self._orders.wake, now_ms, shard_id)
 

@@ -433,7 +433,7 @@ class Schedule:
             taking_part = ()
         step = self._spreader.next_step(head, self._shards, has_room=self.has_room)
         if step is not None and not (step.quota or taking_part):
-            # A paused spreading only copies changed slots, and an empty block changes none.
+            # A paused spreading only tracks changed slots, and an empty block changes none.
             step = None
         taking_part = tuple(sorted({*taking_part, *shards_of_step(step, head.shard_count)}))
         topology = self._rearrangement.topology
@@ -474,7 +474,7 @@ class Schedule:
         self.pace.committed(now_ms, count, has_room=has_room)
         self.minute.committed(count, block.header.gas_used / block.header.gas_limit)
         self.minute.use_gas_limit(rules_after(self._genesis, block).gas_limit)
-        # Gateways from before this revision never send Hurry, and transactions that didn't fit the block must not be
+        # Gateways from before RUNS_ANYWHERE never send Hurry, and transactions that didn't fit the block must not be
         # delayed.
         if count > 1 and has_room and block.revision >= RUNS_ANYWHERE:
             self.pace.linger(now_ms)

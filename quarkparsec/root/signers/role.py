@@ -185,7 +185,7 @@ class Role:
 
     @property
     def signing_refusal(self) -> str | None:
-        """Why this cluster signs nothing; None if it may."""
+        """Why this cluster signs nothing; "" if it may sign."""
         return self._stored.signing_refusal
 
     @property

@@ -3,8 +3,8 @@
 Lua counts the gas that the program uses, and settles it with the host at each visit. Between two visits it has an
 *allowance*, which is small, so that the host can watch the time.
 
-No exception passes through Lua, which would keep it, and all that it refers to. It is noted here instead, Lua ends
-the program, and then it is raised again.
+No exception passes through Lua, which would keep it, and all that it refers to. The `bridge` stores it instead, Lua
+ends the program, and then it is raised again.
 """
 
 from __future__ import annotations
