@@ -437,7 +437,9 @@ class Connection(asyncio.Protocol):
             return
         transport.write(outgoing)
         if transport.get_write_buffer_size() > CONNECTION_BUFFER_BYTES_MAX:
-            log.warning("disconnecting a peer that doesn't read; check the hosts for overload")
+            log.warning(
+                "disconnecting a peer that doesn't read its messages; check the hosts for overload"
+            )
             transport.abort()
 
 

@@ -78,7 +78,7 @@ class Tunnel:
                 while self._incoming.pending:
                     pieces.append(self._tls.read(_RECORD_BYTES))
                     if not pieces[-1]:
-                        raise ssl.SSLZeroReturnError("the peer has ended it")
+                        raise ssl.SSLZeroReturnError("the peer has closed the TLS session")
         except ssl.SSLError as error:
             self.is_open = False
             raise HandshakeRefused(_explain(error)) from error

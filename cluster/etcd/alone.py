@@ -180,7 +180,7 @@ def _take_varint(message: memoryview) -> tuple[int, memoryview]:
         value |= (byte & 0x7F) << 7 * position
         if byte < 0x80:
             return value, message[position + 1 :]
-    raise ValueError("a number has no end")
+    raise ValueError("a varint is cut off")
 
 
 def _numbers(*values: int) -> bytes:

@@ -308,7 +308,7 @@ def await_admission(others: Access, peer_url: str) -> dict[str, str]:
     def check_added(etcd: Etcd) -> list[ListedMember]:
         members = list_members(etcd)
         if not any(member.peer_url == peer_url and not member.has_started for member in members):
-            raise Rejected("the leading master hasn't added it")
+            raise Rejected("the leading master hasn't added this etcd member")
         return members
 
     return _until_listed(others, peer_url, check_added)

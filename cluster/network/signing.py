@@ -111,7 +111,8 @@ class Signing:
             return
         if first:
             log.info(
-                "the blocks up to %d are signed; their producer's key can be deleted", first - 1
+                "the blocks up to %d are signed, so the former producer key can be deleted",
+                first - 1,
             )
 
     def close(self) -> None:

@@ -180,7 +180,7 @@ def cached(folder: Path, name: str, make: Callable[[], bytes]) -> bytes:
     it and the others wait."""
     try:
         if not folder.is_absolute():
-            raise OSError("the user has no home")
+            raise OSError("the user has no home directory")
         make_folder(folder, private=True)
         descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
     except OSError as error:

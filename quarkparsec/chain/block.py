@@ -561,7 +561,7 @@ def _decode_demand(item: rlp.Item) -> Demand:
 def _as_list(item: rlp.Item, size: int | None = None) -> list[rlp.Item]:
     """Return `item`. Raise InvalidInput unless it is a list, with `size` elements if that is given."""
     if not isinstance(item, list) or size not in (None, len(item)):
-        raise InvalidInput("a list in a block is malformed")
+        raise InvalidInput("malformed block: a list is missing, or has the wrong length")
     return item
 
 
@@ -576,5 +576,5 @@ def decode_sweep(item: rlp.Item) -> bytes:
 def _as_bytes(item: rlp.Item, size: int | None = None) -> bytes:
     """Return `item`. Raise InvalidInput unless it is a byte string, of `size` bytes if that is given."""
     if not isinstance(item, bytes) or size not in (None, len(item)):
-        raise InvalidInput("a field in a block is malformed")
+        raise InvalidInput("malformed block: a byte string is missing, or has the wrong length")
     return item

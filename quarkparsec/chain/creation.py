@@ -63,7 +63,8 @@ def random_key(entropy: bytes) -> ShardKey:
 
 
 def network_key(address: str) -> ShardKey:
-    """Return the shard key for a wallet at the IP address `address`. Raises InvalidInput."""
+    """Return the shard key that a client at the IP address `address` gives to its new contracts, so that those of
+    one network share a shard. Raises InvalidInput."""
     try:
         parsed = ip_address(address)
     except ValueError:

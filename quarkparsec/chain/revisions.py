@@ -22,7 +22,7 @@ borrows."""
 FEE_RULES: Final = 3
 """The revision from which a chain can have rules for its base fee, and a deny-list."""
 
-CHECKED_PLACES: Final = 4
+CHECKED_PLACEMENT: Final = 4
 """The revision from which a follower checks the keys and accounts that the producer has chosen."""
 
 MEMBERS_AND_ROLES: Final = 4
@@ -79,7 +79,7 @@ def allows_sums(revision: int, *, any_key: bool) -> bool:
 
     `any_key` is whether the chain's `contract_calls` has that value.
     """
-    return any_key and revision >= CHECKED_PLACES
+    return any_key and revision >= CHECKED_PLACEMENT
 
 
 def upgrade_advice(revision: int, known: int) -> str:

@@ -26,7 +26,7 @@ from quarkparsec.chain.permissions import USUAL_PERMISSIONS as USUAL_PERMISSIONS
 from quarkparsec.chain.permissions import AllowList as AllowList
 from quarkparsec.chain.permissions import Permissions as Permissions
 from quarkparsec.chain.revisions import ADMINS_SEND, APPROVERS, DIRECT_MINTS, RESERVE_REFILLS
-from quarkparsec.chain.revisions import CHECKED_PLACES as CHECKED_PLACES
+from quarkparsec.chain.revisions import CHECKED_PLACEMENT as CHECKED_PLACEMENT
 from quarkparsec.chain.revisions import CHILDREN_AT_HOME as CHILDREN_AT_HOME
 from quarkparsec.chain.revisions import FEE_RULES as FEE_RULES
 from quarkparsec.chain.revisions import LATEST_REVISION as LATEST_REVISION

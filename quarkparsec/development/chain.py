@@ -256,7 +256,7 @@ class DevChain:
             )
         if wanted.base_fee_doubling_s:
             raise Rejected(
-                "the base fee of a development chain moves with its blocks, not with time"
+                "a development chain can't have a doubling time for its base fee, which changes with each block"
             )
         if wanted.live_spreading:
             raise Rejected(

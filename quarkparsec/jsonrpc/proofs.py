@@ -121,7 +121,7 @@ async def prove_latest(node: Node, recipient: Recipient, slots: tuple[Slot, ...]
             )
             if _matches_root(block, shard_id, proof) and (fits_home or not is_away):
                 return Proven(block, shard_id, proof, home if is_away else None)
-    raise Unavailable("the shards change faster than they can be proved, try again in a moment")
+    raise Unavailable("the shards keep changing while the proof is built, try again in a moment")
 
 
 async def prove_parts(

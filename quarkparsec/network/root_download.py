@@ -193,7 +193,7 @@ class RootDownload:
             named = (pivot.producer, rules_after(self._genesis, pivot).producer) if pivot else ()
             if not (signer in named if pivot else authority.was_ever_producer(signer)):
                 raise InvalidInput(
-                    f"the landmarks are signed by {data(signer)}, who is no producer"
+                    f"the landmarks are signed by {data(signer)}, who is not a producer"
                 )
             page = msgspec.msgpack.decode(encoded, type=Landmarks)
             if not pivot and signer != authority.producer_of(page.pivot + 1):

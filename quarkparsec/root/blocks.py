@@ -89,7 +89,7 @@ def check_summary(summary: ShardSummary, plan: EpochPlan, parent: RootBlock, tip
     for name, (found, wanted) in expected.items():
         if found != wanted:
             raise InvalidInput(f"its block has the wrong {name}")
-    if not goes_on(previous.sweep, summary.sweep):
+    if not is_cursor_step_valid(previous.sweep, summary.sweep):
         raise InvalidInput("its garbage collection cursor moved backwards")
 
 
@@ -266,7 +266,7 @@ def swept_percent(sweep: bytes) -> int:
     return int.from_bytes(sweep, "big") * 100 >> 8 * RECIPIENT_BYTES
 
 
-def goes_on(before: bytes, after: bytes) -> bool:
+def is_cursor_step_valid(before: bytes, after: bytes) -> bool:
     """Return whether garbage collection can move from the cursor `before` to `after` in one block: it never goes
     back."""
     return after == SWEPT or (before != SWEPT and after >= before)

@@ -191,9 +191,7 @@ class HealthTracker:
         for number, group in enumerate(groups):
             shard_id = ShardId(number)
             known = self.latest.replicas[shard_id : shard_id + 1]
-            last = {
-                views_of_shard.slave: views_of_shard for view in known for views_of_shard in view
-            }
+            last = {view.slave: view for views_of_shard in known for view in views_of_shard}
             replicas.append(
                 [
                     self._replica(now_s, shard_id, group.leader, slaves[name], last.get(name))

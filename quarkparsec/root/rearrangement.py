@@ -121,7 +121,7 @@ class Rearrangement:
         topology = self._latest.moved(move)
         shard = self._shard(move.shard_id)
         if shard.hold is not Hold.TAKEN:
-            raise Rejected(f"shard {move.shard_id} isn't held for a move")
+            raise Rejected(f"shard {move.shard_id} isn't paused for a move")
         shard.hold = Hold.MOVED
         self._moved[self._write(topology)] = shard
 
@@ -133,7 +133,7 @@ class Rearrangement:
         topology = self._latest.led(shard_id, slave)
         shard = self._shard(shard_id)
         if shard.joined or shard.hold is Hold.MOVED:
-            raise Rejected(f"shard {shard_id} takes part in the epochs")
+            raise Rejected(f"shard {shard_id} is still active")
         shard.hold = Hold.MOVED
         self._moved[self._write(topology)] = shard
 

@@ -94,7 +94,7 @@ class Position(NamedTuple):
             number, digest = text.decode().split()
             return cls(int(number), bytes.fromhex(digest))
         except ValueError as error:
-            raise Corrupt(f"{text!r} is no position in the root log") from error
+            raise Corrupt(f"{text!r} is not a position in the root log") from error
 
 
 COPYING: Final = Position(0, bytes(_DIGEST_BYTES))

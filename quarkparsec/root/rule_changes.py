@@ -202,7 +202,7 @@ def outlook_of(last: RootBlock, rules: ChainRules, wanted: RuleChange) -> Outloo
             f"so it can hold from block {earliest} on"
         )
     if (wanted.min_base_fee or wanted.fixed_base_fee) and not last.header.base_fee:
-        raise Rejected("this chain has free gas for good, so it has no lowest or fixed base fee")
+        raise Rejected("this chain always has free gas, so it has no lowest or fixed base fee")
     upcoming = still_upcoming(last)
     before = _rules_at(rules, upcoming, wanted.block)
     after = _rules_at(rules, scheduled(rules, upcoming, wanted), wanted.block)

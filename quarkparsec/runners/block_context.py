@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 from quarkparsec.chain.contract_keys import ContractKeys
 from quarkparsec.chain.fork import Fork
 from quarkparsec.chain.rules import (
-    CHECKED_PLACES,
+    CHECKED_PLACEMENT,
     LATEST_REVISION,
     RUNS_ANYWHERE,
     USUAL_PERMISSIONS,
@@ -103,7 +103,7 @@ class BlockContext(NamedTuple):
     def checks_places(self) -> bool:
         """Whether the rules are of revision 4 or later, in which followers verify the shard keys and accounts that
         the producer has chosen (shard/lanes/frame_keys.py)."""
-        return self.revision >= CHECKED_PLACES
+        return self.revision >= CHECKED_PLACEMENT
 
     @property
     def asks_homes(self) -> bool:

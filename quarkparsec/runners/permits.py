@@ -19,7 +19,7 @@ from quarkparsec.chain.permissions.roles import (
     role_place,
     role_slot,
 )
-from quarkparsec.chain.rules import CHECKED_PLACES
+from quarkparsec.chain.rules import CHECKED_PLACEMENT
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.state.journal import Journal
@@ -55,7 +55,7 @@ def may_delegate(journal: Journal, block: BlockContext, account: Recipient) -> b
     """Return whether EIP-7702 authorizations and delegations of `account` take effect. From revision 4 on, they do
     only if it may send transactions, because both let it spend."""
     has_role = partial(_has_role, journal)
-    return block.revision < CHECKED_PLACES or block.permissions.may_send(account, has_role)
+    return block.revision < CHECKED_PLACEMENT or block.permissions.may_send(account, has_role)
 
 
 def may_create(

@@ -89,7 +89,7 @@ def read_finalized(reader: Reader) -> Epoch | None:
     return None if encoded is None else decode_epoch(encoded)
 
 
-def read_joined(reader: Reader, epoch: Epoch) -> tuple[bytes, ...]:
+def read_unmerged_contracts(reader: Reader, epoch: Epoch) -> tuple[bytes, ...]:
     """Return the contracts that still had a separate storage for each shard key at `epoch`, because the migration
     that merged those came later."""
     encoded = reader.get(JOINED_KEY) or b""

@@ -26,9 +26,9 @@ from quarkparsec.state.stored import (
     decode_word,
     read_code,
     read_head,
-    read_joined,
     read_oldest,
     read_place,
+    read_unmerged_contracts,
 )
 from quarkparsec.state.tables import ACCOUNT, STORAGE, account_key, code_key, storage_key
 from quarkparsec.state.visibility import seen_in
@@ -77,7 +77,9 @@ class StateView:
         self._is_head: Final = self.epoch == head
         if not self._is_head and self.epoch < read_oldest(snapshot):
             raise PrunedHistory(f"the state of block {epoch} is no longer kept")
-        self._joined: Final = () if self._is_head else read_joined(snapshot, self.epoch)
+        self._joined: Final = (
+            () if self._is_head else read_unmerged_contracts(snapshot, self.epoch)
+        )
 
     def account(self, recipient: Recipient, key: ShardKey | None = None) -> Account | None:
         """Return the account of `recipient`, in reduced form if it belongs to another shard (`visibility`). `key`

@@ -121,7 +121,7 @@ def check_max_shards(count: int) -> None:
     """Raise InvalidInput unless splits can end at this number of shards."""
     if count and not (is_shard_count(count) and count <= SHARDS_MAX):
         raise InvalidInput(
-            f"the maximum number of shards is a power of two up to {SHARDS_MAX}, or 0 for no splits, not {count}"
+            f"the maximum number of shards must be a power of two up to {SHARDS_MAX}, or 0 for no splits, not {count}"
         )
 
 
@@ -129,7 +129,9 @@ def check_copy_rate(mb_per_s: int) -> None:
     """Raise InvalidInput unless copies may be limited to this rate."""
     least, most = COPY_RATE_RANGE_MB_PER_S
     if not least <= mb_per_s <= most:
-        raise InvalidInput(f"the rate of copies is between {least} and {most:,} MB/s")
+        raise InvalidInput(
+            f"the rate limit for copying replicas must be between {least} and {most:,} MB/s"
+        )
 
 
 def check_replace_after(time_ms: int) -> None:
@@ -137,5 +139,6 @@ def check_replace_after(time_ms: int) -> None:
     least_ms, most_ms = REPLACE_AFTER_RANGE_MS
     if not least_ms <= time_ms <= most_ms:
         raise InvalidInput(
-            f"replicas are replaced after {duration_text(least_ms)} to {duration_text(most_ms)}"
+            f"the wait before a replica is replaced must be between {duration_text(least_ms)} "
+            f"and {duration_text(most_ms)}"
         )

@@ -9,7 +9,7 @@ import pytest
 from quarkparsec.chain.block import SWEEP_BEGINS, SWEPT, RootBlock
 from quarkparsec.errors import Rejected
 from quarkparsec.limits import SHARDS_MAX
-from quarkparsec.root.blocks import check_split, divide, goes_on, swept_percent
+from quarkparsec.root.blocks import check_split, divide, is_cursor_step_valid, swept_percent
 from quarkparsec.root.genesis import genesis_root_block
 from quarkparsec.types import Wei
 from tests.root.two_shards import GENESIS
@@ -69,9 +69,9 @@ def test_a_block_has_the_progress_of_each_sweep() -> None:
 
 def test_a_sweep_never_goes_back() -> None:
     early, late = b"\x01" * 20, b"\x02" * 20
-    assert goes_on(early, late)
-    assert goes_on(early, early)
-    assert goes_on(late, SWEPT)
-    assert goes_on(SWEPT, SWEPT)
-    assert not goes_on(late, early)
-    assert not goes_on(SWEPT, early)
+    assert is_cursor_step_valid(early, late)
+    assert is_cursor_step_valid(early, early)
+    assert is_cursor_step_valid(late, SWEPT)
+    assert is_cursor_step_valid(SWEPT, SWEPT)
+    assert not is_cursor_step_valid(late, early)
+    assert not is_cursor_step_valid(SWEPT, early)

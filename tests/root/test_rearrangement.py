@@ -349,7 +349,7 @@ def test_only_one_shard_can_be_held_and_it_must_be_present() -> None:
 
 def test_only_a_held_shard_can_move_and_only_to_another_known_slave() -> None:
     driven = joined()
-    with pytest.raises(Rejected, match="isn't held"):
+    with pytest.raises(Rejected, match="isn't paused"):
         move(driven)
     hold(driven)
     with pytest.raises(Rejected, match="no slave"):

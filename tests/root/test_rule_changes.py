@@ -200,5 +200,5 @@ def load_findings(made, parent):
 def test_a_chain_with_free_gas_gets_no_price():
     head = block(joined())
     free = replace(head, header=replace(head.header, base_fee=0))
-    with pytest.raises(Rejected, match="free gas for good"):
+    with pytest.raises(Rejected, match="always has free gas"):
         outlook_of(free, free.rules, RuleChange(0, min_base_fee=7))

@@ -188,7 +188,9 @@ def _read_new(file: Path) -> NewSecrets:
     except InvalidInput:  # random bytes, such as those of `secret`, may begin like UTF-16
         found = None
     if found is None:
-        raise InvalidInput(f"{file} is damaged, or wasn't written by replace-secrets new")
+        raise InvalidInput(
+            f"{file} is damaged, or wasn't written by `quarkparsec replace-secrets new`"
+        )
     if not is_private(file):
         raise InvalidInput(f"{file} is readable by others; run `chmod 600 {file}`")
     return NewSecrets(*(bytes.fromhex(digits.decode()) for digits in found.groups()))

@@ -167,7 +167,7 @@ def main(
             return
         with progress_bars() as track:
             genesis = genesis_of(backup, track, checks_summary=bool(anchor))
-            is_host = directory.config.exists()
+            has_config = directory.config.exists()
             roll_forward = (
                 partial(reader.roll_forward, folder=data_dir, track=track) if reader else None
             )
@@ -186,7 +186,7 @@ def main(
         click.echo(line)
     for note in _missing_settings(directory, genesis):
         click.echo(f"Note: {note}")
-    if is_host:
+    if has_config:
         click.echo("Once all hosts have restored this block, start them as a new cluster")
         return
     flags = " --dev" if genesis.development else ""
@@ -240,8 +240,8 @@ def restore(
     Raises QuarkparsecError, OSError.
     """
     _check_is_unused(directory)
-    is_host = directory.config.exists()
-    if is_host:
+    has_config = directory.config.exists()
+    if has_config:
         config = _host_config(backup, genesis, directory, shape)
     else:
         config = _local_config(replace(genesis, shard_count=backup.description.shards), shape)
@@ -255,7 +255,7 @@ def restore(
             put(root, restored_batch(genesis, root, follows=bool(config.follow)))
         distribute(unpacked, draft.path, genesis, config)
         shutil.rmtree(unpacked)
-        if not is_host:
+        if not has_config:
             write_file(draft.genesis, backup.genesis_pieces())
             save_summary(draft.genesis, backup.summary or summary_of(backup.genesis, genesis))
             draft.create_secrets()

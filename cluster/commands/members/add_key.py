@@ -125,7 +125,7 @@ def _key_from_options(options: dict[str, Any]) -> StoredKey:
         )
     if not options["url"]:
         if options["address"] or any(options[name] for name in _FILES):
-            raise click.UsageError("the options of --external-signer need its url")
+            raise click.UsageError("the --external-signer options require --external-signer.url")
         return (
             read_key(options["file"], options["password"])
             if options["file"]

@@ -65,7 +65,7 @@ def main(host: str, yes: bool, dry_run: bool, cancel: bool, data_dir: Path) -> N
     on any host. If it is interrupted, the cluster continues with the retirement; run it again to watch.
     """
     if cancel and dry_run:
-        raise click.UsageError("name either --cancel or --dry-run")
+        raise click.UsageError("use either --cancel or --dry-run")
     directory = DataDirectory(data_dir)
     directory.check_is_there()
     check_runs(load_config(directory.config))

@@ -110,7 +110,7 @@ class Proposal(NamedTuple):
         text = "\n".join(line.rstrip() for line in text.strip().splitlines())
         if (head := _HEAD.match(text)) is None:
             raise InvalidInput(
-                "this is no proposal: it must begin as `change-rules` has written it"
+                "the text is not a proposal: it must begin as `change-rules` has written it"
             )
         if _HASH_LABEL in text:
             raise InvalidInput("this is only a summary: name the file with the whole proposal")

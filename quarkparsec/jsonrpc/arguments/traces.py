@@ -127,7 +127,7 @@ def _switches(fields: dict[str, Any], names: dict[str, str]) -> dict[str, Any]:
 def _opcodes(value: object) -> frozenset[int]:
     opcodes = frozenset(map(parse_uint64, as_list(value)))
     if max(opcodes, default=0) > _OPCODE_MAX:
-        raise InvalidInput(f"{max(opcodes):#x} is no opcode")
+        raise InvalidInput(f"{max(opcodes):#x} is not an opcode")
     return opcodes
 
 

@@ -107,11 +107,8 @@ class EpochImport:
         for shard_id, block in self.built.items():
             seals.summaries[shard_id] = block.summary
             seals.list_parts[shard_id] = with_list_parts(block, seals.outlines).list_parts
-        return (
-            find_result_error(
-                self._root, self._parent, seals.summaries, seals.credited, seals.roots()
-            )
-            or None
+        return find_result_error(
+            self._root, self._parent, seals.summaries, seals.credited, seals.roots()
         )
 
     def _earlier_hash(self, number: int) -> Hash32 | None:

@@ -87,7 +87,7 @@ class BlockImport:
     def _execute(self, given: SignedBlock) -> Mapping[ShardId, BuiltBlock]:
         """Validate `given` on the current states, and return its executed shard blocks. Raises InvalidInput."""
         block, parent, built = given.root, self.head, {}
-        violation: str | None = find_root_block_error(self.genesis, block, parent)
+        violation = find_root_block_error(self.genesis, block, parent)
         if not violation and block.participants:
             epoch = EpochImport(self.genesis, self.chain, block, parent, given.bodies)
             violation, built = epoch.execute_and_find_error(self._states), epoch.built

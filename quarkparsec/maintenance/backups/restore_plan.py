@@ -137,7 +137,8 @@ class RestorePlan:
         return stopped_at(last_good, cause)
 
     def head_certificates(self, timelines: Iterable[int]) -> list[Certificate]:
-        """Return the certificates in the heads of `timelines`, unverified and ordered by block."""
+        """Return the members' certificates of blocks that the head.json of each of `timelines` holds, unverified and
+        ordered by block."""
         found = []
         for timeline in timelines:
             is_own = timeline == self.timeline

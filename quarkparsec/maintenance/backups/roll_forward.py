@@ -73,7 +73,7 @@ class RollForward:
         head = plan.head
         if head and head.last.number == chain.head.number and head.last != BlockId.of(chain.head):
             raise Corrupt(
-                f"the block files of {plan.repository} lead to another history than its head"
+                f"the block files of {plan.repository} end with a different block than its head.json names"
             )
         if self._follows is not None:
             chain.root.write(StoredRole(follows=self._follows or None).batch(), sync=False)
@@ -195,7 +195,7 @@ class RollForward:
         problem = f"no signature of the producer covers the blocks after {covered}"
         if not self._allowed.unsigned:
             raise Rejected(
-                f"{problem}, as when the cluster that wrote it lacked the producer's key, "
+                f"{problem}. Perhaps the cluster that wrote the backup lacked the producer's key, "
                 f"or was restored and hadn't resumed producing. The last good block "
                 f"is {covered}; --to-block {covered} restores up to there. If you trust the backup, add --force"
             )

@@ -100,7 +100,7 @@ def check_alone(chain: Reader) -> None:
     if read_position(chain) is not None:
         raise Rejected(
             "this chain is kept by several masters, so another one may have more of it. "
-            f"To go on with this master alone, run `{LEAVE}` first, while etcd is running"
+            f"To continue with this master alone, run `{LEAVE}` first, while etcd is running"
         )
 
 

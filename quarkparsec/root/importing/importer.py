@@ -180,8 +180,8 @@ class Importer:
         return self._with_previews(plan, head) if is_upgraded and len(self._queue) > 1 else plan
 
     def take_excerpts(self, made: ExcerptsMade) -> None:
-        """Collect the excerpts that a shard has `made` of the previewed next block, and relay all of them once every
-        shard has sent its own."""
+        """Collect what one shard has extracted from its part of the next block for the other shards (the legs that
+        concern them), and relay these excerpts once every shard has `made` its own."""
         for message in self._ahead[1].take(made) if self._ahead else ():
             self._effects.send(message)
 
@@ -313,8 +313,8 @@ def find_result_error(
     summaries: Mapping[ShardId, ShardSummary],
     fees: Wei,
     roots: ListRoots = EMPTY_LISTS,
-) -> str:
-    """Return how `block` differs from the root block that its shards' execution gives, or "" if they are equal."""
+) -> str | None:
+    """Return how `block` differs from the root block that its shards' execution gives, or None if they are equal."""
     built = build_root_block(
         parent,
         plan_of(block, parent),
@@ -327,7 +327,7 @@ def find_result_error(
         upcoming=block.upcoming,
     )
     if built == block:
-        return ""
+        return None
     for found, due in zip(block.summaries, built.summaries, strict=True):
         for name in (name for name in found._fields if getattr(found, name) != getattr(due, name)):
             return f"shard {found.shard_id}: the summary has the wrong {name.replace('_', ' ')}"

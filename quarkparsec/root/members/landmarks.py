@@ -235,8 +235,8 @@ def landmark_signers(genesis_hash: Hash32, encoded: Iterable[bytes]) -> list[Sig
 
 
 def _whole_hash(block: RootBlock) -> Hash32:
-    """Hash the whole encoding of `block`, and not only its header. The demand is left out unless the header states
-    it, because clusters may store different values."""
+    """Hash the whole encoding of `block`, and not only its header. Leave out `block.demand` (whether transactions
+    had to wait) unless the header commits to it: otherwise, clusters may store different values."""
     return keccak(
         (block if record_of(block.header) else replace(block, demand=Demand.MET)).encode()
     )

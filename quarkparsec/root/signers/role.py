@@ -184,7 +184,7 @@ class Role:
         return tuple(dict.fromkeys((*self._stored.sources, *self._configured)))
 
     @property
-    def signing_refusal(self) -> str | None:
+    def signing_refusal(self) -> str:
         """Why this cluster signs nothing; "" if it may sign."""
         return self._stored.signing_refusal
 
@@ -463,7 +463,9 @@ class Role:
                 "this cluster's key has been deposed; `quarkparsec rewind` gives it a new one"
             )
         if quorum is not None and not (rules.members and quorum.members):
-            raise Rejected("only a chain with members can get others by an appointment")
+            raise Rejected(
+                "an appointment can change the members only on a chain that has members"
+            )
         after = rules.appointed(Epoch(head.number + 1), self.candidate, b"", quorum)
         if rules.members and (fault := after.fault()):
             raise Rejected(fault)

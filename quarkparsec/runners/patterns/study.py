@@ -101,8 +101,8 @@ class Study:
     def _run(
         self, altered: Mapping[bytes, int], hashed: dict[int, bytes] | None = None
     ) -> WordRun:
-        """Run the call with the amounts in `altered` added to the table's words, and then restore the table. `hashed`
-        collects the inputs of its hashes."""
+        """Run the call on storage words that are raised by the amounts in `altered`, to see what depends on those
+        words, and then undo all changes. `hashed` collects the inputs of the call's hashes."""
         journal = self._runner.journal
         journal.add(altered)
         run = self._runner.run(self._call, Trial(hashed=hashed))

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from quarkparsec.chain.chain_ids import key_chain_id
-from quarkparsec.chain.rules import CHECKED_PLACES, Permissions
+from quarkparsec.chain.rules import CHECKED_PLACEMENT, Permissions
 from quarkparsec.chain.transaction import SET_CODE, Authorization
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
@@ -216,7 +216,7 @@ LISTS = {
 }
 
 
-@pytest.mark.parametrize("revision", [CHECKED_PLACES - 1, CHECKED_PLACES])
+@pytest.mark.parametrize("revision", [CHECKED_PLACEMENT - 1, CHECKED_PLACEMENT])
 @pytest.mark.parametrize(
     "way", ["an authorization", "an earlier delegation", "a call by a contract"]
 )
@@ -239,6 +239,6 @@ def test_an_account_that_may_not_send_spends_nothing_by_delegating(
     outcome = execute(stage.working, sent, HOME, stage.block._replace(revision=revision))
     assert isinstance(outcome, Done)
     assert outcome.status == 1
-    spends = may_send or revision < CHECKED_PLACES
+    spends = may_send or revision < CHECKED_PLACEMENT
     assert stage.entry(AUTHORITY).balance == (0 if spends else ETHER + 5)
     assert is_delegated(stage) == (spends or not is_new)

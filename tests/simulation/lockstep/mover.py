@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from quarkparsec.chain.block import encode_body
 from quarkparsec.chain.legs import Credit, ExecutionLeg
-from quarkparsec.chain.rules import CHECKED_PLACES
+from quarkparsec.chain.rules import CHECKED_PLACEMENT
 from quarkparsec.development.sequencer import Sequencer, _Lender
 from quarkparsec.errors import InvalidBlock, Rejected
 from quarkparsec.root.importing.successor import plan_of
@@ -114,7 +114,7 @@ class _Mover(Sequencer):
         super().__init__(scene.genesis, forger.states, scene.parent, plan, forger.chain.hash_of)
         self._move, self.count = move, 1
         if move.is_careless:
-            context = self._opening.context._replace(revision=CHECKED_PLACES - 1)
+            context = self._opening.context._replace(revision=CHECKED_PLACEMENT - 1)
             self._opening = self._opening._replace(context=context)
         self._participants |= {self._shard_of(move.key)}
         if move.enlists_all:

@@ -364,7 +364,7 @@ def shrink(host: BatchHost) -> None:
     """
     mapped, events = cast("mmap.mmap", host.memory.obj), host.events
     buffers = events.logs, events.flushed, host.results
-    parts = host.arena[RETURNED:FRAMES], host.arena[FRAMES:], *[offset.data for offset in buffers]
+    parts = host.arena[RETURNED:FRAMES], host.arena[FRAMES:], *[buffer.data for buffer in buffers]
     for part in parts:
         start = address_of(part) - address_of(host.memory)
         first, last = (
