@@ -16,7 +16,7 @@ _number = int.from_bytes
 
 
 def decode_usual(raws: Sequence[bytes], chain_id: int) -> list[Transaction | None]:
-    """Decode the transactions in `raws` that the kernel supports, for the cluster with `chain_id`.
+    """Decode the common kinds of transactions in `raws` in machine code. `chain_id` is the cluster's.
 
     Each result equals that of `decode_transaction`, or is None if the caller must fall back to that function.
     """

@@ -72,9 +72,9 @@ class BodyEntry(Struct, frozen=True, gc=False, array_like=True):
     """The signed transaction."""
     sender: Recipient
     frame_key: ShardKey
-    """The shard key under which all frames of the transaction ran."""
+    """The shard key under which all call frames of the transaction ran."""
     abandoned_gas: Gas = Gas(0)
-    """The gas that the transaction's abandoned runs used (`runners.trial`)."""
+    """The gas used by runs of the transaction that were undone and started again (`runners.trial`)."""
 
     def encode(self) -> bytes:
         """Return rlp([raw, sender, frame key, abandoned gas])."""
@@ -93,7 +93,7 @@ class BodyEntry(Struct, frozen=True, gc=False, array_like=True):
 
 
 class BlockEntries(tuple[BodyEntry, ...]):
-    """The entries of a block, with cached encodings: the header, the sealed record and the database need them."""
+    """A shard block's transactions. Hashes and encodings are cached, because sealing and storing reuse them."""
 
     @classmethod
     def of(cls, entries: Sequence[BodyEntry]) -> BlockEntries:
@@ -136,17 +136,18 @@ class ShardBlock:
     entries: tuple[BodyEntry, ...]
     """The transactions of lane 1, then of lane 2, then of lane 3. `legs` says where each lane begins."""
     legs: Legs
+    """The block's cross-shard work: what it borrowed from other shards, and the writes and credits that they sent."""
     fees: Wei
     """The fees that are credited to the coinbase in lane 4; always 0 outside its shard."""
     sweep: bytes = SWEPT
     """The cursor of lane 0's garbage collection: the first recipient that may still be garbage, or SWEPT."""
 
     rules: ChainRules | None = None
-    """The rules that its root block names."""
+    """The rules under which the block was made, the same as in its root block; None if that names none."""
 
     @property
     def is_true(self) -> bool:
-        """Whether the block names its rules, and so belongs to a root block in execution order (`rules`)."""
+        """Whether the block has the newer format, which names its rules and keeps execution order (`rules`)."""
         return self.rules is not None
 
     @property
@@ -159,25 +160,25 @@ class ShardBlock:
 
     @property
     def in_shard_count(self) -> int:
-        """The number of entries of lane 1, which come first.
+        """The number of transactions that needed no other shard (lane 1). They come first in `entries`.
 
-        It is negative in a malformed block, whose legs count more transactions than it has.
+        It is negative in a malformed block, whose `legs` count more cross-shard transactions than the block has.
         """
         return len(self.entries) - self.legs.call_count - self.legs.transfer_count
 
     @property
     def serial_order(self) -> SerialOrder:
-        """The serial order of its transactions."""
+        """The mapping between a transaction's index in `entries` and its place in the cluster's execution order."""
         return serial_order(self.number, len(self.entries), self.legs)
 
     @property
     def called(self) -> tuple[BodyEntry, ...]:
-        """The entries of lane 2: those of the execution legs."""
+        """The transactions that ran here with accounts borrowed from other shards (lane 2)."""
         return self.entries[self.in_shard_count : len(self.entries) - self.legs.transfer_count]
 
     @property
     def transfers(self) -> tuple[BodyEntry, ...]:
-        """The entries of lane 3."""
+        """The cross-shard payments that this shard sent (lane 3). They come last in `entries`."""
         return self.entries[len(self.entries) - self.legs.transfer_count :]
 
     def encode(self) -> bytes:
@@ -223,7 +224,11 @@ def encode_body(entries: Sequence[BodyEntry], legs: Legs, fees: Wei, sweep: byte
 def extra_data_of(
     entries: Sequence[BodyEntry], legs: Legs, fees: Wei, sweep: bytes, rules: ChainRules | None
 ) -> bytes:
-    """Return the commitment that the header of a shard block with this body has as its extra data."""
+    """Return the `extra_data` for the header of a shard block with this body.
+
+    On a chain with a producer, that is a hash of the whole body. Otherwise it covers only `legs`, `sweep` and
+    `rules`.
+    """
     if rules is None or rules.producer is None:
         return legs.commitment(sweep, rules)
     return hash_body(encode_body(entries, legs, fees, sweep), rules)
@@ -273,11 +278,11 @@ class ShardSummary(NamedOnly, _SummaryTuple):
 
     named_only = ("spreading",)
     spreading: Spreading | None = None
-    """The progress of a contract of this shard that is being spread."""
+    """The progress of moving the storage of one of this shard's contracts to all shards; None if there is none."""
 
     @property
     def is_small(self) -> bool:
-        """Whether the summary is small enough to cache. That of an idle shard is."""
+        """Whether the summary is small enough to cache, as an idle shard's summary is."""
         return not (self.outline or self.created) and len(self.header) <= _CACHED_SUMMARY_BYTES_MAX
 
     @property
@@ -289,8 +294,10 @@ class ShardSummary(NamedOnly, _SummaryTuple):
         return _decode_header(self.header)
 
     def carried_over(self) -> ShardSummary:
-        """Return the shard's summary for a next epoch in which it makes no block: the same header, with zero
-        totals."""
+        """Return this shard's summary for the next root block, in case the shard makes no block for it.
+
+        The header, the garbage collection's cursor and an unfinished `spreading` stay, and all totals are zero.
+        """
         carried = _carried_over(self.shard_id, self.header, self.sweep)
         is_under_way = self.spreading is not None and not self.spreading.has_ended
         return carried._replace(spreading=self.spreading) if is_under_way else carried
@@ -395,7 +402,7 @@ class RootBlock:
     supply: Wei
     """All balances and the pending fees."""
     demand: Demand = Demand.MET
-    """The highest demand of any shard. The base fee follows it (chain/fees.py)."""
+    """The worst of the shards' reports on whether they had time for all transactions. It affects the base fee."""
 
     rules: ChainRules | None = None
     """The rules under which the block was made; None in block 0, and in blocks of data format 5."""
@@ -405,12 +412,12 @@ class RootBlock:
 
     @property
     def is_true(self) -> bool:
-        """Whether the block names its rules, and so lists its transactions in execution order."""
+        """Whether the block has the newer format, which names its rules and lists transactions in execution order."""
         return self.rules is not None
 
     @property
     def begins_rules(self) -> bool:
-        """Whether this is the first block under the rules that it names."""
+        """Whether the block's rules took effect with this very block."""
         return self.rules is not None and self.rules.since == self.number
 
     @property
@@ -434,12 +441,12 @@ class RootBlock:
 
     @cached_property
     def spreading(self) -> Spreading | None:
-        """The progress of the contract that is being spread, or whose spreading has ended in this block."""
+        """The progress of moving a contract's storage to all shards, if that is under way or ends here."""
         return next(filter(None, map(attrgetter("spreading"), self.summaries)), None)
 
     @property
     def spreading_under_way(self) -> Spreading | None:
-        """The progress of the spreading that the next block continues; None if none is under way."""
+        """The progress of a contract's storage migration that the next block must continue; None if there is none."""
         return None if self.spreading is None or self.spreading.has_ended else self.spreading
 
     @cached_property
@@ -459,7 +466,10 @@ class RootBlock:
 
     @cached_property
     def gas_as_fullest(self) -> Gas:
-        """The gas that the cluster would have used if every shard had been as full as the fullest one."""
+        """The gas that the cluster would have used if every shard had been as full as the fullest one.
+
+        EIP-1559 is applied to this number, so that one congested shard raises the base fee.
+        """
         if self.rules and self.rules.shares_gas:
             return self.header.gas_used
         headers = [self.summaries[shard_id].shard_header() for shard_id in self.participants]
@@ -533,7 +543,7 @@ def encode_schedule(rules: ChainRules | None, upcoming: tuple[RuleChange, ...]) 
 
 
 def _default_outline(summary: ShardSummary) -> bytes:
-    """Return the order metadata for a summary that has none: all transactions of the shard in one run."""
+    """Return the order metadata for a `summary` that has none: it keeps all transactions of the shard together."""
     gas_used = summary.shard_header().gas_used if summary.transaction_count else 0
     return plain_outline(Offsets(summary.transaction_count, summary.log_count, gas_used))
 

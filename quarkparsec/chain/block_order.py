@@ -61,10 +61,13 @@ class Run(NamedTuple):
 
 
 class BlockOrder:
-    """The order of all transactions in one root block, merged from the outlines of its shards."""
+    """The order of all transactions in one root block, merged from each shard's order metadata (its outline)."""
 
     def __init__(self, outlines: Mapping[ShardId, bytes], only: ShardId | None = None) -> None:
-        """Merge `outlines`. With `only`, keep just that shard's runs, which is much quicker. Raises InvalidInput."""
+        """Merge the shards' order metadata, `outlines`, into runs of consecutive transactions from one shard.
+
+        With `only`, just that shard's runs are kept, which is much quicker. Raises InvalidInput.
+        """
         self.runs: Final[list[Run]] = []
         """The runs, in the order of the block."""
         self._of_shard: Final[dict[ShardId, list[Run]]] = {shard_id: [] for shard_id in outlines}
@@ -85,16 +88,23 @@ class BlockOrder:
         return [shard_id for shard_id, runs in self._of_shard.items() if runs]
 
     def runs_of(self, shard_id: ShardId) -> Sequence[Run]:
-        """Return the runs of the shard `shard_id`, in order."""
+        """Return the stretches of the root block that consist of transactions of the shard `shard_id`, in order."""
         return self._of_shard.get(shard_id, ())
 
     def shift(self, shard_id: ShardId, position: int) -> Offsets:
-        """Return the totals of other shards' transactions before the one at `position` in this shard's block."""
+        """Return how many transactions and logs, and how much gas, other shards have before a given transaction.
+
+        That transaction is at `position` in the block of `shard_id`. Adding the result to its index, log index and
+        cumulative gas within the shard gives those within the root block.
+        """
         runs = self._of_shard[shard_id]
         return runs[bisect_right(runs, position, key=_first_position) - 1].shift
 
     def place(self, index: int) -> tuple[ShardId, int] | None:
-        """Return the shard of the block's transaction `index` and its position there, or None if out of range."""
+        """Map `index` in the root block to (shard, index in that shard's block).
+
+        Returns None if it is out of range.
+        """
         if index >= self.total.transactions:
             return None
         run = self.runs[bisect_right(self.runs, index, key=_first_index) - 1]
@@ -118,7 +128,11 @@ class BlockOrder:
 
 
 def outline_of(order: SerialOrder, receipts: Sequence[Receipt]) -> bytes:
-    """Return the order metadata of a shard block that has this serial order and these receipts."""
+    """Encode the metadata from which `BlockOrder` places a shard block's transactions among those of other shards.
+
+    It has one record for lane 1, one for each group of lane 2's cross-shard calls, and one for lane 3. Each record
+    has its sort key, and its totals of transactions, logs and gas.
+    """
     starts = order.starts
     legs = [
         _stretch(Lane.TICKETS, leg.position, leg.ticket, receipts[start : start + leg.size])
@@ -134,13 +148,13 @@ def plain_outline(size: Offsets) -> bytes:
 
 
 def check_outline(outline: bytes) -> None:
-    """Raise InvalidInput unless `outline` consists of whole records."""
+    """Raise InvalidInput unless `outline`, a shard's order metadata, consists of whole fixed-size records."""
     if len(outline) % _STRETCH.size:
         raise InvalidInput("the outline of a block is malformed")
 
 
 def _stretch(lane: Lane, position: int, ticket: int, receipts: Sequence[Receipt]) -> bytes:
-    """Encode the record of an outline for the transactions with `receipts`, or return b"" if there are none."""
+    """Encode one record of order metadata: a sort key, and the totals of `receipts`. Returns b"" without receipts."""
     if not receipts:
         return b""
     logs = sum(map(len, map(attrgetter("logs"), receipts)))

@@ -127,9 +127,10 @@ def _state_leaves(
 def list_parts(
     order: BlockOrder, shard_id: ShardId, entries: Sequence[BodyEntry], receipts: Sequence[Receipt]
 ) -> bytes:
-    """Hash one shard's parts of the root block's transaction and receipt tries, and encode them for `list_roots`.
+    """Hash one shard's subtrees of the root block's transaction and receipt tries, and encode them for `list_roots`.
 
-    Returns b"" if the shard has no transactions.
+    `order` gives each transaction its index and its cumulative gas in the root block. Returns b"" if the shard has no
+    transactions.
     """
     indexes, gas_shifts = list[int](), list[int]()
     for _, positions, shift in order.runs_of(shard_id):
@@ -147,7 +148,10 @@ def list_parts(
 
 
 def whole_lists(block: ShardBlock) -> bytes:
-    """Return `list_parts` for the only shard block with transactions, whose header already has both roots."""
+    """Return the equivalent of `list_parts` if `block` is the epoch's only shard block with transactions.
+
+    The root block's two tries then equal the shard's, so the roots are taken from its header without hashing.
+    """
     roots = block.header.transactions_root, block.header.receipts_root
     return msgspec.msgpack.encode(
         [[(0, len(block.entries), hash_reference(root))] for root in roots]
@@ -155,7 +159,10 @@ def whole_lists(block: ShardBlock) -> bytes:
 
 
 def list_roots(count: int, parts_of_shards: Iterable[bytes]) -> ListRoots:
-    """Join all shards' `list_parts` into the roots of a block with `count` transactions. Raises InvalidInput."""
+    """Compute the transactions root and the receipts root of a root block with `count` transactions.
+
+    `parts_of_shards` are the subtrees that the shards have hashed with `list_parts`. Raises InvalidInput.
+    """
     with malformed_as(InvalidInput, "the parts of a block's roots are malformed"):
         pairs = list(map(_PARTS.decode, filter(None, parts_of_shards)))
     return ListRoots(

@@ -82,9 +82,10 @@ class ContractKeys(NamedTuple):
         return cls(is_common, follows_mentions, frozenset(deployers), frozenset(known))
 
     def mentioned(self, to: Recipient | None, data: bytes) -> Sequence[Recipient]:
-        """Return the candidate anchors in the init code of a transaction to `to` with `data`, best first.
+        """Return the addresses in a deployment's init code whose shard key the new contract might take, best first.
 
-        Only a creation, or a call of one of the `deployers`, has any.
+        `to` and `data` are the transaction's. Predeploys are left out. The result is empty unless the transaction is
+        a creation or calls one of the `deployers`, and the chain `follows_mentions`.
         """
         if not self.follows_mentions or not (to is None or to in self.deployers):
             return ()
@@ -92,8 +93,11 @@ class ContractKeys(NamedTuple):
         return [recipient for recipient in found if recipient not in self.well_known]
 
     def creates_children(self, transaction: Transaction) -> bool:
-        """Return whether the contracts that `transaction` creates are children: it is no deployment, and names no
-        key."""
+        """Return whether the contracts that `transaction` creates count as a factory's children.
+
+        Under the rule `children_at_home`, each of those lives in its own address's home shard. They don't count if
+        the transaction is a deployment, directly or through a deployer contract, or if it chooses a shard key.
+        """
         to = transaction.to
         if to is None or transaction.from_key is not None:
             return False
@@ -108,10 +112,11 @@ class ContractKeys(NamedTuple):
         anchors: Iterable[Recipient],
         key_of_contract: Callable[[Recipient], ShardKey | None],
     ) -> ShardKey:
-        """Return the key of the first contract in `access_list` or `anchors`, or else the chain's default for
-        `sender`.
+        """Choose the shard key for a transaction that names none, so that it runs beside a contract that it needs.
 
-        `key_of_contract` looks up the shard key of a recipient, and returns None if that is no contract.
+        That is the key of the first contract in `access_list`, or else in `anchors`, the addresses in its init code.
+        Without one, it is the chain's default for `sender`. `key_of_contract` looks up the shard key of an address,
+        and returns None if that is no contract.
         """
         for recipient in chain(listed(access_list), anchors):
             if recipient == sender and self.follows_mentions:
@@ -122,7 +127,10 @@ class ContractKeys(NamedTuple):
 
 
 def listed(access_list: AccessList) -> list[Recipient]:
-    """Return the recipients in `access_list` that may be contracts on which the transaction depends."""
+    """Return the addresses at the start of `access_list` that may be contracts which the transaction needs.
+
+    PLACEMENT and SPREAD_ADDRESS are left out, because they are only markers.
+    """
     named = (recipient for recipient, _ in access_list[:DEPENDENCIES_MAX])
     return [recipient for recipient in named if recipient not in (PLACEMENT, SPREAD_ADDRESS)]
 

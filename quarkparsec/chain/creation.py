@@ -63,8 +63,10 @@ def random_key(entropy: bytes) -> ShardKey:
 
 
 def network_key(address: str) -> ShardKey:
-    """Return the shard key that a client at the IP address `address` gives to its new contracts, so that those of
-    one network share a shard. Raises InvalidInput."""
+    """Derive a shard key for new contracts from the client's IP `address`, so that one network shares a shard.
+
+    Raises InvalidInput if `address` isn't an IP address.
+    """
     try:
         parsed = ip_address(address)
     except ValueError:

@@ -127,8 +127,10 @@ def base_fee_after(block: RootBlock | Header, rules: ChainRules | None = None) -
 
 
 def base_fee_after_time(base_fee: Wei, record: LoadRecord, rules: ChainRules) -> Wei:
-    """Return the base fee after a root block with `base_fee` and the load `record`, if `rules` have a doubling
-    time."""
+    """Return the next base fee on a chain where it moves with elapsed time instead of with each block (`load`).
+
+    `base_fee` and the load `record` are the latest root block's. `rules` give the doubling time and the bounds.
+    """
     return _bounded(record.move(base_fee, rules.base_fee_doubling_s), base_fee, rules)
 
 

@@ -60,7 +60,7 @@ class _Kind(IntEnum):
 
 
 class ExecutionLeg(NamedTuple):
-    """Consecutive transactions of lane 2 that this shard executed under one ticket."""
+    """Consecutive cross-shard transactions that this shard executed under one ticket, that is, one set of locks."""
 
     position: int
     """The position of the leg's first transaction in lane 2. Its other transactions have the following positions."""
@@ -76,7 +76,7 @@ class ExecutionLeg(NamedTuple):
 
 
 class WriteSet(NamedTuple):
-    """The changes that an execution leg in another shard made to the accounts that this shard lent it."""
+    """The changes that transactions in another shard made to accounts which they had borrowed from this shard."""
 
     position: int
     ticket: int
@@ -116,7 +116,10 @@ def _encode_leg(
 
 
 def _encode_copy(copy: EntryCopy) -> bytes:
-    """Return rlp([recipient, account, is forwarding pointer, [[slot, word] …], code])."""
+    """Encode an account that one shard sent to another.
+
+    The result is rlp([recipient, account, is forwarding pointer, [[slot, word] …], code]).
+    """
     slots = [rlp.wrap_list(b"\xa0" + slot + rlp.encode_bytes(word)) for slot, word in copy.slots]
     return rlp.wrap_list(
         b"\x94"
@@ -161,7 +164,7 @@ class Credit(NamedTuple):
 
 
 class CreditsFrom(NamedTuple):
-    """The credits that one shard sent to this one, in its order: first money, then row credits."""
+    """The amounts that one shard sent to this shard, in its order: first money, then additions to Lua rows."""
 
     source: ShardId
     credits: tuple[Credit | RowCredit, ...]
@@ -193,26 +196,28 @@ class _LegFields(NamedTuple):
 
 
 class Legs(NamedOnly, _LegFields):
-    """What a shard block did in lanes 2 to 4, apart from the transactions themselves."""
+    """A shard block's record of its cross-shard work (lanes 2 to 4), apart from the transactions themselves."""
 
     named_only = ("spreading",)
     spreading: Spreading | None = None
-    """The block's step in spreading an existing contract."""
+    """The block's step in moving an existing contract's storage to all shards; None if it has none."""
 
     @cached_property
     def calls(self) -> tuple[ExecutionLeg, ...]:
-        """The execution legs. In the body, their entries come just before the transfers."""
+        """The groups of cross-shard transactions that ran in this shard. In the body, they precede the transfers."""
         return tuple([leg for leg in self.tickets if isinstance(leg, ExecutionLeg)])
 
     @property
     def call_count(self) -> int:
-        """How many of the body's entries were executed in lane 2."""
+        """The number of transactions that ran in this shard with accounts borrowed from others (lane 2)."""
         return sum([leg.size for leg in self.calls])
 
     def commitment(self, sweep: bytes, rules: ChainRules | None = None) -> bytes:
-        """Return the header's extra data on a chain without a producer: keccak256(rlp([legs, sweep, rules])).
+        """Return the hash by which a shard header's `extra_data` commits to these legs, on a chain without a
+        producer.
 
-        If `rules` is None they are omitted, and a block without legs and without a `sweep` cursor gets b"".
+        That is keccak256(rlp([legs, sweep, rules])), where `sweep` is the cursor of the garbage collection. If
+        `rules` is None they are omitted, and a block without legs and without a cursor gets b"".
         """
         if rules is not None:
             return keccak(rlp.wrap_list(self.encode() + rlp.encode_bytes(sweep) + rules.encode()))
@@ -287,13 +292,16 @@ class Crossings(NamedTuple):
     credited: list[tuple[ShardId, int]]
     """Each shard that has sent credits, and how many."""
     executed: list[int]
-    """The tickets of the first execution legs."""
+    """The ticket numbers under which this shard executed cross-shard calls; only the block's first legs count."""
     written: list[int]
-    """The tickets of the first write sets."""
+    """The ticket numbers under which other shards' calls changed accounts here; only the first legs count."""
 
     @classmethod
     def skim(cls, encoded_legs: bytes) -> Crossings:
-        """Extract the crossings from `encoded_legs` without decoding the rest. Raises InvalidInput, ValueError."""
+        """Summarize a shard block's cross-shard activity from `encoded_legs`, without decoding accounts or amounts.
+
+        Raises InvalidInput or ValueError.
+        """
         tickets, _, credits_, *_ = rlp.split_list(encoded_legs)
         legs = map(rlp.split_list, rlp.split_list(tickets)[:_SKIMMED_TICKETS_MAX])
         kinds = [(_number(kind), _number(ticket)) for kind, _, ticket, *_ in legs]
@@ -333,7 +341,10 @@ def _decode_row_credit(item: rlp.Item) -> RowCredit:
 
 
 def _decode_tickets_fast(encoded: bytes) -> tuple[TicketLeg, ...] | None:
-    """Decode the legs of lane 2 without building a list for each slot. Returns None if they are malformed."""
+    """Decode a block's list of cross-shard legs quickly, without building a list for each storage slot.
+
+    Returns None if `encoded` is malformed, so that the caller falls back to the general decoder, which says why.
+    """
     legs: list[TicketLeg] = []
     try:
         for kind, position, ticket, copies, *size in map(rlp.split_list, rlp.split_list(encoded)):
@@ -350,9 +361,9 @@ def _decode_tickets_fast(encoded: bytes) -> tuple[TicketLeg, ...] | None:
 
 
 def _decode_copy_fast(encoded: bytes) -> EntryCopy:
-    """Decode an `EntryCopy` whose outer length has been checked.
+    """Decode an account that was borrowed or written back. The outer length of `encoded` has been checked.
 
-    Most copies have an account, well-formed slots and no code, and take a fast path. Others go to `_decode_copy`.
+    Most have an account, well-formed slots and no code, and take a fast path. Others go to `_decode_copy`.
     """
     start = rlp.list_payload_offset(encoded)
     if encoded[0] > 0xF7 and (head := _COPY_HEAD.match(encoded, start)):
@@ -387,6 +398,7 @@ def _decode_slots_fast(pairs: bytes) -> tuple[tuple[Slot, bytes], ...] | None:
 
 
 def _decode_ticket_leg(item: rlp.Item) -> TicketLeg:
+    """Decode [kind, position, ticket, [account …]] into a leg of that kind. A fifth field counts its transactions."""
     fields = _as_list(item)
     if len(fields) == 5:
         leg, size = _decode_ticket_leg(fields[:4]), rlp.scalar(fields[4], bits=32)

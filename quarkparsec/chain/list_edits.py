@@ -36,10 +36,12 @@ def carried(
     block: Epoch,
     new: _Accounts,
 ) -> dict[Epoch, _Accounts]:
-    """Return the lists scheduled after `block`, with the edit applied that sets the rule `name` to `new` there.
+    """Apply an edit of an allow-list or the deny-list to the versions of that list which are scheduled for later.
 
-    `present` is the list in force. `scheduled` has the list of each upcoming change by its block, or None if the
-    change leaves the list alone. Raises Rejected if a later list would allow a revoked account again.
+    The edit sets the rule `name` to `new` from `block` on. `present` is the list in force. `scheduled` has the list
+    of each upcoming change by its block, or None if the change leaves the list alone.
+
+    Returns the lists after `block`. Raises Rejected if one of them would allow a revoked account again.
     """
     lists = {
         start: accounts for start, accounts in sorted(scheduled.items()) if accounts is not None

@@ -49,7 +49,7 @@ class Stage(IntEnum):
 
 
 class Spreading(NamedTuple):
-    """The progress of spreading one contract."""
+    """The progress of moving one contract's storage out of its own shard, into partitions in all shards."""
 
     contract: Recipient
     shard_key: ShardKey
@@ -72,7 +72,7 @@ class Spreading(NamedTuple):
 
     @property
     def switches(self) -> bool:
-        """Whether this step makes the contract spread, in all shards."""
+        """Whether this step is the cutover, after which all shards use the contract's storage partitions."""
         return self.stage is Stage.COPIED and self.quota > 0
 
     @property
@@ -128,9 +128,9 @@ class Spreading(NamedTuple):
 
 
 def step_for(step: Spreading | None, shard_id: ShardId, shard_count: int) -> Spreading | None:
-    """Return the epoch's `step` if the block of the shard `shard_id` must record it, or else None.
+    """Return `step`, the epoch's step in migrating a contract's storage, if shard `shard_id` must record it.
 
-    The contract's own shard records every step. All shards record the step that makes the contract spread.
+    The contract's own shard records every step, and all shards record the cutover. Otherwise this returns None.
     """
     return step if step and (step.switches or step.shard(shard_count) == shard_id) else None
 
@@ -138,9 +138,10 @@ def step_for(step: Spreading | None, shard_id: ShardId, shard_count: int) -> Spr
 def why_unspreadable(
     contract: Recipient, spread: Spread, code: bytes, everywhere: Container[Recipient]
 ) -> str | None:
-    """Return why `contract` can't be spread, as the rest of a sentence about it, or None if it can.
+    """Return why the storage of `contract` can't be divided among the shards, or None if it can.
 
-    `everywhere` has the predeploys that run in every shard.
+    The text continues a sentence that begins with the address. `spread` and `code` are from the contract's account,
+    and `everywhere` has the predeploys that run in every shard.
     """
     if contract in ROLE_CONTRACTS or contract == HISTORY_ADDRESS or contract in everywhere:
         return "is one of the chain's own contracts"

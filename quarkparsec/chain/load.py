@@ -44,7 +44,7 @@ class LoadRecord(NamedTuple):
     """The extra data of a root header whose base fee follows time."""
 
     demand: int = Demand.MET
-    """The block's `Demand`, which its hash wouldn't cover otherwise."""
+    """Whether the shards had time for all transactions (`Demand`). The block's hash wouldn't cover it otherwise."""
     load: int = 0
     """The block's own load, up to FULL."""
     peak: int = 0
@@ -59,14 +59,21 @@ class LoadRecord(NamedTuple):
         return _RECORD.pack(*self)
 
     def followed_by(self, seconds: int, load: int, demand: Demand) -> LoadRecord:
-        """Return the record of the next block, which comes `seconds` later, and has `load` and `demand`."""
+        """Return the record of the next block, which comes `seconds` later, and has `load` and `demand`.
+
+        The time in between counts with this timestamp's peak load, or after a long pause, with `load` if that is
+        lower.
+        """
         if seconds <= 0:
             return LoadRecord(demand, load, max(load, self.peak))
         past = self.peak if seconds <= RISE_S_MAX else min(load, self.peak)
         return LoadRecord(demand, load, load, past, min(seconds, _SECONDS_MAX))
 
     def move(self, base_fee: Wei, doubling_s: int) -> Wei:
-        """Return `base_fee`, adjusted for the load `past` over the `seconds` that this record covers."""
+        """Return `base_fee`, adjusted exponentially for the load `past` over the `seconds` that this record covers.
+
+        In `doubling_s` seconds, it doubles at full load, stays at half load, and halves without load.
+        """
         excess = 2 * min(self.past, FULL) - FULL
         seconds = min(self.seconds, RISE_S_MAX) if excess > 0 else self.seconds
         doublings, rest = divmod(abs(excess) * seconds, FULL * doubling_s)
@@ -94,9 +101,10 @@ def record_after(parent: Header, timestamp: int, load: int, demand: Demand) -> L
 def load_of(
     headers: Mapping[ShardId, Header], demands: Mapping[ShardId, Demand], gas_limit: int
 ) -> int:
-    """Return the load of a root block, up to FULL, from the headers and demands of its participants.
+    """Return the share of the cluster's `gas_limit` that a root block has used, in millionths.
 
-    `gas_limit` is the cluster's.
+    `headers` are those of the shards that made a block. A shard whose entry in `demands` says that it ran out of time
+    counts as full, and one that deferred transactions as at least half full.
     """
     gas = 0
     for shard_id, header in headers.items():

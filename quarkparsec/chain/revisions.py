@@ -13,7 +13,7 @@ ONLY_GAS_DECIDES: Final = 1
 time."""
 
 SHARED_CALLS: Final = 1
-"""The revision from which an execution leg may have several transactions (`legs`)."""
+"""The revision from which several cross-shard transactions may run under one set of locks (`legs`)."""
 
 RUNS_ANYWHERE: Final = 2
 """The revision from which a call may run in any shard, and a shard keeps forwarding pointers to the code that it
@@ -75,9 +75,10 @@ LATEST_REVISION: Final = GROWING_LIMITS
 
 
 def allows_sums(revision: int, *, any_key: bool) -> bool:
-    """Return whether followers accept a call in any shard, as sums require (`shard.lanes.sums`).
+    """Return whether calls may run speculatively in all shards at once (`shard.lanes.sums`) under `revision`.
 
-    `any_key` is whether the chain's `contract_calls` has that value.
+    For that, followers must accept a call in any shard. `any_key` is whether the chain's `contract_calls` has that
+    value.
     """
     return any_key and revision >= CHECKED_PLACEMENT
 

@@ -183,7 +183,7 @@ class ChainRules(NamedOnly, _RulesTuple):
 
     @property
     def later_rules(self) -> set[str]:
-        """The names of the rules from later revisions that don't have their defaults."""
+        """The names of the rules that revisions have added (`_LATER_RULES`), unless they have their defaults."""
         return {name for name in _LATER_RULES if getattr(self, name) != getattr(ChainRules, name)}
 
     @property
@@ -213,11 +213,14 @@ class ChainRules(NamedOnly, _RulesTuple):
         return rules._replace(history_since=change.block)
 
     def made_true(self, block: Epoch) -> ChainRules:
-        """Return these rules as `block` names them if it is the chain's first block in execution order."""
+        """Return these genesis rules as they appear in `block`, the chain's first block that names its rules."""
         return self.changed(RuleChange(block))
 
     def revised(self, block: Epoch, revision: int = LATEST_REVISION) -> ChainRules:
-        """Return these rules, raised to `revision` from `block` on. They stay unchanged if they have reached it."""
+        """Return these rules with their revision, which is like a hard fork's number, raised from `block` on.
+
+        They stay unchanged if they have reached `revision` already.
+        """
         if revision <= self.revision:
             return self
         rules = self if self.since == block else self.changed(RuleChange(block))
@@ -388,7 +391,7 @@ class RuleChange(NamedOnly, _ChangeTuple):
     """The members' signatures of this change as a proposal, concatenated (`members.proposals`)."""
 
     approval: bytes | None = None
-    """The encoded proposal, with its signatures, that the block before `block` has recorded."""
+    """The encoded proposal, with the members' signatures, that was recorded in the block just before `block`."""
 
     @property
     def revision(self) -> int:

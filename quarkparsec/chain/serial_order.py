@@ -30,7 +30,7 @@ class SerialPosition(NamedTuple):
 
     fingerprint: Fingerprint
     call: ExecutionLeg | None
-    """The execution leg, if the transaction ran under a ticket."""
+    """The group of cross-shard calls in which the transaction ran; None outside lane 2."""
 
 
 Turn = SerialPosition
@@ -50,7 +50,7 @@ class SerialOrder(_OrderFields):
 
     @cached_property
     def starts(self) -> list[int]:
-        """The index in the body of each execution leg's first transaction, followed by that of the first transfer."""
+        """The index in the block at which each group of cross-shard calls starts, and then that of the transfers."""
         sizes = [leg.size for leg in self.calls]
         return [
             *accumulate(sizes, initial=self.transaction_count - self.transfer_count - sum(sizes))

@@ -110,7 +110,10 @@ def rules_after(genesis: Genesis, parent: RootBlock) -> ChainRules:
 
 
 def is_appointed(block: RootBlock) -> bool:
-    """Return whether `block` claims to be the first of an appointed producer. The appointment isn't verified."""
+    """Return whether `block` claims to be the first of a new producer whom the owner or the members have appointed.
+
+    Their signatures aren't verified here.
+    """
     return block.begins_rules and bool(block.rules and block.rules.appointment)
 
 
@@ -131,7 +134,10 @@ def is_succession(block: RootBlock) -> bool:
 
 
 def is_bound(block: RootBlock) -> bool:
-    """Return whether the hash of `block` covers every byte of its shards' bodies (`block.hash_body`)."""
+    """Return whether the hash of `block` covers every byte of its shards' bodies (`block.hash_body`).
+
+    That holds on a chain with a producer. An invalid body is then the producer's fault, and not a relaying peer's.
+    """
     return block.producer is not None
 
 
@@ -172,24 +178,30 @@ def appointment_summary(text: str, revision: int) -> str:
 
 
 def numbered(signature: bytes, appointment: int) -> bytes:
-    """Return the value of `ChainRules.appointment`: the concatenated signatures, then the number unless it is 1."""
+    """Encode the value of `ChainRules.appointment`, which proves that a new producer was appointed.
+
+    It has the concatenated signatures in `signature`, and then the sequence number `appointment` unless that is 1.
+    """
     return signature if appointment == 1 else signature + rlp.scalar_bytes(appointment)
 
 
 def appointment_number(rules: ChainRules) -> int:
-    """Return the number of the appointment with which `rules` begin."""
+    """Return the sequence number of the appointment that installed the producer of `rules`. It defaults to 1."""
     return int.from_bytes(rules.appointment[len(_signatures(rules)) :], "big") or 1
 
 
 def appointment_number_max(revision: int, block: int) -> int:
-    """Return the highest number of an appointment with which `block` can begin."""
+    """Return the highest sequence number that the appointment of a new producer for `block` may have.
+
+    From the revision GROWING_LIMITS on, it grows with every block, so that no signer can use up all numbers.
+    """
     added = APPOINTMENTS_PER_BLOCK * block if revision >= GROWING_LIMITS else 0
     # JavaScript's numbers are exact below this cap, which 50 blocks a second reach after 2,700 years.
     return min(2**32 + added, 2**52) - 1
 
 
 def appointer(genesis: Genesis, rules: ChainRules, parent_hash: Hash32) -> Recipient | None:
-    """Recover the single signer of the appointment with which `rules` begin, or return None if it is malformed."""
+    """Recover the address that signed the appointment of the producer in `rules`; None if that is malformed."""
     try:
         return signer_of_text(_text_of(genesis, rules, parent_hash, None), _signatures(rules))
     except InvalidInput:
@@ -205,9 +217,9 @@ def appointment_fault(
     *,
     after_boundary: bool = False,
 ) -> str | None:
-    """Return why `rules` don't begin with a valid appointment, or None if they do.
+    """Verify the signatures that appoint the producer in `rules`. Return why they are invalid, or None.
 
-    A threshold of `quorum` must have signed it, or `owner` if there are no members. The signed text usually names
+    A threshold of `quorum` must have signed, or `owner` if there are no members. The signed text usually names
     members only if they differ from `quorum`. With `after_boundary`, the members have changed meanwhile, so the text
     names them only if it restores `quorum`.
     """

@@ -200,7 +200,7 @@ class Transaction(Struct, frozen=True, gc=False):
 
     @property
     def named(self) -> tuple[Address, ...]:
-        """The accounts for which the transaction names a shard key: the payer, and perhaps the target."""
+        """The accounts whose shard keys the transaction gives explicitly: none, the sender, or sender and target."""
         if self.from_key is None:
             return ()
         payer = Address(self.sender, self.from_key)

@@ -243,9 +243,9 @@ def _read_storage(
 def _wanted_storage(
     account: Fields, address: Address, track: Track, wanted: Wanted | None
 ) -> dict[Slot, int] | None:
-    """Parse the slots of `account` that are in `wanted` shards.
+    """Parse those storage slots of `account` that the shards selected by `wanted` hold; all if `wanted` is None.
 
-    Returns None if they don't need the account at all.
+    Returns None if those shards don't need the account at all.
     """
     if wanted is None:
         return _read_storage(account, track)

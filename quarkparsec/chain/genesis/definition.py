@@ -136,7 +136,10 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
 
     @property
     def empty_until(self) -> int:
-        """The number of empty blocks with which a new chain starts: `start_block`, or 0 if that is too many."""
+        """The block up to which a new chain makes only empty blocks: `start_block`, or 0 if that is too high.
+
+        Those blocks keep imported contracts from seeing a lower block number than they have stored.
+        """
         most = MINED_BLOCKS_MAX if self.development else START_BLOCK_MAX
         return self.start_block if self.start_block <= most else 0
 
@@ -224,11 +227,11 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
         return self.alloc.summary.contracts.get(recipient) if entry is None else entry.shard_key
 
     def accounts(self, shard_id: ShardId) -> dict[Recipient, GenesisEntry]:
-        """Return the genesis state of the shard `shard_id`.
+        """Return the accounts that the shard `shard_id` has in block 0.
 
-        It has the shard's own accounts, and forwarding pointers to the predeploys of other shards. It also has
-        forwarding pointers to contracts that have their home here and live elsewhere, as if transactions had created
-        them. The storage of spread contracts is in their partitions.
+        Besides its own accounts, it gets forwarding pointers, which say where a contract lives: for the predeploys of
+        other shards, and for contracts whose address selects this shard but that live elsewhere, as if transactions
+        had created them. The storage of a spread contract goes into its partition accounts.
         """
         found: dict[Recipient, GenesisEntry] = {}
         partitions: dict[Recipient, dict[Slot, int]] = {}

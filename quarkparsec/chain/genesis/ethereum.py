@@ -144,10 +144,7 @@ def translate_genesis(file: Fields, draft: Translation) -> None:
 
 
 def _read_short_address(draft: Translation, value: object) -> Recipient:
-    """Parse an address, padding a short one with leading zeros as Besu does.
-
-    That warns: a digit may have been lost.
-    """
+    """Parse an address. A short one is padded with zeros as in Besu, with a warning, since a digit may be lost."""
     if not (isinstance(value, str) and (found := _SHORT_ADDRESS.fullmatch(value.strip()))):
         return read_address(value)
     address = read_address(found[1].zfill(40))
@@ -185,7 +182,7 @@ def translate_allocations(file: Fields, draft: Translation, funded: Entries | No
 
 
 def _take_block(block: Fields, head: Fields, draft: Translation) -> None:
-    """Take the rules from the last block of a dump, and choose the others as anvil does."""
+    """Set the timestamp of `draft` from a dump's `head`, its gas and fees from `block`, and anvil's chain id."""
     draft.choose("chain_id", ANVIL_CHAIN_ID, f"chain id {ANVIL_CHAIN_ID}")
     draft.chosen.append(f"the fork {draft.fields['fork']}")
     draft.take_timestamp(head, "timestamp")
@@ -235,7 +232,7 @@ def _report_unknown_forks(config: Fields, draft: Translation) -> set[str]:
 
 
 def _take_quorum_code_size(config: Fields, draft: Translation) -> set[str]:
-    """Take GoQuorum's code size limit, and return the names of the fields that this has handled.
+    """Copy GoQuorum's code size limit from `config` into `draft`. Returns the names of the fields handled.
 
     GoQuorum has three fields for the limit, all in KiB. The newest field's last value applies from block 0.
     """
@@ -272,7 +269,10 @@ def _subnet_gas_limit(config: Fields, draft: Translation) -> int:
 
 
 def _take_prices(top: Fields, config: Fields, alloc: Entries, draft: Translation) -> set[str]:
-    """Take the base fee, its bounds and the allow-lists. Returns the names of the fields that this has handled."""
+    """Copy the base fee, its bounds and subnet-evm's allow-lists into `draft`.
+
+    `top` is the whole foreign file. Returns the names of the fields of `config` that were handled.
+    """
     has_fees = any(name.startswith(("london", "shanghai", *FORKS)) for name in config.entries)
     wei = top.get("basefeepergas", read_number, _FIRST_BASE_FEE if has_fees else 0)
     is_free = config.get("zerobasefee", read_flag, False)
@@ -316,6 +316,7 @@ def _take_coinbase(fields: Fields, name: str, draft: Translation) -> None:
 
 
 def _take_extra_data(top: Fields, draft: Translation) -> None:
+    """Copy `extraData` into `draft`, or report it as ignored if it is malformed or has more than 32 bytes."""
     with suppress(InvalidInput):  # templates have placeholders here
         extra = top.get("extradata", read_data, b"")
         if len(extra) <= _EXTRA_BYTES_MAX:

@@ -46,7 +46,7 @@ ADDED_CONTRACTS: Final = frozenset(
 
 
 def fields_of(text: bytes) -> dict[str, msgspec.Raw]:
-    """Return the fields of a JSON object, still encoded, or {} if `text` isn't one. The parser reports that later."""
+    """Return the fields of the JSON object `text`, still encoded, or {} if it is malformed: the parser says why."""
     try:
         return read_typed_json(text, dict[str, msgspec.Raw], genesis_limits(text))
     except MALFORMED:

@@ -57,7 +57,10 @@ def is_subnet(config: Fields, draft: Translation) -> bool:
 
 
 def managed_gas_limit(config: Fields, gas_limit: int, draft: Translation) -> int:
-    """Return the gas limit for the blocks after block 0: the fee manager's if it applies, or else `gas_limit`."""
+    """Return the gas limit that subnet-evm's fee manager sets in `config`, or `gas_limit` if that doesn't apply.
+
+    It applies only if the manager is activated, and `draft` may still change its genesis hash.
+    """
     if not is_subnet(config, draft):
         return gas_limit
     manager = in_lower_case(config.inner("feemanagerconfig"))
@@ -90,6 +93,7 @@ def take_subnet(config: Fields, draft: Translation, alloc: Entries | None = None
 
 
 def _take_fees(fees: Fields, draft: Translation) -> None:
+    """Copy the minimum base fee from subnet-evm's `fees` into `draft`, and warn of unsupported fields."""
     if "minbasefee" in fees.entries:
         draft.take_price("min_base_fee", fees.get("minbasefee", read_number), "a lowest base fee")
     for names, instead in _UNSUPPORTED_FEE_FIELDS:

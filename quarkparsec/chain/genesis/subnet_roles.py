@@ -77,7 +77,7 @@ def is_activated(precompile: Fields) -> bool:
 def is_ignored(precompile: Fields, name: str, draft: Translation) -> bool:
     """Return whether to skip `precompile`, the field `name`, because subnet-evm never activates it; warn if so.
 
-    A file that must keep its hash gets a warning, too, but the field applies.
+    If the file is run as it is, and so must keep its genesis hash, there is a warning too, but this returns False.
     """
     if is_activated(precompile):
         return False
@@ -90,7 +90,11 @@ def is_ignored(precompile: Fields, name: str, draft: Translation) -> bool:
 def take_contract(
     contract: SubnetContract, config: Fields, alloc: Entries, draft: Translation
 ) -> None:
-    """Translate one allow-list or the minter, from `config`, its upgrades, and the contract's storage in `alloc`."""
+    """Translate one of subnet-evm's allow-lists, or its minter, into `draft`, with its final roles from block 0 on.
+
+    The roles come from `config`, its scheduled upgrades, and the contract's storage in `alloc`. Initial mints are
+    added to `draft.minted`. Whatever then differs from subnet-evm gets a warning.
+    """
     start = int(draft.fields["timestamp"], 16)
     activations = _first_activation(contract, config, draft) + _pop_upgrades(
         contract, config, draft

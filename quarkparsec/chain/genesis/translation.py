@@ -161,7 +161,11 @@ class Translation:
             )
 
     def take_accounts(self, entries: dict[Recipient, GenesisEntry]) -> None:
-        """Write `entries`, which this modifies, into `alloc`. At a predeploy's address, their code and state win."""
+        """Write `entries`, which this modifies, into the draft's `alloc`.
+
+        An account at a predeploy's address is merged into the predeploy if it has the same code, or only a balance.
+        Otherwise it replaces the predeploy.
+        """
         contracts = sum(bool(entry.code) for entry in entries.values())
         self.taken.append(f"accounts: {len(entries):,}, of which {contracts:,} with code")
         self._add_built_in(entries)

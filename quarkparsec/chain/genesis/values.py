@@ -135,9 +135,10 @@ class Fields:
     def names_in(
         self, name: str, stage: str = "", track: Track = untracked
     ) -> Iterator[tuple[Fields, str]]:
-        """Yield each name in the nested object `name`, together with the parsed part of that object that has it.
+        """Yield (object, key) for each key of the nested object `name`. A large object is parsed one part at a time.
 
-        `track` reports the progress as `stage`. In a large object, a repeated name may be yielded twice.
+        Each key then comes with the part that has it, and a repeated key may be yielded twice. `track` reports the
+        progress as `stage`.
         """
         value = self.entries.get(name)
         if not isinstance(value, LargeObject):

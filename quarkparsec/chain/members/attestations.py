@@ -27,7 +27,7 @@ class Statement(NamedTuple):
     """What members sign about a block."""
 
     since: Epoch
-    """The first block of the quorum that signs (`Quorum.since`)."""
+    """The block from which the signing members have been in office (`Quorum.since`)."""
     number: Epoch
     block_hash: Hash32
 

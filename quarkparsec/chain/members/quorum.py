@@ -117,7 +117,10 @@ class Quorum(NamedTuple):
         return self._verify(text, signatures, summary, is_approval=True)
 
     def verify_attestations(self, text: str, signatures: Iterable[bytes]) -> tuple[bytes, ...]:
-        """Verify the `signatures` of a statement about a block, like `approving`. Approvers can't sign those."""
+        """Verify that a threshold of the members has signed `text`, a statement about a block. Raises Rejected.
+
+        Only their keys for blocks count, not their approvers'. Returns `signatures` in the order of the members.
+        """
         return self._verify(text, signatures, "", is_approval=False)
 
     def _verify(

@@ -16,9 +16,10 @@ Changes = tuple[RuleChange, ...]
 
 
 def scheduled(rules: ChainRules, upcoming: Changes, wanted: RuleChange) -> Changes:
-    """Return the schedule `upcoming` with `wanted` merged in, and without the changes that `wanted` withdraws.
+    """Merge the change `wanted` into the schedule `upcoming`, and drop the later changes that it withdraws.
 
-    `rules` are those of the block that records the change. Raises Rejected.
+    Giving a chain its first members withdraws all later changes. With members, a new producer withdraws later changes
+    of the producer. `rules` are those of the recording block. Raises Rejected.
     """
     if rules.members:
         _check_revision(rules, wanted)

@@ -59,7 +59,7 @@ def role_slot(account: Recipient) -> Slot:
 
 
 def role_place(contract: Recipient, account: Recipient) -> tuple[Recipient, Slot]:
-    """Return the storage partition of the list `contract`, and the slot, that hold the role of `account`."""
+    """Return the partition account and the slot in which the allow-list `contract` stores the role of `account`."""
     slot = role_slot(account)
     return part_of(contract, slot), slot
 
@@ -76,7 +76,7 @@ def roles_in(storage: Mapping[Slot, int]) -> dict[Recipient, ListRole]:
 def find_refills_error(
     genesis_supply: int, refills: int | None, revision: int, block: int
 ) -> str | None:
-    """Return why `block` can't record `refills` as the value of `reserve_refills`, or None if it can.
+    """Return why `block` can't allow refills of the minter's reserve up to the number `refills`, or None if it can.
 
     The supply must stay below 2^256 after all refills, so that no balance can overflow.
     """
