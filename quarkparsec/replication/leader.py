@@ -79,8 +79,10 @@ class Leader:
         sealed: WriteBatch,
         replicas: frozenset[str],
     ) -> None:
-        """`sealed` writes or deletes the sealed record, to match this disk. `replicas` names all slaves of the group,
-        including the leader's.
+        """Wrap `machine`. `replicas` names all slaves of the group, including the leader's.
+
+        `sealed` is added to the first write. It makes each secondary's sealed record, the block that awaits the
+        master's commit, match the one on this disk.
         """
         self._machine: Final = machine
         self._stream: Final = WriteStream(shard_id, stream, applied_position)
@@ -119,7 +121,10 @@ class Leader:
         return self._stream.attached(now_ms)
 
     def start(self, now_ms: int) -> list[Any]:
-        """Start the machine. Its first write waits until a majority is attached (rule 1)."""
+        """Start the shard's machine.
+
+        Its first write includes the sealed record, and must reach a majority (rule 1).
+        """
         first, *rest = self._machine.start(now_ms)
         invariant(
             isinstance(first, Persist) and first.sync,
@@ -128,7 +133,10 @@ class Leader:
         return self._replicate(now_ms, [first._replace(batch=self._sealed | first.batch), *rest])
 
     def step(self, now_ms: int, event: Any) -> list[Any]:
-        """Handle an event of the machine, of a secondary, or of the topology. Raises Unavailable (rule 2)."""
+        """Handle a secondary's report, a change of the group or a finished write, or pass `event` to the machine.
+
+        Raises Unavailable if a majority of the replicas has been unreachable for too long (rule 2).
+        """
         match event:
             case SecondaryReported():
                 if event.slave in self._replicas:
@@ -149,8 +157,8 @@ class Leader:
         return self._replicate(now_ms, self._machine.step(now_ms, event))
 
     def _handle_report(self, now_ms: int, slave: str, report: StreamReport) -> None:
-        self._heard_ms[slave] = now_ms
         """Record a secondary's `report`, and let the stream send what that secondary lacks."""
+        self._heard_ms[slave] = now_ms
         if report.is_writing:
             self._secondary_writing_ms = now_ms
         self._stream.handle_report(now_ms, slave, report)
@@ -200,12 +208,13 @@ class Leader:
             raise Unavailable(_NO_QUORUM)
 
     def _check_quorum(self, now_ms: int) -> None:
-        """Raise Unavailable if too few secondaries report (rule 2).
+        """Raise Unavailable after `MAJORITY_TIMEOUT_MS` without reports from a majority (rule 2).
 
         The write timeout alone isn't enough: the unreachable slaves have other shards, so a round may fail before
         this shard writes anything.
 
-        If this process was paused, the first event finds only old reports. So a later one confirms the silence.
+        If this process was paused, the first event finds only old reports. So the first call that finds no quorum
+        only notes the time, and a later call raises. A leader that has never had a quorum keeps waiting.
         """
         reported_ms = [
             self._heard_ms[slave] for slave in self._replicas if slave in self._heard_ms

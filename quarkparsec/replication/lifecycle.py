@@ -71,7 +71,7 @@ class Failed(NamedTuple):
 
 
 class HalfMade(NamedTuple):
-    """A split has created the database of this new shard, so it can be opened before the next tick."""
+    """A split has created the database of the new shard `shard_id`, so it can be opened before the next tick."""
 
     shard_id: ShardId
 
@@ -268,6 +268,7 @@ class Lifecycle:
             self._effects.append(SecondaryBlocked(replica.shard_id, stage, replica.is_damaged))
 
     def _stop(self, now_ms: int, replica: _Replica, error: BaseException) -> None:
+        """Mark `replica` as stopped by `error`, and record the failure, which decides when it may start again."""
         shard_id = replica.shard_id
         last, has_others = self._failures.get(shard_id), len(self._groups[shard_id].replicas) > 1
         self._failures[shard_id] = judge(shard_id, error, now_ms, last, has_others=has_others)
@@ -290,6 +291,11 @@ class Lifecycle:
             replica.stage = ReplicaStage.COPYING if replica.is_damaged else ReplicaStage.OPENING
 
     def _may_resume(self, now_ms: int, replica: _Replica, found: int | None) -> bool:
+        """Return whether the stopped `replica` may start again. `found` is its database's present identity, or None.
+
+        Without a database only a secondary may, by copying the leader's. Otherwise the cause of the failure must be
+        gone.
+        """
         if found is None:
             return self.follows(replica.shard_id)
         return self._failures[replica.shard_id].is_over(
@@ -299,7 +305,11 @@ class Lifecycle:
     # --- what is to be done
 
     def _advance(self, now_ms: int, shard_id: ShardId) -> None:
-        """Take a replica one step towards its role; rule 1."""
+        """Move the replica of `shard_id` one step towards the role that the topology gives it (rule 1).
+
+        A changed role closes the replica. A running leader is told of new group members, and an idle replica starts
+        its next task unless it is stopped or backing off.
+        """
         group = self._group(shard_id)
         replica = self._replicas.setdefault(shard_id, _Replica(shard_id, group))
         if _role(group) != _role(replica.group):
@@ -344,10 +354,10 @@ class Lifecycle:
             self._start_task(replica, _Activity.OPENING, OpenReplica(shard_id, group, leads))
 
     def _awaits_split(self, half: _Replica, *, leads: bool) -> bool:
-        """Return whether `half` must wait for its parent shard on this slave to finish a split (rule 7).
+        """Return whether `half`, a shard that a split creates, must wait for its parent shard on this slave (rule 7).
 
-        If this slave leads both, the parent's last step is to hand over pending transactions, so `half` waits for
-        that.
+        It waits until the parent has made its database. If this slave leads both, it also waits for the parent's last
+        step, which hands over the pending transactions.
         """
         parent = self._replicas.get(ShardId(half.shard_id - len(self._groups) // 2))
         if half.shard_id < self._first_count or parent is None or parent.group is None:

@@ -118,6 +118,7 @@ class Secondary:
         return self._effects.take()
 
     def _report(self) -> None:
+        """Tell the leader how far this replica has written its stream, and whether a write is in progress."""
         is_writing = bool(self._writing) or self._split_write is not None
         self._effects.send(
             StreamReport(self._shard_id, self._written, self._applied_position, is_writing)
@@ -160,6 +161,11 @@ class Secondary:
             self._write(batch, sync=event.sync)
 
     def _write(self, batch: WriteBatch, *, sync: bool) -> None:
+        """Send the leader's `batch` to the disk as the next write of the stream.
+
+        The batch is amended so that it neither replaces a later sealed block that may be committed, nor claims states
+        that this replica has pruned.
+        """
         number, self._next = self._next, self._next + 1
         self._applied_position = applied_position_after(self._applied_position, batch)
         if SEALED in batch:
@@ -175,7 +181,10 @@ class Secondary:
         self._writing[self._effects.persist(batch, sync=sync)] = number, self._applied_position
 
     def _must_keep_record(self, offered: Round) -> bool:
-        """Return whether the stored sealed record is unapplied, and of a later round than `offered`."""
+        """Return whether the stored sealed block must survive a write with a record of the round `offered`.
+
+        It must if it is of a later round and isn't applied yet, because the master may have committed it.
+        """
         return self._sealed.epoch > self._applied_position.epoch and offered < self._sealed
 
 

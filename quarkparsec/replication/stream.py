@@ -252,7 +252,8 @@ class WriteStream:
         positions = self._applied_positions
         for gone in list(takewhile(lambda position: positions[position] < self._first, positions)):
             del positions[gone]
-        # Without a commit since, a replica at this position has missed only the records of rounds that are over.
+        # A replica at the leader's own position can always attach: it has missed no commit, only the sealed
+        # records of rounds that are over.
         positions.setdefault(self._applied_position, self._first)
         self.keep_only(frozenset(self.attached(now_ms)))
         for slave, progress in list(self.secondaries.items()):

@@ -197,7 +197,7 @@ class Arrival:
         state: Partial | Whole,
         event: CompleteCopy | EndMove | CopyIsClose | CopyIsComplete | CopyHasFailed,
     ) -> State:
-        """Handle an event of the current move."""
+        """Return the state after `event`, which concerns the current move, and report any progress to the master."""
         match state, event:
             case _, EndMove():
                 return self._discard(state)
@@ -217,8 +217,7 @@ class Arrival:
         return state
 
     def _fetch(self, state: State, event: FetchShard) -> State:
-        """Start a copy, and discard any earlier one: that belongs to a move that the master has ended or
-        forgotten."""
+        """Start copying a shard. An earlier copy is discarded, because the master has ended or forgotten its move."""
         self._discard(state)
         self._effects.append(Copy(event.shard_id, event.move, event.source))
         return Copying(event.shard_id, event.move)
@@ -232,6 +231,7 @@ class Arrival:
         return state
 
     def _adopt(self, state: State, event: ShardsAssigned) -> State:
+        """Make a complete copy this slave's replica, once the topology in `event` assigns its shard to this slave."""
         if not isinstance(state, Whole) or state.shard_id not in event.shards:
             return state
         self._effects.append(Adopt(state.shard_id, state.move))

@@ -85,8 +85,9 @@ MOVE_CUTOVER_MS: Final = 10_000
 """A shard doesn't work during the cutover. If that takes longer, the shard stays where it was."""
 
 MOVE_DEFERRAL_MS: Final = 20_000
-"""How long a move retries to get its hold. A leader transfer may have the hold for 5 s, and the join may take as
-long.
+"""How long a move keeps asking to pause its shard for the cutover (the *hold*).
+
+Only one shard is paused at a time. A leader transfer may have the hold for 5 s, and the join may take as long.
 """
 
 MOVE_RETRY_MS: Final = 250
@@ -109,8 +110,10 @@ class Mover:
         lacking_room: LackingRoom | None = None,
         last_number: int = 0,
     ) -> None:
-        """`lacking_room` finds the slaves without free space for a shard. Moves are numbered from `last_number` +
-        1."""
+        """Initialize without a move. Moves are numbered from `last_number` + 1 within the master's `term`.
+
+        `lacking_room` returns the slaves that have no disk space for a shard.
+        """
         self._lacking_room: Final = lacking_room
         self._term: Final = term
         self._topology = topology
@@ -204,7 +207,7 @@ class Mover:
         return self._take_effects()
 
     def cancel(self, now_ms: int, reason: str) -> list[Effect]:
-        """End the current move as a failure, unless its topology is being written; rule 3."""
+        """Fail the current move with `reason`, unless it is too late because the new topology is being written."""
         self._now_ms = now_ms
         if isinstance(self._state, BeforeTheWrite):
             self._state = self._fail(self._state, reason)
@@ -229,6 +232,7 @@ class Mover:
         return self._take_effects()
 
     def _adopt_topology(self, topology: Topology) -> None:
+        """Store `topology`, and give each new leader some time to open its shard before a failed copy counts."""
         if not isinstance(self._state, WritingTopology):
             pairs = zip(self._topology.groups, topology.groups, strict=False)
             for shard_id, (before, group) in enumerate(pairs):
@@ -286,17 +290,20 @@ class Mover:
         return state
 
     def _hold(self, state: AwaitingCopy, _: CopyCaughtUp) -> State:
+        """Begin the cutover, now that the copy has caught up: ask the root machine to pause the shard."""
         self._update_status(stage=MoveStage.CUTOVER)
         self._deferral_ends_ms = self._now_ms + MOVE_DEFERRAL_MS
         return self._request_hold(state.move)
 
     def _request_hold(self, move: Underway) -> State:
+        """Ask the root machine to pause the shard of `move`, and start the timeout of the cutover."""
         # The timer comes first, because a refusal is handled synchronously, and sets an earlier deadline.
         self._set_deadline(MOVE_CUTOVER_MS)
         self._effects.append(HoldShard(move.shard_id))
         return AwaitingHold(move)
 
     def _complete(self, state: AwaitingHold, event: Held) -> State:
+        """Order the target to bring its copy up to the last block of the shard, which is paused now."""
         move = state.move
         if event.shard_id != move.shard_id:
             return state
@@ -304,6 +311,7 @@ class Mover:
         return AwaitingArrival(move)
 
     def _write_topology(self, state: AwaitingArrival, _: Arrived) -> State:
+        """Commit the move by requesting the new topology, now that the target's copy is complete and durable."""
         self._effects.append(Rearrange(state.move.change))
         return WritingTopology(state.move)
 
@@ -324,7 +332,7 @@ class Mover:
     # --- leaders that change; rule 6
 
     def _defer(self, state: AwaitingHold, event: RejectedByRoot) -> State:
-        """Retry a refused hold after a pause, or fail the move if it has been deferred for too long."""
+        """Schedule another request to pause the shard after a refusal, or fail the move after `MOVE_DEFERRAL_MS`."""
         waiting = Deferred(state.move)
         if self._now_ms >= self._deferral_ends_ms:
             return self._fail(waiting, event.reason)
@@ -347,7 +355,7 @@ class Mover:
         return AwaitingLeader(move._replace(source=leader, change=change))
 
     def _fail_resumed(self, state: AwaitingCopy, _: PoolClosed | Arrived) -> State:
-        """Fail a resumed move whose cutover the previous master had started, because that master's hold is lost."""
+        """Fail a resumed move whose cutover the previous master had begun: the shard is no longer paused."""
         return self._fail(state, "the master has changed during the cutover")
 
     def _fail_unless_opening(self, state: AwaitingCopy, report: MoveFailed) -> State:
@@ -359,6 +367,7 @@ class Mover:
         return AwaitingLeader(state.move)
 
     def _retry(self, state: Deferred | AwaitingLeader) -> State:
+        """After a delay, ask again to pause the shard, or restart the copy if the move is still valid."""
         if isinstance(state, Deferred):
             return self._request_hold(state.move)
         try:
@@ -370,10 +379,11 @@ class Mover:
     # --- failures
 
     def _end_attempt(self, state: BeforeTheWrite | WritingTopology) -> None:
+        """Tell source and target that this attempt has ended, and resume the shard if the move paused it."""
         move = state.move
         for name in (move.source, move.target):
             self._send(name, EndMove(move.shard_id, move.id))
-        # A move that has no hold of its own would release a leader transfer's hold.
+        # In these states this move hasn't paused the shard, and a release could end a leader transfer's pause.
         if not isinstance(state, AwaitingCopy | Deferred | AwaitingLeader):
             self._effects.append(ReleaseShard(move.shard_id))
 
@@ -398,6 +408,7 @@ class Mover:
         return self._fail(state, event.reason)
 
     def _check_deadline(self, state: BeforeTheWrite, _: Tick) -> State:
+        """Handle the timer: once the deadline has passed, retry if `state` waits for that, or else fail the move."""
         if self._now_ms < self._deadline_ms:
             self._effects.append(WakeAt(self._deadline_ms))
             return state
@@ -457,6 +468,7 @@ class Mover:
             self._status = self._status._replace(changed_ms=self._now_ms, **changes)
 
     def _end(self, stage: MoveStage, reason: str) -> None:
+        """Give the current move its final `stage` and `reason`, and add it to the history that operators see."""
         self._update_status(stage=stage, reason=reason)
         if self._status is not None:
             self._past.append(self._status)

@@ -125,7 +125,7 @@ class Movers:
         return self._with_single_timer(effects)
 
     def dismiss(self, now_ms: int, name: str, host_leaves: bool = False) -> list[Effect]:
-        """Move all shards of a slave elsewhere, then remove it. Raises Rejected."""
+        """Start to drain slave `name`: move all its shards elsewhere, then remove it. Raises Rejected."""
         self._check_idle()
         return self._with_single_timer(self._movers[0].dismiss(now_ms, name, host_leaves))
 
@@ -135,7 +135,7 @@ class Movers:
         return self._with_single_timer(mover.cancel(now_ms, reason)) if mover else []
 
     def step(self, now_ms: int, event: Event) -> list[Effect]:
-        """Handle one event."""
+        """Pass `event` to the mover of its shard, or to all movers if it isn't a report or a refusal."""
         concerned = self._movers
         if isinstance(event, Reported):  # any mover can answer a report on a move that has ended
             concerned = [self._mover_of(event.report.shard_id) or self._movers[0]]

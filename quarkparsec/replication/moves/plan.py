@@ -34,7 +34,7 @@ class Fleet(NamedTuple):
 
 
 def check_move(fleet: Fleet, move: Move) -> None:
-    """Raise Rejected unless the shard can move to the slave now."""
+    """Raise Rejected unless `move` can start now: its target has capacity, and it and the leader are connected."""
     topology, shard_id, target = fleet.topology, move.shard_id, move.slave
     if not 0 <= shard_id < topology.shard_count:
         raise Rejected(

@@ -241,7 +241,10 @@ class Autopilot:
         self._operator_until_ms = now_ms + OPERATOR_MS
 
     def look(self, now_ms: int, now_s: int, situation: Situation) -> Step | Split | None:
-        """Return the step to start now, if any. Call this at least once a second. `now_s` is the wall clock."""
+        """Update the failure detectors and the load, and return the move or split to start now, if any.
+
+        Call this at least once a second, and call `ended` for each returned step. `now_s` is the wall clock.
+        """
         settings = self.settings(situation.topology)
         self._watch_slaves(now_ms, now_s, situation.status, settings)
         self._control.watch(now_ms, now_s, situation.status, settings)
@@ -276,7 +279,11 @@ class Autopilot:
         return choice
 
     def ended(self, now_ms: int, now_s: int, step: Step | Split, error: str = "") -> None:
-        """Record that `step` is done, or has failed with `error`."""
+        """Record that `step` is done, or has failed with `error`, and schedule the next planning pass.
+
+        After a failure, the move's target backs off. After a success, the slaves that the shard has left are noted,
+        so that load balancing doesn't move it back.
+        """
         self.running.remove(step)
         self._settled_ms = now_ms + LOOK_MS
         self._next_pass_ms = now_ms + RETRY_MS[0] if error else max(now_ms, self._first_pass_ms)
@@ -325,6 +332,7 @@ class Autopilot:
             self._steps.append(StepView(now_s, *description, error))
 
     def _record_error(self, action: str, error: str) -> None:
+        """Set `error` on the latest step with this `action` in the history that operators see."""
         shown = [index for index, view in enumerate(self._steps) if view.action == action]
         for index in shown[-1:]:
             self._steps[index] = replace(self._steps[index], error=error)
@@ -363,7 +371,10 @@ class Autopilot:
         self._stalled = self._stalls.look(now_ms, idle, max(settings.replace_after_ms, STALL_MS))
 
     def _progress(self, shard_id: ShardId, slave: str) -> int | None:
-        """Return how far a replica is with its copy or its missing blocks, or None if its slave can't tell."""
+        """Return how far the replica of `shard_id` on `slave` has got with copying or catching up.
+
+        Returns 0 if it is doing neither, and None if its slave doesn't report progress.
+        """
         for report in self._reports[slave].replicas if slave in self._reports else ():
             if report.shard_id == shard_id and report.stage in _FETCHING:
                 return report.progress
@@ -411,7 +422,12 @@ class Autopilot:
     def _choose(
         self, now_ms: int, situation: Situation, settings: AutopilotSettings
     ) -> Step | Split | str:
-        """Return the next step. If there is none, return why something stays undone, or "" if nothing does."""
+        """Return the next move or split. Without one, return why something stays undone, or "" if nothing does.
+
+        Just after an operator's request, only failed replicas are replaced. Beside other moves, only urgent rules
+        apply, and while the autopilot is paused, only retiring hosts are drained. Load balancing waits for a stable
+        cluster, and a split comes last.
+        """
         snapshot = self._snapshot(now_ms, situation)
 
         def step_of(rules: Sequence[Rule]) -> Step | None:
@@ -434,6 +450,7 @@ class Autopilot:
         )
 
     def _snapshot(self, now_ms: int, situation: Situation) -> ClusterSnapshot:
+        """Build the planner's input from `situation`, the slaves' reports, the failure detector and the back-offs."""
         topology, reports = situation.topology, self._reports
         fit_from_ms = self._detector.fit_from_ms
         replicas = {
@@ -499,7 +516,10 @@ class Autopilot:
         situation: Situation,
         settings: AutopilotSettings,
     ) -> Split | str:
-        """Return a split if one is due (rule 5). Otherwise return what prevents it, or "" if none is needed."""
+        """Return the step that doubles the shards, if a lasting backlog would be relieved by idle slaves (rule 5).
+
+        Otherwise return what prevents a split, or "" if none is needed.
+        """
         count, slaves = snapshot.topology.shard_count, len(snapshot.places) - len(snapshot.unfit)
         if not (count < slaves and self._backlog.is_lasting):
             return ""
@@ -556,7 +576,7 @@ class ControlPilot:
     def look(
         self, now_ms: int, snapshot: ClusterSnapshot, control: ControlPlane, *, is_on: bool
     ) -> ControlChange | None:
-        """Return the change to make now, if any."""
+        """Return the next change to the masters or etcd members, or None. If one is blocked, `waiting` says why."""
         if control.learner != self._learner:
             self._learner, self._learner_since_ms = control.learner, now_ms
         detector, places = self._detector, {**control.masters, **control.members}
@@ -575,7 +595,10 @@ class ControlPilot:
         return None if isinstance(choice, Wait) else choice
 
     def ended(self, now_ms: int, change: ControlChange, *, has_failed: bool) -> None:
-        """Update the back-off of the host of `change`. `has_failed`: its ports were blocked."""
+        """Start or clear the back-off of the host to which `change` moves a master or an etcd member.
+
+        `has_failed` means that the host's ports were blocked.
+        """
         match change:
             case BeginMove(Learner(host=host)) | MoveMaster(host=host) if has_failed:
                 self.retries.failed(now_ms, host)
@@ -675,7 +698,7 @@ class FailureDetector:
         self.on_probation = (views.keys() & self.on_probation) - fit | overdue
 
     def _forget_moved(self, hosts: dict[str, str]) -> None:
-        """Reset the state of the processes whose entry in `hosts` has changed: their failures were the old host's."""
+        """Reset each process that `hosts` shows on a new host, because its failures were the old host's."""
         moved = {name for name, host in hosts.items() if self.hosts.get(name, host) != host}
         self.hosts, self.on_probation = hosts, self.on_probation - moved
         for name in moved:

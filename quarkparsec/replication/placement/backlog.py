@@ -108,9 +108,10 @@ class Backlog:
         return [shard_count * shard_us / max(1, sum(work_us)) for shard_us in work_us]
 
     def why_undivided(self, minute: Period, shard_count: int, *, calls_leave: bool) -> str | None:
-        """Return why a split wouldn't divide the load, or None if it would.
+        """Return why doubling the shards wouldn't relieve the last minute's backlog, or None if it would.
 
-        `calls_leave`: whether calls may run outside their contracts' shards.
+        It wouldn't if the calls must run one after another, or if most waiting senders would stay in one shard.
+        `calls_leave` is whether calls may run outside their contracts' shards.
         """
         if bottleneck := find_bottleneck(minute, 2 * shard_count, calls_leave=calls_leave):
             return bottleneck.reason

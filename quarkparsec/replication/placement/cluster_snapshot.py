@@ -61,8 +61,9 @@ class ClusterSnapshot:
 
     @property
     def concessions_now(self) -> Concessions:
-        """The concessions in force. None applies while a slave is expected to reconnect, which may make them
-        needless.
+        """The losses of fault tolerance or disk space that the operator has accepted so that hosts can retire.
+
+        None applies while a slave is expected to reconnect, because that may make them needless.
         """
         return Concessions() if self.away - self.lost - self.leaving else self.concessions
 
@@ -138,8 +139,10 @@ class ClusterSnapshot:
 
     @property
     def has_room_for_split(self) -> bool:
-        """Whether all disks can hold their shards twice, as they may have to until garbage collection after a
-        split."""
+        """Whether each disk could hold its shards twice.
+
+        After a split, it may have to until the garbage is collected.
+        """
         held = self.held_bytes
         return all(
             free >= held[host] + RESERVE_BYTES

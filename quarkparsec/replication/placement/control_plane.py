@@ -66,9 +66,9 @@ class ControlPlane:
 
     @property
     def strays(self) -> list[str]:
-        """The hosts whose members etcd still lists, although the roster has none there.
+        """The hosts that still have a member in etcd's own membership, although the roster assigns them none.
 
-        A member on a host that the cluster doesn't know is the operator's, and stays.
+        A member on a host that the cluster doesn't know was added by the operator, and is left out.
         """
         wanted = {*self.members.values(), self.learner.host if self.learner else ""}
         known = self.former_hosts | self.launchers.keys()
@@ -76,7 +76,11 @@ class ControlPlane:
 
     @property
     def voters(self) -> dict[str, str]:
-        """The hosts of all members that may count for etcd's majority, by the names that operators see."""
+        """The host of each etcd member that may count for the majority, by the name that operators see.
+
+        A moved member that votes beside its predecessor is `NAME-new`, and a voter outside the roster is
+        `etcd-extra-N`.
+        """
         named = {name: host for name, host in self.members.items() if host}
         membership, learner = self.membership or {}, self.learner
         voting = sorted(host for host, member in membership.items() if member.has_vote)

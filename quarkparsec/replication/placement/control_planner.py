@@ -172,12 +172,17 @@ class _Rules:
                 yield RemoveMember(host)
 
     def _begin_member_move(self, move: _Move) -> ControlChange | Wait:
+        """Return the change that starts moving an etcd member, or a `Wait` if etcd can't accept a learner yet."""
         learner = Learner(move.name, move.host)
         waits = (step for step in self._blockers(learner) if isinstance(step, Wait))
         return next(waits, None) or BeginMove(learner, move.reason)
 
     def _continue_member_move(self, learner: Learner) -> ControlChange | Wait:
-        """Return the next step of the move of `learner`, or what it waits for (rule 2)."""
+        """Return the next step in moving an etcd member to the host of `learner`, or what it waits for (rule 2).
+
+        The steps are: add the learner, promote it, remove the old member, and update the roster. An old member that
+        is down is removed before the promotion.
+        """
         old_host, new = self._members.get(learner.name, ""), self._membership.get(learner.host)
         if new is not None and new.has_vote and old_host not in self._membership:
             return FinishMove(learner)
@@ -245,10 +250,10 @@ class _Rules:
         return None
 
     def _blockers(self, learner: Learner) -> Iterator[RemoveMember | Wait]:
-        """Yield what blocks adding `learner`: a removal for each member that may go, and a `Wait` for each other one.
+        """Yield a step for each etcd member that blocks adding `learner`: its removal if it may go, or else a `Wait`.
 
-        etcd accepts one learner at a time. While a voter is down, only a repair may proceed, and only if etcd allows
-        it.
+        etcd accepts one learner at a time. While a voter is down, only the replacement of a vacant or down member may
+        proceed, and only if the launchers run all working members.
         """
         launchers, new_host = self._control.launchers, learner.host
         is_repair = not self._members.get(learner.name) or learner.name in self._observed.idle
@@ -293,7 +298,11 @@ class _Rules:
     # --- choosing a move; rule 4
 
     def _best_move(self, places: _Places) -> _Move | None:
-        """Return the most urgent move, to the host where it is furthest from the others."""
+        """Return the most urgent move among `places`, the masters or the etcd members, or None if none should move.
+
+        Vacant and down processes come first, then those on retiring hosts. The best target shares the fewest hosts
+        and zones with the others.
+        """
         control, observed = self._control, self._observed
         companions = set(
             (control.masters if places is self._members else control.members).values()
@@ -354,6 +363,7 @@ class _Rules:
         return None
 
     def _is_lost(self, places: _Places, name: str, new_host: str) -> bool:
+        """Return whether the process `name` has failed, and the autopilot may replace it on `new_host`."""
         observed = self._observed
         return (
             observed.is_on
@@ -362,15 +372,21 @@ class _Rules:
         )
 
     def _may_move(self, places: _Places, old_host: str, new_host: str) -> bool:
-        """Return whether a process may move without a request to retire `old_host`."""
+        """Return whether a process in `places` may move from `old_host` to `new_host` without a request to retire.
+
+        It may if `new_host` is joining, or if the autopilot is on. The autopilot moves an etcd member only if the
+        launchers run etcd on both hosts.
+        """
         runs_both = all(map(self._control.runs_etcd, (old_host, new_host)))
         is_automatic = self._observed.is_on and (runs_both or places is not self._members)
         return is_automatic or new_host in self._desired.joining
 
     def _is_fit(self, host: str) -> bool:
+        """Return whether no slave on `host` is `unfit`, that is, unable to lead or only just connected."""
         return self._snapshot.unfit.isdisjoint(self._slaves.get(host, ()))
 
     def _sharing(self, places: _Places) -> Sharing:
+        """Return how the masters or etcd members in `places` share hosts and zones. Smaller means better spread."""
         zones = self._control.zones
         return sharing(
             [
@@ -407,7 +423,7 @@ class _Rules:
             yield DismissSlave(slaves[0])
 
     def _has_settled(self, host: str) -> bool:
-        """Return whether a new `host` has been eligible for all moves, and wasn't skipped for a temporary reason."""
+        """Return whether the joining `host` is known, usable and not backing off, so that no move is only delayed."""
         is_known = host in self._slaves and host in self._control.launchers
         return is_known and self._is_fit(host) and host not in self._observed.failed_hosts
 

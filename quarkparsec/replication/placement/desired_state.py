@@ -9,7 +9,10 @@ from msgspec.structs import replace
 
 
 class Concessions(Struct, frozen=True, omit_defaults=True):
-    """What an operator has accepted so that hosts can retire. Without concessions, the planner waits for a host."""
+    """The risks that an operator has accepted so that hosts can retire.
+
+    Otherwise the planner waits for a new host.
+    """
 
     zones: bool = False
     """More replicas, masters or etcd members may share a zone."""

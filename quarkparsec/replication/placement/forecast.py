@@ -129,9 +129,11 @@ class Forecast(NamedTuple):
 def forecast_retirement(
     cluster: Cluster, replicas: int, host: str, names: tuple[str, ...]
 ) -> Forecast:
-    """Forecast the retirement of `host`, along with hosts that are already retiring, with the fewest concessions.
+    """Simulate retiring `host`, along with hosts that are already retiring, and return the cluster before and after.
 
-    `names` are the host's slaves and gateways. `replicas` is the number of replicas that each shard should have.
+    Concessions are tried from the mildest on: fuller disks, shared zones, shared hosts. `names` are the host's slaves
+    and gateways, and `replicas` is the number of replicas that each shard should have.
+
     Raises Rejected if no concession helps, and Unavailable if a shard can't be copied now.
     """
     snapshot, obstacle = cluster.snapshot, ""
@@ -166,9 +168,10 @@ def forecast_retirement(
 
 
 def forecast_growth(cluster: Cluster, replicas: int) -> Forecast:
-    """Forecast growing to `replicas` replicas. The control plane of `cluster` lists the further processes as vacant.
+    """Simulate giving each shard `replicas` replicas, and return the cluster before and after.
 
-    Raises Rejected if the hosts can't take them.
+    The control plane of `cluster` lists the additional masters and etcd members as vacant. Raises Rejected if the
+    hosts can't take all of them.
     """
     after, obstacle = _converge(cluster, replicas)
     snapshot = after.snapshot
@@ -189,8 +192,9 @@ def forecast_growth(cluster: Cluster, replicas: int) -> Forecast:
 def forecast_replacement(
     cluster: Cluster, host: str, zone: str | None, free_bytes: int
 ) -> Forecast:
-    """Compare the failed `host`, as if it worked, with an empty replacement with `free_bytes`, perhaps in another
-    `zone`.
+    """Return the cluster before and after the failed `host` is replaced, both with all processes working.
+
+    The replacement has an empty disk with `free_bytes`, and is in `zone` if that is given.
     """
     before = cluster.recovered(gone=frozenset())
     snapshot, zones = before.snapshot, {**before.control.zones, **({host: zone} if zone else {})}
@@ -206,7 +210,10 @@ def _is_lower(after: Cluster, before: Cluster) -> bool:
 
 
 def _converge(cluster: Cluster, replicas: int) -> tuple[Cluster, str]:
-    """Run the planner to its end. Return the resulting cluster, and what the planner then waits for, or ""."""
+    """Simulate the planner until it has no more steps: add replicas, drain hosts, and move masters and etcd members.
+
+    Returns the resulting cluster, and what the planner then waits for, or "".
+    """
     # Assume that disconnected slaves stay down, and that new slaves become eligible.
     snapshot = replace(cluster.snapshot, lost=cluster.snapshot.away, unfit=frozenset())
     while move := next_to_grow(_fleet(snapshot), replicas):

@@ -109,12 +109,12 @@ def drain(snapshot: ClusterSnapshot) -> Step | None:
 
 
 def why_unreplaced(snapshot: ClusterSnapshot) -> str | None:
-    """Return why rule 1 finds no move, or None if no replica needs replacing."""
+    """Return why a failed or stalled replica can't be replaced now, or None if there is no such replica."""
     return _obstacle(snapshot, snapshot.to_replace)
 
 
 def why_undrained(snapshot: ClusterSnapshot) -> str | None:
-    """Return why rule 2 finds no move, or None if no replica is on a retiring host."""
+    """Return why the replicas on retiring hosts can't be moved now, or None if there are none."""
     if step := drain(
         replace(snapshot, concessions=Concessions(zones=True, hosts=True, disks=True))
     ):
@@ -281,8 +281,10 @@ _Option = tuple[ShardId, str, str]
 def _by_gain(
     snapshot: ClusterSnapshot, levels: Levels, options: Iterable[_Option]
 ) -> list[_Option]:
-    """Return the `options` that gain enough, the best first. No shard returns to a slave that it has recently
-    left."""
+    """Return the moves in `options` that improve the balance of `levels` enough, the best first.
+
+    Moves back to a slave that the shard has recently left are excluded.
+    """
     allowed = (
         (shard_id, old, new)
         for shard_id, old, new in options
@@ -341,8 +343,9 @@ class _Targets:
                 yield found
 
     def is_safe(self, shard_id: ShardId, old: str, new: str) -> bool:
-        """Return whether moving the replica from `old` to `new` keeps the shard's fault tolerance, apart from
-        concessions.
+        """Return whether moving the replica of `shard_id` from `old` to `new` keeps the shard's fault tolerance.
+
+        Sharing a zone or a host doesn't count against that if the concessions allow it.
         """
         before, after = (
             self._snapshot.sharing(shard_id),
@@ -436,8 +439,9 @@ class Levels:
         return round(100 * self._slaves[slave] / sum(self._hosts.values()))
 
     def gain(self, shard_id: ShardId, old: str, new: str) -> tuple[float, float] | None:
-        """Return the gain among slaves and among hosts if `shard_id` moves from `old` to `new`; None if it is too
-        small.
+        """Return by how much moving `shard_id` from slave `old` to `new` evens out the slaves' and the hosts' loads.
+
+        Returns None if the improvement is too small to be worth a move.
         """
         weight, gap = self._weights[shard_id], self._slaves[old] - self._slaves[new]
         if gap < weight - _ROUNDING:
@@ -454,9 +458,10 @@ class Levels:
 
 
 def _gain(weight: float, old: tuple[float, int], new: tuple[float, int]) -> float:
-    """Return half of the drop in the sum of squares if `weight` moves from `old` to `new`, or 0 if that is too small.
+    """Return how much moving `weight` from `old` to `new` improves the balance, or 0 if that is too little.
 
-    `old` and `new` each are a load, and the number of slaves that share it.
+    The measure is half of the drop in the sum of the squared loads. `old` and `new` each are a load, and the number
+    of slaves that share it.
     """
     (more, old_slaves), (less, new_slaves) = old, new
     gap = (more - weight / 2) / old_slaves - (less + weight / 2) / new_slaves

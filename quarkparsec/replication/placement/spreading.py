@@ -39,7 +39,7 @@ CONTRACT_SHARE_MIN: Final = 1 / 128
 
 
 class SpreadingPolicy:
-    """Watches the load under one leading master, and chooses the contracts to spread."""
+    """Watches the load under one leading master, and picks contracts whose storage to divide among all shards."""
 
     def __init__(self, minute: LastMinute) -> None:
         self._minute: Final = minute
@@ -57,7 +57,10 @@ class SpreadingPolicy:
     def look(
         self, now_ms: int, topology: Topology, exempt: Container[Recipient], *, has_backlog: bool
     ) -> None:
-        """Sample the load, and add contracts to `chosen` if they qualify. Call this at least once a second."""
+        """Sample the load, and add to `chosen` the contracts whose storage has been the bottleneck for a minute.
+
+        Contracts in `exempt` are never chosen. Call this at least once a second.
+        """
         samples = self._samples
         if samples and now_ms < samples[-1][0] + BUCKET_MS:
             return
@@ -116,7 +119,7 @@ class SpreadingPolicy:
 def _hot_contracts(
     slave: str, load: Period, topology: Topology, exempt: Container[Recipient]
 ) -> list[Address]:
-    """Return the contracts on `slave` that are worth spreading, the busiest first.
+    """Return the contracts on `slave` whose storage is worth dividing among all shards, the busiest first.
 
     There are none unless the slave changes far more state than the other slaves do, and contracts that each change
     many slots account for at least half of that.

@@ -71,9 +71,9 @@ class BlockReplayer:
         return Epoch(max(following, oldest))
 
     def follow(self, block: ShardBlock, root_hashes: Sequence[Hash32]) -> None:
-        """Execute the next block and write its results. Raises Corrupt.
+        """Execute `block`, the shard's next one, on the copy, and write its results. Raises Corrupt.
 
-        `root_hashes` are those from `first_missing` to the block's epoch.
+        `root_hashes` are the hashes of the root blocks from `first_missing` up to the block's epoch.
         """
         header = block.header
         invariant(header.number > self._header.number, "blocks are followed in order")
@@ -117,8 +117,9 @@ class BlockReplayer:
             raise Outdated("the shard was split meanwhile")
 
     def reach(self, epoch: Epoch, root_hashes: Sequence[Hash32]) -> None:
-        """Advance to root block `epoch`, over root blocks without a block of this shard. `root_hashes` end at
-        `epoch`.
+        """Advance the copy to root block `epoch`, past root blocks in which this shard made no block.
+
+        `root_hashes` are the hashes of the root blocks that the copy lacks, and end at `epoch`.
         """
         self._write(root_batch(self._store, epoch, root_hashes))
         self._root = RootPlace(epoch, root_hashes[-1])

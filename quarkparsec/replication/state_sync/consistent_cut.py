@@ -29,9 +29,10 @@ def advance(
     store: Store,
     blocks_after: Callable[[Epoch], Iterable[ShardBlock]],
 ) -> None:
-    """Bring a shard's copy to the head of `chain`. No split may lie between them. Raises Corrupt.
+    """Replay blocks on `store`, a copy of shard `shard_id`, until it has the block that the head of `chain` names.
 
-    `blocks_after` has the shard's blocks after an epoch. It is read no further than necessary.
+    `blocks_after` returns the shard's blocks after an epoch, and is read no further than necessary. No split may lie
+    between the copy and the head. Raises Corrupt.
     """
     replayer = BlockReplayer(genesis, shard_id, store)
     last = chain.head().summaries[shard_id].shard_header()
@@ -54,16 +55,18 @@ def detach(store: Store, chain: RootStore, epoch: Epoch) -> None:
 def adopt_state(
     store: Store, chain: RootStore, epoch: Epoch, marks: WriteBatch, *, sync: bool
 ) -> None:
-    """Put a store at root block `epoch`: write `marks` and the root hashes that contracts can see, all at once.
+    """Mark `store`, which holds a shard's state after root block `epoch`, as being at that block.
 
-    The store must hold the shard's state after that block. Raises Corrupt if the chain lacks a hash.
+    One atomic write has the rows in `marks`, and the recent root hashes that contracts can read. Raises Corrupt if
+    `chain` lacks a hash.
     """
     store.write(marks | root_batch(store, epoch, chain.hashes_seen_after(epoch)), sync=sync)
 
 
 def origin_batch(chain: RootStore, shard_id: ShardId, epoch: Epoch) -> WriteBatch:
-    """Return the `marks` for a state that came without blocks: the shard's last header up to `epoch`, and its first
-    epoch.
+    """Return the rows that a shard's database needs if it has got the state of `epoch` without any blocks.
+
+    These are the shard's last header up to `epoch`, and the epoch at which a split created the shard.
     """
     last = chain.require(epoch).summaries[shard_id].shard_header()
     born = chain.birth_of(shard_id)

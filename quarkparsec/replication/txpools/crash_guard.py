@@ -100,7 +100,10 @@ class CrashGuard:
         self._banned_until_ms: dict[Hash32, int] = {}
 
     def load(self, now_ms: int, clock_ahead_ms: int, record: CrashRecord) -> int:
-        """Initialize from the previous process's `record`. Returns the number of calls that are newly banned."""
+        """Initialize from the previous process's `record`, and ban the calls that were suspects at too many crashes.
+
+        `clock_ahead_ms` is the wall clock minus `now_ms`. Returns the number of newly banned calls.
+        """
         wall_ms = now_ms + clock_ahead_ms
         self.ban(now_ms, ((banned, until_ms - wall_ms) for banned, until_ms in record.bans))
         strikes = Counter(chain(*record.crashes))
@@ -114,7 +117,7 @@ class CrashGuard:
         return len(guilty)
 
     def record(self, clock_ahead_ms: int) -> CrashRecord:
-        """Return what the next process must find if this one dies now."""
+        """Return the suspects and bans to write to disk, for the next process to read if this one dies now."""
         bans = self._banned_until_ms.items()
         return CrashRecord(
             () if self._steady_at_ms is None else (*self._crashes, tuple(self._suspects)),
@@ -146,8 +149,12 @@ class CrashGuard:
     def suspect(
         self, now_ms: int, calls: Iterable[Hash32], lasts_ms: int = ARRIVING_SUSPECT_MS
     ) -> int:
-        """Mark `calls` as suspects before they run. Returns the version that `recorded` must reach before they
-        may."""
+        """Note `calls` as possible causes of the next crash, if the process keeps crashing. Call this before they
+        run.
+
+        Returns the version of the record that must be on disk (`recorded`) before they may run; 0 if they needn't
+        wait.
+        """
         needed, new = 0, _Suspect(self.version + 1, now_ms, now_ms)
         for call in calls if self.is_watching else ():
             if not self.is_banned(call):

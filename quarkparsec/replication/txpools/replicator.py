@@ -119,12 +119,12 @@ class TxpoolReplicator:
     # --- what requests wait for
 
     def is_complete(self, shard_id: ShardId) -> bool:
-        """Return whether an open shard's txpool has all that earlier leaders have accepted. Only then may it be
+        """Return whether the txpool of `shard_id` has been refilled with earlier leaders' transactions, and may be
         used."""
         return shard_id in self._complete and self._complete[shard_id] is self._led.get(shard_id)
 
     def is_safe(self, admitted: PoolVersion) -> bool:
-        """Return whether the transactions up to `admitted` have their second copy, or need none.
+        """Return whether the transactions up to `admitted` have a copy on another replica, if the shard has others.
 
         Raises Elsewhere if this slave no longer leads the shard, or one of its halves after a split.
         """
@@ -137,7 +137,7 @@ class TxpoolReplicator:
 
     @property
     def is_settled(self) -> bool:
-        """Whether all connected slaves have confirmed forgetting what had left the txpools at the last `clear`."""
+        """Whether all connected slaves have deleted their copies of what the last `clear` dropped."""
         return all(
             (session := self._sessions.get(slave))
             and session.is_reconciled
@@ -161,7 +161,7 @@ class TxpoolReplicator:
         self._saved = {copy.hash for copy in saved}
 
     def follow(self, topology: Topology) -> None:
-        """Adopt a topology if it is newer. A leader whose shards or groups have changed loses its sessions."""
+        """Adopt `topology` if it is newer. The sessions of leaders whose shards or groups changed are ended."""
         before = self.topology
         if topology.version <= before.version:
             return
@@ -212,7 +212,11 @@ class TxpoolReplicator:
         return PoolVersion(shard_id, shard.shard_count, self._version)
 
     def keep(self, copies: Iterable[TransactionCopy]) -> None:
-        """Keep `copies` of transactions whose txpool was closed, or has lost them to the other half in a split."""
+        """Store and replicate `copies` of transactions whose txpool was closed, or that a split gave to another
+        shard.
+
+        If their shard's leader has a session with this slave, they are also listed for it to fetch.
+        """
         store = self.store
         new = [copy for copy in copies if copy.hash not in store.copies[store.shard_of(copy)]]
         store.keep(new)
@@ -256,8 +260,10 @@ class TxpoolReplicator:
     # --- as a leader
 
     def requests(self, now_ms: int, *, can_save: bool = True) -> list[SyncRequest]:
-        """Return the requests to send now. Unless the journal `can_save`, no slave is told to forget pending
-        transactions.
+        """Return the requests that this slave, as a leader, must send now to open sessions and update others' copies.
+
+        A slave without a replica of a shard is told to forget its copies once a replica has them, but only if the
+        journal `can_save`.
         """
         requests = [
             self._open(now_ms, slave) for slave in self._due if slave not in self._sessions
@@ -333,7 +339,7 @@ class TxpoolReplicator:
         )
 
     def _confirming(self, replicas: Sequence[str]) -> list[SyncSession]:
-        """Return the sessions with those of `replicas` whose confirmation counts."""
+        """Return the sessions with those `replicas` whose copies count: those in another failure domain."""
         return [
             self._sessions[name]
             for name in self._in_other_failure_domain(replicas)
@@ -360,6 +366,7 @@ class TxpoolReplicator:
         return shard_id in self._groups and self._groups[shard_id].term == shard.term
 
     def _fill_pools(self, now_ms: int) -> None:
+        """Start refilling from the copies each txpool that is ready for that, and run the first steps."""
         for shard_id, shard in self._led.items():
             begun = self._filling.get(shard_id)
             if not (begun and begun.shard is shard) and self._may_fill(now_ms, shard_id, shard):
@@ -396,7 +403,11 @@ class TxpoolReplicator:
                 copies.clear()
 
     def _has_collected(self, now_ms: int, shard_id: ShardId, shard: LedShard) -> bool:
-        """Return whether enough slaves' copies have been collected for the txpool of `shard` to be used."""
+        """Return whether this leader has fetched enough slaves' copies to serve the txpool of `shard`.
+
+        It needs those of all reachable slaves. A replicated shard must also have caught up and have those of a
+        majority of its replicas, and just after a start, it waits briefly for the other slaves to connect.
+        """
         collected = {
             self._name,
             *(name for name, session in self._sessions.items() if session.is_collected),
@@ -415,9 +426,11 @@ class TxpoolReplicator:
         )
 
     def _renewed(self, shard_id: ShardId, shard: LedShard) -> list[TransactionCopy]:
-        """Return the shard's copies. Those from the journal get a new lifetime if the shard was down, as in geth.
+        """Return the copies of `shard_id`, with a fresh lifetime for those from the journal, as geth does at a
+        restart.
 
-        If other replicas are connected, only transactions are renewed that had expired before any of them started.
+        If other replicas are connected, the shard may not have been down. Then only those transactions are renewed
+        that had expired before any of the replicas started.
         """
         copies = self.store.copies[shard_id]
         saved = [copy for copy in copies.values() if copy.hash in self._saved]
@@ -433,8 +446,11 @@ class TxpoolReplicator:
     # --- for other leaders
 
     def serve(self, now_ms: int, leader: str, request: OpenSync | SyncPools) -> Synced:
-        """Answer the `request` of `leader`. Raises Elsewhere if that is a former leader, or if its session has
-        ended."""
+        """Apply the `request` of `leader` to this slave's copies, and answer with the transactions that it asks for.
+
+        The answer also lists the next hashes that this slave has for the leader's shards. Raises Elsewhere if
+        `leader` no longer leads them, or if its session has ended.
+        """
         store, wanted = self.store, list[TransactionCopy]()
         if isinstance(request, OpenSync):
             self._begin_serving(leader, Topology.decode(request.topology))

@@ -145,10 +145,11 @@ class SyncSession:
     def request(
         self, now_ms: int, version: int, safe: Collection[ShardId], *, is_awaited: bool
     ) -> SyncPools | None:
-        """Return the next request, or None if none is needed or one is in flight. `version` is the leader's.
+        """Build the next request that tells the slave which transactions to keep, to forget and to send back.
 
-        `safe` are the `surplus` shards that the slave may forget. Unless its confirmation `is_awaited`, new
-        transactions wait for the next tick, by which many of them are mined.
+        Returns None if none is needed or one is in flight. `version` is the leader's, and `safe` are the `surplus`
+        shards that the slave may forget. Unless the slave's confirmation `is_awaited`, new transactions wait for the
+        next tick, by which many of them are mined.
         """
         is_due = is_awaited or safe or self.wanted or self.must_poll or not self.is_reconciled
         if not is_due or self.in_flight is not None or self._number is None:
@@ -170,8 +171,9 @@ class SyncSession:
         return None
 
     def _compare(self, shard_id: ShardId, transaction_hash: Hash32, arrived_ms: int) -> None:
-        """Compare a listed transaction with the leader's copy: fetch it, send the leader's, or do neither if they
-        match.
+        """Compare a transaction that the slave has listed with the leader's copy, by their arrival times.
+
+        It is fetched if the leader's is missing or older. If both are equally old, the leader's needn't be sent.
         """
         own = self._holdings.find(shard_id, transaction_hash)
         if own is None or arrived_ms - own.arrived_ms > SAME_ARRIVAL_MS:
@@ -196,8 +198,11 @@ class SyncSession:
                 yield unsent.pop(copy.hash)
 
     def _take_unneeded(self, safe: Iterable[ShardId]) -> list[Placed]:
-        """Return what the slave should forget: all of the `safe` shards, and once per tick what has left the
-        txpools."""
+        """Return the transactions that the slave should forget, as many as fit into a request, and stop tracking
+        them.
+
+        These are all of the `safe` shards, and once per tick those that have left the leader's txpools.
+        """
         unneeded = {shard_id: list(self._slave_hashes[shard_id]) for shard_id in safe}
         if not self.is_reconciled:
             for shard_id in self._unsent:
