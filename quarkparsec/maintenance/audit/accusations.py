@@ -55,10 +55,10 @@ class EvidenceChecker:
         self._root, self._empty_store, self._track = root, empty_store, track
 
     def check(self, evidence: Evidence, trusted: Recipient | None = None) -> Evidence:
-        """Verify `evidence`, and return it as rebuilt from this node's own results.
+        """Verify a claim that a producer has signed an invalid block or two histories, on this node's own chain.
 
-        `trusted` is the signer of the blocks whose rules name no producer. Raises Rejected if the evidence proves
-        nothing, and Unavailable if this node can't decide.
+        Returns `evidence` as rebuilt from this node's results. `trusted` is the signer of the blocks whose rules name
+        no producer. Raises Rejected if the evidence proves nothing, and Unavailable if this node can't decide.
         """
         if evidence.chain != data(self._genesis.hash):
             raise Unavailable("the evidence is about another chain than this node's")
@@ -85,7 +85,10 @@ class EvidenceChecker:
             raise Rejected(str(error)) from error
 
     def _check_block(self, block_range: BlockRange, trusted: Recipient) -> Evidence:
-        """Return the evidence that the first block of `block_range` is invalid. Raises Rejected, Unavailable."""
+        """Validate and execute the first block of `block_range`, and return the evidence that it is invalid.
+
+        Raises Rejected if it is valid or its bodies aren't signed, and Unavailable if this node lacks its parent.
+        """
         header = vouch(self._genesis, block_range).headers[0]
         parent = self._chain.block_by_hash(header.parent_hash)
         if parent is None or parent.number < self._chain.oldest():

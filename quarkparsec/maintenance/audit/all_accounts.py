@@ -39,7 +39,11 @@ class AllAccounts:
     def __init__(
         self, shards: Mapping[ShardId, Reader], epoch: Epoch, spreading: Spreading | None = None
     ) -> None:
-        """`spreading`: the live spreading under way in that block. Its partitions and its outbox hold only copies."""
+        """Scan the accounts after `epoch` once, to find the contracts without code and the spread contracts.
+
+        `spreading` is the storage migration under way in that block, if any. Its partitions and its outbox hold only
+        copies, so their storage is left out.
+        """
         self._shards: Final = shards
         self._epoch: Final = epoch
         self._at_home: Final[dict[Recipient, ShardKey]] = {}

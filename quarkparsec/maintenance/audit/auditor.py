@@ -119,7 +119,8 @@ class Auditor:
     def first_kept(self) -> Epoch:
         """The first block that no database has pruned, or 0.
 
-        Running shards were copied later, so may have pruned more.
+        Running shards were copied after the root chain, so they may have pruned more. In a stopped cluster, that is a
+        finding.
         """
         found = [self._chain.first_kept()]
         for shard_id, slave, store in self._all_replicas():
@@ -179,7 +180,10 @@ class Auditor:
         )
 
     def replay_after(self, trusted: Epoch) -> bool:
-        """Replay the blocks after `trusted`, and check that block's state. Return `can_replay_after(trusted)`."""
+        """Re-execute the blocks after block `trusted`, and check that block's state. Errors go into `findings`.
+
+        Returns False if no state is kept from which those blocks could be replayed.
+        """
         for shard_id, store in self._stores.items():
             with self.findings.at(trusted, shard_id, "state") as report:
                 check_codes_and_diffs(store, trusted, report)
@@ -286,7 +290,7 @@ class Auditor:
         self._check_bodies(first, last)
 
     def _check_bodies(self, first: Epoch, last: Epoch) -> None:
-        """Check the shard blocks of the epochs `first` to `last`, and that the legs of each epoch agree."""
+        """Check the shard blocks of epochs `first` to `last`, and that their cross-shard records agree."""
         rows = self._chain.rows(max(first, 1), last + 1)
         was_empty = False
         for _, (number, row) in zip(
@@ -327,7 +331,10 @@ class Auditor:
                 check_list_roots(root, stores, report)
 
     def _legs(self, root: RootBlock, shard_count: int) -> EpochLegs:
-        """Read the legs of the epoch of `root`, which had `shard_count` shards. Raises Corrupt."""
+        """Read the cross-shard records of all shard blocks of `root`, an epoch of `shard_count` shards.
+
+        Raises Corrupt.
+        """
         return EpochLegs(self._blocks(root), shard_count)
 
     def _blocks(self, root: RootBlock) -> dict[ShardId, ShardBlock]:
@@ -358,7 +365,7 @@ class Auditor:
     def _check_replicas(self, root: RootBlock, shard_id: ShardId) -> Wei | None:
         """Check the state at `root` in each replica of `shard_id` that keeps it.
 
-        Return the first one's balance sum.
+        Returns the sum of the balances in the first replica, or None if that is unreadable.
         """
         first, *others = self._replicas[shard_id]
         for slave in others:

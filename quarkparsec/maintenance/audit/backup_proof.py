@@ -27,10 +27,11 @@ from quarkparsec.types import Epoch, Hash32
 def prove_backup(
     genesis: Genesis, reader: Reader, anchor: Hash32 | None, replay_after: Callable[[Epoch], bool]
 ) -> list[str]:
-    """Verify an audited backup against its certificates and `anchor`, and return notes and warnings for the operator.
+    """Verify that the members' certificates or the trusted block hash `anchor` cover the audited backup in `reader`.
 
-    `replay_after(block)` re-executes the later blocks, and returns False if the state to start from is missing.
-    Raises Rejected if a proof is missing that the backup ought to have.
+    Returns notes and warnings for the operator. `replay_after(block)` re-executes the blocks after the last covered
+    one, and returns False if the state to start from is missing. Raises Rejected if a proof is missing that the
+    backup ought to have.
     """
     chain, stored = RootStore(reader), Certificates(genesis, reader)
     if not (stored.has_members or anchor):
@@ -79,7 +80,11 @@ def prove_backup(
 
 
 def _always_certifies_landmarks(genesis: Genesis, chain: RootStore) -> bool:
-    """Return whether this chain's landmarks were always certified before any cluster could prune it."""
+    """Return whether the members have always had to certify the landmarks, the root blocks that survive pruning.
+
+    That holds if the chain began with members and with the revision CERTIFIED_LANDMARKS. A backup of it then has no
+    excuse for lacking that certificate.
+    """
     return (
         bool(genesis.members)
         and next(chain.landmarks(1), chain.head()).revision >= CERTIFIED_LANDMARKS

@@ -32,7 +32,7 @@ from quarkparsec.types import Epoch, ShardId, Wei
 
 
 def read_block(blocks: BlockStore, epoch: Epoch) -> ShardBlock:
-    """Read block `epoch`. Raises Corrupt if it is missing, or has fewer transactions than its legs count."""
+    """Read block `epoch`. Raises Corrupt if it is missing, or counts more cross-shard transactions than it has."""
     block = blocks.block(epoch)
     if block is None:
         raise Corrupt(f"the shard has no block {epoch}")
@@ -51,7 +51,11 @@ def check_fees(due: Wei, blocks: Iterable[ShardBlock], report: ReportFinding) ->
 def check_spreading(
     root: RootBlock, parent: RootBlock, blocks: Mapping[ShardId, ShardBlock], report: ReportFinding
 ) -> None:
-    """Report the shard blocks whose step in spreading a contract doesn't follow from the root chain."""
+    """Report each of `blocks` that records another step of a contract's storage migration than the root chain
+    implies.
+
+    `root` is the root block of `blocks`, and `parent` the root block before it.
+    """
     step = step_of(root, parent)
     for shard_id, block in blocks.items():
         if block.legs.spreading != step_for(step, shard_id, parent.shard_count):

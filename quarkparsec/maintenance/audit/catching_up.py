@@ -26,9 +26,10 @@ from quarkparsec.types import Epoch, ShardId
 def catch_up(
     genesis: Genesis, chain: RootStore, shard_id: ShardId, store: Store, report: ReportFinding
 ) -> bool:
-    """Apply the committed block and the split that `store` hasn't applied yet. Return False if it still lags.
+    """Apply to `store`, the database of `shard_id`, the committed block and the split that a crash left unapplied.
 
-    Raises Corrupt if a block can't be run.
+    Returns False if it still lacks blocks of `chain`. Reports if it records a wrong epoch for the split that created
+    the shard. Raises Corrupt if a block can't be run.
     """
     head = chain.head()
     whole = read_place(store)
@@ -50,10 +51,10 @@ def catch_up(
 
 
 def _blocks(chain: RootStore, born: Epoch, recorded: Epoch) -> Iterator[RootBlock]:
-    """Yield the root blocks after `born`, up to the birth `recorded` that the shard's database records.
+    """Yield the kept root blocks after `born`, the split that created a shard, up to the epoch `recorded` for that.
 
-    A shard that was unreachable at its split records the epoch of its reconnection, and must have no block before
-    that.
+    The two differ if the shard was unreachable at its split: its database then records the epoch of its reconnection,
+    and the shard must have no block before that.
     """
     return map(chain.require, range(max(born + 1, chain.oldest()), recorded + 1))
 

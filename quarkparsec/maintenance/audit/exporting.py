@@ -194,6 +194,7 @@ class Export:
     # --- the fields
 
     def _own_fields(self, template: Mapping[str, Any]) -> dict[str, Any]:
+        """Return the fields of a genesis file in our own format: `template`, updated with the rules in force."""
         rules = self._rules
         fields = {
             name: value
@@ -305,9 +306,10 @@ class Export:
     def _count_entry(
         self, recipient: Recipient | None, account: Account, code: bytes, storage: dict[Slot, int]
     ) -> GenesisEntry:
-        """Build an account's genesis entry, and add it to the totals.
+        """Build the genesis entry of `account`, and add it to the export's totals.
 
-        With `recipient`, also add the wei in `_added`.
+        With `recipient`, its balance also gets what `_added` has for it: pending tips, or money under other shard
+        keys.
         """
         balance = account.balance + (0 if recipient is None else self._added.pop(recipient, 0))
         self.count += 1

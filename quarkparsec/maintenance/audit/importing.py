@@ -62,9 +62,9 @@ class EpochImport:
         """The shard blocks that have been executed so far, and match their headers."""
 
     def execute(self, state: ShardState) -> BuiltBlock | str:
-        """Execute a participant's block on `state`, without changing that. Return the block, or why it is invalid.
+        """Execute one shard's block of this epoch on `state`, which stays unchanged.
 
-        Raises ExecutionFault.
+        Returns the executed block, or a text that says why it is invalid. Raises ExecutionFault.
         """
         genesis, plan, shard_id = self._genesis, self._lane.plan, state.shard_id
         order = open_order(self._parent, plan, shard_id)

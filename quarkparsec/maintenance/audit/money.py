@@ -66,7 +66,11 @@ class MoneyAudit:
         self._before = epoch, sums
 
     def check(self, root: RootBlock, sums: Sums) -> None:
-        """Report if the `sums` after `root` don't match the supply, or the previous sums and the epoch's legs."""
+        """Check `sums`, each shard's total balance after `root`, and record a finding for each mismatch.
+
+        With the pending fees, they must add up to the supply. If the previous epoch was summed, each must also have
+        changed by what the epoch's fees and cross-shard payments explain.
+        """
         self._check_supply(root, sums)
         epoch, before = self._before
         if self._first_block <= epoch == root.number - 1:
@@ -87,7 +91,7 @@ class MoneyAudit:
                 report(f"balances and pending fees differ from the supply by {surplus:+} wei")
 
     def _check_gains(self, root: RootBlock, before: Sums, sums: Sums) -> None:
-        """Report each shard whose balances changed from `before` to `sums` by another amount than its legs say."""
+        """Report each shard whose change of balances, from `before` to `sums`, its block doesn't explain."""
         legs = self._legs_of(root, len(before))
         for shard_id in legs.shards:
             then, now = before[shard_id], _sum_with_successors(sums, shard_id, len(before))
@@ -100,14 +104,17 @@ class MoneyAudit:
 
 
 def _sum_with_successors(sums: Sums, shard_id: ShardId, shard_count: int) -> Wei | None:
-    """Return the balance sum of `shard_id` of `shard_count`, including a half split off since; None if unknown."""
+    """Return the total balance in `sums` of what was shard `shard_id` when there were `shard_count` shards.
+
+    If it has been split since, that is the sum of both halves. Returns None if any part is unknown.
+    """
     parts = [sums[ShardId(successor)] for successor in range(shard_id, len(sums), shard_count)]
     known = [part for part in parts if part is not None]
     return Wei(sum(known)) if len(known) == len(parts) else None
 
 
 class EpochLegs(LegAgreement):
-    """The legs of all participants of one epoch. The constructor raises Corrupt if they can't be read."""
+    """The cross-shard records (legs) of all shard blocks of one epoch. Construction raises Corrupt if unreadable."""
 
     def __init__(self, blocks: Mapping[ShardId, ShardBlock], shard_count: int) -> None:
         legs = {shard_id: block.legs for shard_id, block in blocks.items()}
@@ -122,7 +129,7 @@ class EpochLegs(LegAgreement):
         return tuple(self._blocks)
 
     def gain(self, shard_id: ShardId, summary: ShardSummary) -> Wei:
-        """Return the wei by which the epoch's legs and fees change the balances that `shard_id` owns.
+        """Return the wei by which fees and cross-shard payments should have changed the total balance of `shard_id`.
 
             gain = fees − tips − burned + minted
                  + credits that arrived − credits that left
@@ -152,7 +159,10 @@ class EpochLegs(LegAgreement):
 
 
 def _withdrawn(executed: Executed, leg: WriteSet) -> int:
-    """Return the wei that `executed` withdrew from the borrowed accounts that the write set `leg` returns."""
+    """Return the wei that the cross-shard calls in `executed` took from the accounts that one shard had lent them.
+
+    That is the balances as they were lent, minus the balances that `leg` writes back. It can be negative.
+    """
     lent = executed.lent
     return sum(
         _balance(lent[copy.recipient]) - _balance(copy)

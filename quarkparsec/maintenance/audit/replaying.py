@@ -123,9 +123,10 @@ class ShardReplay:
         checks: EpochImport | None,
         report: ReportFinding,
     ) -> None:
-        """Re-execute and apply the shard's block of `epoch`. Raises Corrupt if it is invalid.
+        """Re-execute and apply the shard's block of `epoch`, and report where the result differs from what is stored.
 
-        `summary` is the block's summary in the root block. `checks` is None if a body of the epoch is unreadable.
+        `summary` is the block's summary in the root block. `checks` validates the block as a follower does, and is
+        None if a body of the epoch is unreadable. Raises Corrupt if the block is invalid.
         """
         block = read_block(self._blocks, epoch)
         if checks is None:
@@ -271,6 +272,7 @@ class ClusterReplay:
         return None
 
     def _split(self, born: Epoch, shard_id: ShardId, half: ShardId) -> None:
+        """Split the replay of `shard_id` at root block `born`, and add the replay of the new shard `half`."""
         replay = self._replays[shard_id]
         blocks = BlockStore(self._stores[half])
         self._replays[half] = (

@@ -90,7 +90,10 @@ class Restoration:
         return self._replayer()
 
     def _salvage_first_state(self) -> None:
-        """Copy from a damaged database what no replay can rebuild: the first state, and the blocks up to it."""
+        """Copy from a damaged database what no replay can rebuild: the first state, and the blocks up to it.
+
+        That is the oldest kept state of a pruned chain, or else the state after a migration. Raises Corrupt.
+        """
         chain, store, kept = self._chain, self._store, self._chain.first_kept()
         ancestor_id = (
             self._shard_id if kept else self._ancestor_id(chain.require(self._genesis.first_block))

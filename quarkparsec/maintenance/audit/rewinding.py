@@ -71,7 +71,7 @@ class Rewind:
 
     @property
     def needs_new_key(self) -> bool:
-        """Whether the key with which this cluster would produce again may have signed a dropped block."""
+        """Whether this cluster's producer key may have signed a dropped block, and so must be replaced."""
         later = self._directory.successions(self.block.number)
         blocks = self.block, *map(self._chain.require, later)
         signers = {rules_after(self._genesis, block).producer for block in blocks}
@@ -180,7 +180,10 @@ class Rewind:
             ) from error
 
     def _root_batch(self) -> WriteBatch:
-        """Build the batch that deletes the dropped root blocks, and keeps their signer changes as known tenures."""
+        """Build the batch that deletes the dropped root blocks.
+
+        Their changes of the producer stay on record, so that the cluster still knows who produces now.
+        """
         chain, last = self._chain, self.block.number
         batch = root_rows.head_batch(last) | root_rows.forget_signatures_batch(self._root, last)
         for block in map(chain.require, range(last + 1, self.head.number + 1)):
@@ -191,7 +194,11 @@ class Rewind:
         return batch | tenures.batch() | replace(self._role, since_s=0).batch()
 
     def _later_successions(self) -> Iterator[SignedBlock]:
-        """Yield the dropped blocks that are signer changes, except those that a later appointment has voided."""
+        """Yield the dropped blocks that change the producer, the owner or the members, with signatures where
+        possible.
+
+        Blocks that a later appointment of another producer has voided are left out.
+        """
         appointed = [root.number for root, _, _ in self._tenures.ahead if is_appointed(root)]
         for block in map(self._chain.require, self._directory.successions(self.block.number)):
             if appointed and block.number >= min(appointed):

@@ -109,10 +109,10 @@ def _check_genesis(block: RootBlock, genesis: Genesis, report: ReportFinding) ->
 
 
 def fees_allowed(block: RootBlock, parent: RootBlock, shard_id: ShardId) -> set[Wei]:
-    """Return the amounts that `shard_id` may have credited to the coinbase in the epoch of `block`.
+    """Return the amounts of fees that `shard_id` may have credited to the coinbase in the epoch of `block`.
 
-    For a block in execution order, only a replay shows where the coinbase lives, so the fees due and 0 are both
-    allowed.
+    In the older block format, the coinbase's home shard credits them all. In the newer one, only a replay shows where
+    the coinbase lives, so both the fees due and 0 are allowed.
     """
     due = fees_credited(block, parent)
     if block.is_true:
@@ -165,7 +165,12 @@ class EmptyBlocks:
         return is_right and self._chain.epoch_of(Hash32(self._hash)) == number
 
     def _advance(self, number: int, body: bytes, first: RootBlock) -> bool:
-        """Advance to the expected empty block `number`, and return whether the stored `body` equals it."""
+        """Compute the encoding that the empty block `number` must have, and return whether the stored `body` equals
+        it.
+
+        Only the timestamp is read from `body`. The rest follows from the previous block, and from the rules of
+        `first`, which started the run. The computed block becomes the previous one.
+        """
         fields, parent_hash = self._fields, Hash32(self._hash)
         fields[_PARENT], fields[_NUMBER] = b"\xa0" + parent_hash, rlp.encode_scalar(number)
         # after the prefixes of the block and the header

@@ -43,9 +43,10 @@ class Salvaged(NamedTuple):
 def salvage(
     genesis: Genesis, root: Store, replicas: Mapping[ShardId, Sequence[Store]], doubtful: int = 0
 ) -> Salvaged:
-    """Cut `root` and each shard's most advanced replica, which are copies, to their last common block.
+    """Cut copies of one host's databases back to the last root block of which it has all shard blocks.
 
-    `doubtful` is the number of in-doubt blocks at the end of the root chain. Raises Rejected, Corrupt.
+    `root` and each shard's most advanced replica are modified. `doubtful` is the number of blocks at the end of the
+    root chain that aren't known to be committed. Raises Rejected if a certified block would be lost, and Corrupt.
     """
     chain = RootStore(root)
     best = {
@@ -70,7 +71,10 @@ def salvage(
 
 
 def is_overtaken(root: Store, replicas: Mapping[ShardId, Sequence[Store]]) -> bool:
-    """Return whether one of the `replicas` has applied a block that contradicts the head of `root`."""
+    """Return whether one of the `replicas` has applied a block that contradicts the head of the root chain in `root`.
+
+    If so, that head was never committed, and the chain has continued without it.
+    """
     head = RootStore(root).head()
     for shard_id, summary in enumerate(head.summaries):
         named = summary.shard_header()

@@ -61,7 +61,11 @@ _SLOT_START: Final = len(STORAGE) + RECIPIENT_BYTES
 
 
 def has_state_at(reader: Reader, shard_id: ShardId, root: RootBlock) -> bool:
-    """Return whether the tables in `reader` can still give the state of `shard_id` as of `root`. Raises Corrupt."""
+    """Return whether the database `reader` can still give the state of `shard_id` as of `root`. Raises Corrupt.
+
+    It can't if that state is pruned, or the shard was split since. During the garbage collection after a split, only
+    the shard's latest state can be read.
+    """
     if root.number < read_oldest(reader) or root.shard_count != read_place(reader).shard_count:
         return False
     summary = root.summaries[shard_id]
@@ -80,7 +84,10 @@ def oldest_readable_state(chain: RootStore, shards: Mapping[ShardId, Reader]) ->
 
 
 def check_codes_and_diffs(reader: Reader, epoch: Epoch, report: ReportFinding) -> None:
-    """Check the rows that reads use but no state root covers: all stored codes, and the diffs after `epoch`."""
+    """Check the rows that reads use but no state root covers: contract codes, and the state history after `epoch`.
+
+    Each code must match its hash, and each stored diff must be listed among the changes of a block.
+    """
     for key, code in reader.scan(CODE, prefix_stop(CODE)):
         if key != code_key(keccak(code)):
             report(f"the code {key[len(CODE) :].hex()} doesn't match its hash")
@@ -199,9 +206,9 @@ class TableAudit:
             self._report("the database's sweep cursor doesn't match the root block")
 
     def _rows(self, table: bytes) -> Iterator[tuple[bytes, bytes]]:
-        """Yield the rows of `table` as of the epoch.
+        """Yield the rows of `table` as of the audited epoch.
 
-        The head is read without history, so no bad diff hides a bad row.
+        The latest state is read directly, and not through the history, so that a bad diff can't hide a bad row.
         """
         if self._is_head:
             return self._reader.scan(table, prefix_stop(table))
@@ -234,7 +241,7 @@ class TableAudit:
             yield keccak(recipient), encoded
 
     def _check_collected(self, recipient: Recipient, account: Account) -> None:
-        """Report an entry of the other half that the sweep has passed, but not reduced."""
+        """Report if a split gave `account` to another shard, but garbage collection has passed and left it."""
         if self._sweep != SWEPT and recipient >= self._sweep:
             return
         if seen_in(self._place, account, partial(read_code, self._reader)) != account:

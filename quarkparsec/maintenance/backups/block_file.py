@@ -71,9 +71,9 @@ class BlockFile(msgspec.Struct, frozen=True):
         return file
 
     def ranges_after(self, first: int, parent: RootBlock) -> Iterator[BlockRange]:
-        """Yield the file's ranges, cut to the blocks after `parent`.
+        """Yield the file's block ranges, without the blocks up to `parent`.
 
-        `first` is its first block. Raises InvalidInput.
+        `first` is the number of the file's first block. Raises InvalidInput.
         """
         skipped = parent.number + 1 - first
         for packed in self.ranges:

@@ -66,9 +66,9 @@ class BlockImport:
                 self._split(shard_id, block)
 
     def certify(self, certificate: Certificate) -> None:
-        """Verify and store the `certificate` of an imported block, unless a later one is stored.
+        """Verify and store the members' `certificate` of an imported block, unless a later one is stored.
 
-        Raises InvalidInput.
+        It isn't stored either if an earlier change of the members still lacks its certificate. Raises InvalidInput.
         """
         certificates = self.certificates
         if certificate.number <= certificates.certified:

@@ -87,10 +87,9 @@ class BlockWriter:
         *,
         has_begun: bool = False,
     ) -> None:
-        """`marks` returns the cluster's identifiers: first that of its current secret, then those of its other
-        secrets.
+        """Prepare to back up `chain` to `repository`. `has_begun` is whether the cluster has written there before.
 
-        `has_begun`: whether the cluster has written to this repository before.
+        `marks` returns the cluster's identifiers: first that of its current secret, then those of its other secrets.
         """
         self._has_begun: Final = has_begun
         self._genesis: Final = genesis
@@ -106,7 +105,12 @@ class BlockWriter:
         """Whether the signature was still missing on the next attempt, so that ranges are stored unsigned for now."""
 
     def store_next(self, now_s: int) -> StoredEnd:
-        """Store the next block file, if there are new blocks. Raises QuarkparsecError."""
+        """Back up the next new blocks as one file, if there are any, and update head.json, which records the
+        progress.
+
+        If blocks were pruned before they could be stored, the backup skips to the chain's latest block. Raises
+        QuarkparsecError.
+        """
         marks = self._marks()
         timeline, before = self._open(marks, now_s)
         # Read the certificates before the chain's head, so that this file can include their blocks.
@@ -128,9 +132,9 @@ class BlockWriter:
         return StoredEnd(timeline, head, is_behind, self._openings)
 
     def _open(self, marks: Sequence[str], now_s: int) -> tuple[int, TimelineHead]:
-        """Find or create the cluster's timeline, and return its number and its head.
+        """Find or create the timeline, this cluster's own history in the repository. Return its number and head.json.
 
-        The head is read each time: the timeline may have been deleted, or a copy of this cluster may be writing
+        That file is read each time: the timeline may have been deleted, or a copy of this cluster may be writing
         another history.
         """
         repository, chain = self._repository, self._chain
@@ -154,9 +158,10 @@ class BlockWriter:
         return timeline, head
 
     def _head_after_gap(self, before: TimelineHead, block: RootBlock) -> TimelineHead:
-        """Return a head that skips to `block`, because unstored blocks were pruned.
+        """Return the head.json that follows `before` if blocks were pruned before they could be backed up.
 
-        The blocks in between are of no use without a full backup before them.
+        It skips to `block`, and records the gap. The blocks in between are of no use without a full backup before
+        them.
         """
         last, time_s = BlockId.of(block), block.header.timestamp
         return TimelineHead(
@@ -183,7 +188,11 @@ class BlockWriter:
         kept: KeptBlocks,
         certificates: Sequence[Certificate],
     ) -> TimelineHead:
-        """Write one file with the blocks after the head `before`, if there are any, and return the new head."""
+        """Write one file with the next blocks after those that `before`, the present head.json, records.
+
+        The file also gets those `certificates` that its blocks reach. Returns the new contents of head.json. Without
+        new blocks, no file is written.
+        """
         last, ranges = self._chain.block(before.last.number), list[bytes]()
         is_unsigned = False
         for packed, block, is_signed in self._ranges_after(last, kept.head):
@@ -216,7 +225,11 @@ class BlockWriter:
     def _ranges_after(
         self, parent: RootBlock, head: int
     ) -> Iterator[tuple[bytes, RootBlock, bool]]:
-        """Yield verified ranges from `parent` to block `head`, as (packed range, last block, is signed)."""
+        """Yield verified block ranges from `parent` to block `head`, as (packed range, last block, is signed).
+
+        If the producer's signature isn't available, this stops. If it is still missing at the next call, the blocks
+        are yielded unsigned.
+        """
         while parent.number < head:
             first, count = parent.number + 1, min(RANGE_BLOCKS_MAX, head - parent.number)
             has_producer = rules_after(self._genesis, parent).producer is not None

@@ -85,7 +85,10 @@ class TimelineRecord(Struct, frozen=True):
 
 
 class TimelineHead(Struct, frozen=True):
-    """The contents of `head.json`. It is written after a block file, so a restore notices if that file is missing."""
+    """The contents of `head.json`: how far a timeline's blocks are backed up.
+
+    It is written after a block file, so a restore notices if that file is missing.
+    """
 
     cluster: str
     written_s: _Time

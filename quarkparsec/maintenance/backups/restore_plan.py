@@ -137,8 +137,7 @@ class RestorePlan:
         return stopped_at(last_good, cause)
 
     def head_certificates(self, timelines: Iterable[int]) -> list[Certificate]:
-        """Return the members' certificates of blocks that the head.json of each of `timelines` holds, unverified and
-        ordered by block."""
+        """Return the unverified certificates in the head.json of each of `timelines`, ordered by block."""
         found = []
         for timeline in timelines:
             is_own = timeline == self.timeline
@@ -215,7 +214,11 @@ class RestorePlan:
         )
 
     def _find_last(self) -> int:
-        """Return the last block to restore. Files may be newer than the head, if the writer was killed in between."""
+        """Return the number of the last block to restore: the target block, or else the last one that is stored.
+
+        Block files may be newer than head.json, if the writer was killed in between. Raises Rejected for a target
+        beyond the stored blocks, and Corrupt if there is neither a target block nor a head.json.
+        """
         groups = self.repository.groups(self.timeline)
         names = self._group(self.timeline, groups[-1])[0] if groups else []
         stored = max([self.full.block.number, *(name.last.number for name in names)])

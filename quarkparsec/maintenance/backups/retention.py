@@ -38,7 +38,7 @@ class FullBackupRetries:
 
 
 def reaches_head(fulls: Sequence[Manifest], head: TimelineHead) -> bool:
-    """Return whether the latest of `fulls` can be rolled forward to `head`: it exists, and no gap follows it."""
+    """Return whether `fulls` has a full backup, and no gap lies between the latest and the last stored block."""
     return bool(fulls) and fulls[-1].block.number >= head.gap_end
 
 

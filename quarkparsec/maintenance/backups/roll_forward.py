@@ -175,9 +175,10 @@ class RollForward:
     # --- signatures and certificates
 
     def _check_signatures(self) -> Iterator[str]:
-        """Raise Rejected if no signature covers the last blocks.
+        """Raise Rejected unless a producer's signature or a certificate covers the last restored blocks.
 
-        If the operator accepts that, yield a warning instead.
+        If the operator has accepted unsigned blocks, yield a warning instead. A valid signature of the last block in
+        head.json counts, and is stored.
         """
         chain, head = self._chain, self._plan.head
         if head is not None and head.signature and not self._has_unsigned_signer_change:
@@ -202,10 +203,10 @@ class RollForward:
         yield f"Warning: {problem}"
 
     def _store_head_certificates(self) -> Iterator[str]:
-        """Store the certificates from the timelines' heads.
+        """Store the members' certificates from each head.json, and check that the restore undoes no certified block.
 
-        Raise Rejected if the restored chain lacks a certified block. If the operator accepts that, make the cluster a
-        follower, and yield a warning.
+        Raises Rejected if the restored chain lacks such a block. If the operator has accepted that, the cluster is
+        made a follower instead, and a warning is yielded.
         """
         chain, plan = self._chain, self._plan
         in_heads = plan.head_certificates(plan.repository.timelines())
@@ -257,7 +258,10 @@ class RollForward:
 
 
 def check_reaches_certified(plan: RestorePlan, allowed: RestoreOverrides) -> None:
-    """Raise Rejected early if the timeline's head has a certificate after the target, unless that is `allowed`."""
+    """Raise Rejected if the restore would stop before a block that the members have certified, unless `allowed`.
+
+    This reads only head.json, so it fails before any block is executed.
+    """
     certificates = plan.head_certificates([plan.timeline])
     if certificates and certificates[-1].number > plan.last and not allowed.before_certified:
         raise _before_certified_error(certificates[-1].number)

@@ -51,9 +51,10 @@ class RootBlocks(Protocol):
 
 
 def can_continue(head: TimelineHead, chain: RootBlocks, marks: Collection[str]) -> bool:
-    """Return whether the cluster with one of `marks` owns the timeline of `head`, and `chain` continues it.
+    """Return whether a cluster may append to the timeline whose head.json is `head`.
 
-    Read `head` before this call: another writer of the same cluster may store later blocks.
+    The timeline must belong to one of the cluster's identifiers, `marks`, and its last block must be on `chain`, or
+    pruned from it. Read `head` before this call: another writer of the same cluster may store later blocks.
     """
     kept = chain.kept()
     if head.cluster not in marks or head.last.number > kept.head:
@@ -129,7 +130,11 @@ def _is_on_chain(chain: RootBlocks, block: BlockId) -> bool:
 def _last_shared(
     repository: Repository, timeline: int, chain: RootBlocks, kept: KeptBlocks
 ) -> int | None:
-    """Return the last kept block of `chain` that ends a full backup or a later block file of `timeline`, or None."""
+    """Return the number of the last block from which a new timeline for `chain` could branch off `timeline`.
+
+    That block ends one of the full backups or later block files of `timeline`, and is still kept on `chain`. Returns
+    None if there is no such block.
+    """
     fulls = [full.block for full in repository.full_backups(timeline)]
     lowest = fulls[0].number if fulls else 0
     if not fulls and not ((record := repository.record(timeline)) and record.parent):
@@ -152,10 +157,11 @@ def _last_shared(
 
 
 def choose_timeline(repository: Repository, wanted: int | None) -> int:
-    """Return the timeline to restore: `wanted`, or else the latest, if all others had ended when that started.
+    """Return the timeline to restore: `wanted`, or else the latest.
 
-    Otherwise the latest may come from a test restore, while the real chain continued in an earlier one. Raises
-    InvalidInput, Rejected.
+    Without `wanted`, raises Rejected if an earlier timeline may have been written after the latest began: the latest
+    may then come from a test restore, while the real chain continued. Raises InvalidInput if there is no such
+    timeline.
     """
     timelines = repository.timelines()
     if not timelines:

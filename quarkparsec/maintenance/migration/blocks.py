@@ -156,7 +156,7 @@ def _view(leg: OldLeg) -> dict[str, Any]:
 
 
 def _legs(header: Header, legs: rlp.Item, sweep: rlp.Item) -> Legs:
-    """Convert a block's `legs`. Only a block after block 0 that has extra data has any legs, or a sweep."""
+    """Convert a format 2 block's cross-shard `legs`. Block 0 and blocks without extra data have none."""
     has_legs = header.number and header.extra_data
     return current_legs(rlp.encode([legs, sweep])) if has_legs else NO_LEGS
 

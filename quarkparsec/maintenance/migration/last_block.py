@@ -99,7 +99,11 @@ class _BlockRun:
         """A draft that is only used to build the receipts: each transaction has its own journal."""
 
     def run_lanes(self) -> tuple[Receipt, ...]:
-        """Run all lanes, and return the receipts. Raises Rejected."""
+        """Replay the block in format 2's order, and return its receipts. Raises Rejected.
+
+        The order is: garbage collection, in-shard transactions, cross-shard calls, transfers, payouts, credits and
+        fees.
+        """
         block, entries = self._block, iter(self._block.entries)
         legs = old_legs(block.legs.original)
         self._sweep()
@@ -121,8 +125,10 @@ class _BlockRun:
     # --- accounts
 
     def visible_entry(self, recipient: Recipient) -> Account | None:
-        """Return the entry of `recipient` as format 2 presented it: reduced if foreign, even before garbage
-        collection.
+        """Return the account of `recipient` as format 2 showed it to transactions.
+
+        An account that a split gave to another shard appears as `reduced_entry` leaves it, even before garbage
+        collection has reached it.
         """
         account = self.edits.account(recipient)
         if account is None or self.edits.place.owns(account.shard_key):
@@ -167,7 +173,11 @@ class _BlockRun:
                 self.edits.accounts[recipient] = visible
 
     def _apply(self, leg: OldCall | OldPayment | OldClaim, entries: Iterator[BodyEntry]) -> None:
-        """Apply one `leg` of lane 2. A call executes the next of `entries`."""
+        """Apply one cross-shard step of a format 2 block to `edits`.
+
+        A call executes the next of `entries`. A payment charges the local sender of a call in another shard. A claim
+        empties the address of a contract that another shard created, and leaves a stub if the contract stays.
+        """
         if isinstance(leg, OldCall):
             self._execute(next(entries), leg.money, leg.endowments)
             return
@@ -195,7 +205,9 @@ class _BlockRun:
     ) -> None:
         """Execute the transaction `entry`, and record its changes in `edits`. Raises Rejected.
 
-        `money` and `endowments` come from its `OldCall`. With `is_debit`, it is a transfer of lane 3.
+        `money` is what a sender of another shard sent along, and `endowments` are what its new contracts' addresses
+        held in other shards. With `is_debit`, it is a cross-shard transfer, of which only the sender's side runs
+        here.
         """
         transaction = decode_transaction(entry.raw, entry.sender)
         view = _TransactionView(self, entry.frame_key, entry.sender)
@@ -233,7 +245,11 @@ class _BlockRun:
         recipient: Recipient,
         change: EntryChange,
     ) -> Account | None:
-        """Return the entry to store for `recipient` after `change`, undoing what `view` had hidden or lent."""
+        """Return the account to store for `recipient` after a transaction's `change`; None if it is deleted.
+
+        The transaction saw the state through `view`. So this restores what that view had hidden, and removes the
+        money of other shards that it had added.
+        """
         holder, after = self.holder(recipient, view.key), change.account
         before = self.visible_entry(holder) or blank_account(home_key(holder))
         if after is None:
@@ -292,7 +308,11 @@ class _TransactionView:
         money: int | None,
         endowments_by_address: Mapping[Recipient, Endowment],
     ) -> None:
-        """Add to the view the `money` of a remote sender, and the endowments of the transaction's new contracts."""
+        """Show `transaction` the money that format 2 brought from other shards.
+
+        That is the `money` that a remote sender sent along, and the balances that its new contracts' addresses
+        already had.
+        """
         self.reveal(endowments_by_address.keys())
         for recipient, (balance, is_taken) in endowments_by_address.items():
             own = self.account(recipient) or blank_account(home_key(recipient))
@@ -304,6 +324,11 @@ class _TransactionView:
             self.lent[sender] = own._replace(nonce=Nonce(transaction.nonce), balance=Wei(money))
 
     def account(self, recipient: Recipient) -> Account | None:
+        """Return the account of `recipient` as a format 2 transaction under this view's shard key saw it.
+
+        A predeploy has its code, but the balance and storage of its entry for this key. Under other keys, contracts
+        appear as stubs and users not at all, unless they are revealed.
+        """
         holder = self._run.holder(recipient, self.key)
         account = self.lent.get(recipient) or self._run.visible_entry(holder)
         if holder != recipient:

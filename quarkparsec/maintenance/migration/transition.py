@@ -138,7 +138,10 @@ class MigrationBlock:
     # --- entries
 
     def _convert(self, shard_id: ShardId) -> None:
-        """Convert the foreign entries of `shard_id`, and collect its predeploy entries and unlisted contracts."""
+        """Turn the stubs that `shard_id` has for other shards' contracts into pointers of the current format.
+
+        Also collect its per-key entries of predeploys for `_join`, and its contracts that the directory lacks.
+        """
         edits = self._edits[shard_id]
         for recipient, account in edits.all_stored():
             if recipient in self._genesis.well_known:
@@ -157,7 +160,11 @@ class MigrationBlock:
     def _converted_foreign_entry(
         self, edits: StateEdits, recipient: Recipient, stored: Account
     ) -> Account | None:
-        """Return the current form of the entry `stored`, which another shard owns (`state.visibility`)."""
+        """Return the current form of `stored`, an account that another shard owns (`state.visibility`).
+
+        A contract becomes a forwarding pointer with its real code, which is added to `edits`. Of a user, at most the
+        nonce remains.
+        """
         left = reduced_entry(stored, edits.code)
         if left is None or not left.has_code:
             return left
@@ -321,6 +328,11 @@ def _join_unknown(contract: Recipient, slot: Slot, words: Words) -> JoinedSlot:
 def _join_entry_point(
     slots: Mapping[Slot, Words], logs: Iterable[tuple[ShardKey, Log]]
 ) -> list[JoinedSlot]:
+    """Merge the storage `slots` that the EntryPoint had under several shard keys.
+
+    Deposits and stakes, whose slots are found from `logs`, are summed. Any other slot is a nonce, and the highest
+    counts.
+    """
     deposits = {
         _mapping_slot(_DEPOSITS, log.topics[1])
         for _, log in logs
@@ -358,6 +370,7 @@ def _join_stakes(words: Words) -> int:
 def _join_permit2(
     slots: Mapping[Slot, Words], logs: Iterable[tuple[ShardKey, Log]]
 ) -> list[JoinedSlot]:
+    """Merge Permit2's per-key `slots`: keep the allowance that `logs` show was set last, and OR the nonce bitmaps."""
     set_last: dict[Slot, ShardKey] = {}
     for key, log in logs:
         event, *named = log.topics
