@@ -37,7 +37,7 @@ class AttestationExchange:
         self._certifier: Final = certifier
         self._asked_ms: int | None = None
         self._shown: set[Attestation] = set()
-        """What the last request or its answer has had."""
+        """The attestations that the last request offered."""
         self._theirs = Attestations(certifier.wanted_after, [])
         """The source's last answer."""
         self._wanted_after = certifier.wanted_after
@@ -46,7 +46,11 @@ class AttestationExchange:
         self._head, self._head_ms = -1, 0
 
     def due_ms(self, now_ms: int) -> int:
-        """Return when to ask next, as things are now."""
+        """Return when to send the source the next request.
+
+        That is soon if this cluster has new attestations or is catching up on certificates, a little later while
+        recent blocks await a certificate, and otherwise after `PROBE_MS`.
+        """
         certifier = self._certifier
         if self._head != certifier.head:
             self._head, self._head_ms = certifier.head, now_ms
@@ -74,7 +78,10 @@ class AttestationExchange:
         self._theirs, self._has_failed = answer, False
 
     def _offer(self) -> list[Attestation]:
-        """Return what the source may lack, the most useful first."""
+        """Return the attestations that the source lacks, judging by its last answer, the most useful first.
+
+        First come those of the next certificate that it needs, and then single attestations, the latest first.
+        """
         certifier, theirs = self._certifier, self._theirs
         found = None
         if theirs.after < certifier.certificates.certified:
@@ -113,6 +120,9 @@ def answer_to(certifier: Certifier, after: int) -> Attestations:
 
 
 def answer_from_status(status: Certification, after: int) -> Attestations | None:
-    """Like `answer_to`, but from a gateway's copy of the status. Return None if only the master can answer."""
+    """Answer a request for certificates after block `after` from a gateway's cached `status`, like `answer_to`.
+
+    Returns None if the client needs an older certificate, which only the master has.
+    """
     is_current = after >= status.last_kept
     return Attestations(status.certified, list(status.attestations)) if is_current else None

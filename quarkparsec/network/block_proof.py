@@ -51,10 +51,11 @@ class Proven(NamedTuple):
     certificate: Certificate | None = None
 
     def check_members_from(self, block_hash: Hash32) -> None:
-        """Raise InvalidInput unless this block is certified by the members that the block `block_hash` introduced,
-        or by their successors.
+        """Raise InvalidInput unless this block is certified, and the chain's first members come from block
+        `block_hash`.
 
-        If the genesis file names no members, the first producer's key could sign a history with others, or with none.
+        If the genesis file names no members, the first producer's key could sign a history with other members, or
+        with none. So the verifier names the block that introduced the real ones.
         """
         if self.certificate is None:
             raise InvalidInput(
@@ -100,10 +101,11 @@ class BlockProof(msgspec.Struct, frozen=True, omit_defaults=True):
     def check(
         self, genesis: Genesis, trusted: Recipient | None, anchor: Hash32 | None = None
     ) -> Proven:
-        """Verify the proof, and return the proven block. `trusted` is the first producer, if the genesis file
-        names none.
+        """Verify the proof, and return the proven block.
 
-        Raises InvalidInput, and Unavailable if the proof begins with something else than the caller trusts.
+        `trusted` is the first producer, if the genesis file names none. `anchor` is the hash of a trusted block from
+        which the proof starts, or None for the genesis file. Raises InvalidInput, and Unavailable if the proof starts
+        elsewhere.
         """
         first = decode_verified_root(self.anchor) if self.anchor else None
         if (first and first.hash) != anchor:
@@ -158,13 +160,15 @@ class BlockProof(msgspec.Struct, frozen=True, omit_defaults=True):
 def first_authority(
     genesis: Genesis, trusted: Recipient | None, anchor: RootBlock | None
 ) -> Authority:
-    """Return the authority with which a proof begins."""
+    """Return who may sign blocks at the start of a proof: at the trusted block `anchor`, or else at genesis."""
     return Authority.at(genesis, anchor, trusted) if anchor else Authority.first(genesis, trusted)
 
 
 def after_succession(authority: Authority, succession: SignedBlock) -> Authority:
-    """Verify the next signer change of a chain without members, and return the authority after it. Raises
-    InvalidInput."""
+    """Verify `succession`, the next block that changes the signers of a chain without members.
+
+    Returns who may sign after it. `authority` says who could before. Raises InvalidInput.
+    """
     block = succession.root
     _check_has_no_members(authority, block)
     if block.number <= authority.tenure.last:
@@ -173,8 +177,11 @@ def after_succession(authority: Authority, succession: SignedBlock) -> Authority
 
 
 def after_member_change(authority: Authority, block: RootBlock, certificate: bytes) -> Authority:
-    """Verify the next change of the members, and return the authority after it. An appointment has no certificate.
-    Raises InvalidInput."""
+    """Verify that `block` is the next change of the members, and return who may sign after it. Raises InvalidInput.
+
+    `certificate` has the former members' signatures of the block. It is empty if they have signed an appointment in
+    the block instead.
+    """
     after = authority.after(block, Certificate.decode(certificate) if certificate else None)
     if after.quorums[:-1] != authority.quorums:
         raise InvalidInput(f"block {block.number} isn't the next change of the members")

@@ -89,7 +89,7 @@ class SignedHeaders(NamedTuple):
 
 
 def range_bytes_max(shard_count: int) -> int:
-    """Return the size of an inflated block range: one epoch in which every shard's block is as large as can be."""
+    """Return the size limit of a decompressed block range: one epoch in which every shard's block is the largest."""
     return FRAME_BYTES_MAX * max(2, shard_count)
 
 
@@ -183,9 +183,14 @@ def authenticate(
 
 
 def _check_signer(authority: Authority, first: int, last: RootBlock, signer: Recipient) -> None:
-    """Raise InvalidInput unless `signer` may sign the blocks from `first` to `last`. Only the appointed key signs
-    a block with a valid appointment. If the members have signed that appointment, and so its parent, the signature
-    also covers earlier blocks, whose producer may never have signed them."""
+    """Raise InvalidInput unless `signer` may sign the blocks from number `first` to the block `last`.
+
+    Usually that takes the producer of `first`. If `last` validly appoints a new producer, only that producer may sign
+    it. The signature then covers earlier blocks only on a chain with members: they have signed the appointment, and
+    so its parent, whose producer may never have signed it.
+
+    A block with a forged appointment passes if the present producer has signed it, so that it can become evidence.
+    """
     if last.rules is None or not is_appointed(last):
         authority.check_producer(first, signer)
     elif not authority.appointment_fault(last.rules, last.header.parent_hash):
@@ -199,8 +204,12 @@ def _check_signer(authority: Authority, first: int, last: RootBlock, signer: Rec
 
 
 def check_unhashed_fields(block: RootBlock, parent: RootBlock) -> None:
-    """Check the participants and the demand, which a root block's hash doesn't cover, against the fields that it
-    does. Raises InvalidInput."""
+    """Raise InvalidInput if a field of `block` that its hash doesn't cover contradicts the fields that it does.
+
+    `participants` must be the shards whose headers differ from those in `parent`. `demand`, the congestion signal,
+    must match the header's load record. It is also an error if only another `demand` in `parent` would explain the
+    base fee of `block`.
+    """
     is_new = [
         summary.header != before.header
         for summary, before in zip(block.summaries, parent.summaries, strict=False)
@@ -223,7 +232,10 @@ def check_unhashed_fields(block: RootBlock, parent: RootBlock) -> None:
 
 
 def check_bodies(block: RootBlock, bodies: Sequence[bytes]) -> None:
-    """Raise InvalidInput unless `bodies` are those of the participants of `block`."""
+    """Raise InvalidInput unless `bodies` has one body for each shard that made a block for `block`.
+
+    On a chain with a producer, each body must also match the hash in its shard's header.
+    """
     if len(bodies) != len(block.participants) or any(
         len(body) > FRAME_BYTES_MAX for body in bodies
     ):

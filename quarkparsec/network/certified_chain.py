@@ -30,8 +30,11 @@ from quarkparsec.root.store import RootStore
 
 
 def check_certified(genesis: Genesis, reader: Reader) -> bool:
-    """Check all that the chain's members have signed, if it has any. Return False if the landmarks of pruned
-    blocks can't be verified."""
+    """Verify the root chain in `reader` against all that its members have signed, if it has members.
+
+    Raises InvalidInput for a mismatch. Returns False if the chain is pruned, and has no proof for the root blocks
+    that survive pruning (its landmarks).
+    """
     authority, chain = check_members(genesis, reader), RootStore(reader)
     if authority.has_members and has_provable_landmarks(genesis, chain):
         check_landmarks(authority, chain)
@@ -40,7 +43,10 @@ def check_certified(genesis: Genesis, reader: Reader) -> bool:
 
 
 def check_members(genesis: Genesis, reader: Reader) -> Authority:
-    """Check the signer changes, the rules and the certificates of a chain. Return its authority."""
+    """Verify a stored chain's changes of producer and members, its certificates, and the approvals of its rules.
+
+    Returns the `Authority` that says who may sign which blocks. Raises InvalidInput.
+    """
     chain, stored = RootStore(reader), Certificates(genesis, reader)
     authority, rules = Authority.first(genesis), rules_after(genesis, chain.head())
     if not rules.members and stored.authority.quorums == [Quorum()]:
@@ -98,13 +104,20 @@ def check_approvals(genesis: Genesis, chain: RootStore) -> None:
 
 
 def has_provable_landmarks(genesis: Genesis, chain: RootStore) -> bool:
-    """Return whether `check_landmarks` can tell. Release 0.9.0 has pruned without a certificate of landmarks."""
+    """Return whether `chain` has what `check_landmarks` needs to verify the root blocks that survive pruning.
+
+    That is the members' certificate of them, or all root blocks. Release 0.9.0 has pruned without keeping either.
+    """
     return bool(chain.landmark_certificate()) or can_link_all(genesis, chain)
 
 
 def check_landmarks(authority: Authority, chain: RootStore) -> None:
-    """Check that what `chain` keeps of pruned blocks leads to its oldest kept block, and that no landmark is
-    missing."""
+    """Verify the root blocks that `chain` keeps from before its pruning point. Raises InvalidInput.
+
+    The landmarks, such as splits and changes of rules, must match the digest that the members have certified, so that
+    none is missing. From that certificate's block, or from block 0, an unbroken hash chain must lead to the oldest
+    kept block.
+    """
     first, scan = 0, LandmarkScan()
     if (certificate := stored_certificate(chain)) is not None:
         authority.check_certificate(certificate)

@@ -96,8 +96,10 @@ def two_histories(genesis: Genesis, ours: BlockSignature, theirs: BlockRange) ->
 def common_signer(
     genesis: Genesis, ours: BlockSignature, theirs: BlockRange
 ) -> tuple[Recipient, bytes]:
-    """Return who has signed two blocks of one number, and the hash of the second. Raises InvalidInput if nobody
-    has."""
+    """Check that one key has signed both `ours` and a different block of that number, the first of `theirs`.
+
+    Returns that key's address, and the hash of the other block. Raises InvalidInput otherwise.
+    """
     headers, _, signer = vouch(genesis, theirs)
     if headers[0].number != ours.number or headers[0].hash == ours.block_hash:
         raise InvalidInput(f"there is no second block {ours.number}")
@@ -152,8 +154,10 @@ class MemberEvidence(msgspec.Struct, frozen=True):
 def against_member(
     genesis: Genesis, chain: RootStore, equivocation: Equivocated
 ) -> MemberEvidence | None:
-    """Return the evidence for what a certifier has found, or None if it would be too long, or its blocks are
-    pruned."""
+    """Build the evidence that a member has signed two histories, from the two attestations in `equivocation`.
+
+    Returns None if the headers between their blocks are too many, or pruned from `chain`.
+    """
     member, stray, later = equivocation
     first, last = stray.statement.number, later.statement.number
     if last > first and (last - first >= HEADERS_MAX or first < chain.oldest()):

@@ -57,9 +57,9 @@ OTHER_HISTORY: Final = (
 
 
 class Follower:
-    """The sources of one leading master.
+    """The leading master's state for fetching blocks from other clusters, its *sources*.
 
-    While it produces, it only asks them for their tenures. So a deposed producer learns of its successor.
+    While this cluster produces, it only asks them who the producer is. So a deposed producer learns of its successor.
     """
 
     def __init__(
@@ -94,7 +94,10 @@ class Follower:
         role.attester.await_sources(role.sources)
 
     def update(self, now_ms: int) -> bool:
-        """Adopt a change of the role. Return whether the role or `urls` has changed, which cancels all requests."""
+        """Adopt any change in whether this cluster follows, in its sources, or in its own term as the producer.
+
+        Returns whether there was one. The caller must then cancel all requests.
+        """
         role = self._role
         urls = () if self.accusation and not role.tenures.authority.has_members else role.sources
         # A new producer asks as soon as its proof is durable, so that the deposed one gives no more receipts.
@@ -120,24 +123,26 @@ class Follower:
         return self._machine.revision_max
 
     def due_ms(self, url: str) -> int:
-        """Return when to ask a source."""
+        """Return when to send the source `url` its next request."""
         return self._sources.due_ms(url, has_room=self._can_queue_more)
 
     def request(self, url: str) -> Request:
-        """Return what to ask a source."""
+        """Return the next request for the source `url`: for the blocks after `tip`, or only for its status."""
         known = RootStore(self._reader).last_signature() if self._follows else None
         return self._sources.request(url, self.tip.number, known, has_room=self._can_queue_more)
 
     @property
     def tenure(self) -> Hash32:
-        """The `last_hash` of the highest tenure that this cluster has seen."""
+        """The hash that identifies the latest producer's term (tenure) that this cluster knows of."""
         return self._role.tenures.highest.last_hash
 
     def begin_exchange(self, now_ms: int, url: str, answer: Answer) -> Hash32 | None:
-        """Return the tenure in `answer` if it is time to exchange proofs with the source `url`, or else None.
+        """Decide whether to exchange proofs of who produces with the source `url`, whose `answer` may name another
+        tenure.
 
-        There is no need while the source's own blocks are bringing its tenure. But an appointment doesn't wait for
-        its import, which may stall: the deposed producer gives receipts until it is told.
+        Returns the source's tenure if so, or else None. Exchanges are rate-limited, and needless while the source's
+        own blocks are bringing the change. But an appointment doesn't wait for its import, which may stall: the
+        deposed producer gives receipts until it is told.
         """
         theirs = answer.tenure
         if theirs in (None, self.tenure):
@@ -150,18 +155,20 @@ class Follower:
         return theirs if self._exchanges.take(now_ms, url) else None
 
     def asks_for_proof(self, now_ms: int, url: str) -> bool:
-        """Return whether to ask a source for its tenure's proof, after it has refused blocks or sent some that
-        don't fit.
+        """Return whether to ask the source `url` for its proof of who produces. This is only a rate limit.
 
-        This cluster's own blocks may be the cause: if they are lost, no source will ever send the next one.
+        Call it after the source has refused blocks, or sent some that don't fit. This cluster's own blocks may be the
+        cause: if they are orphaned, no source will ever send the next one.
         """
         return self._proofs.take(now_ms, url)
 
     def to_prove(self, now_ms: int, url: str, answer: Answer) -> list[Epoch | None]:
-        """Return the blocks whose proofs a source is asked for now; None stands for its last certified one.
+        """Return the numbers of the blocks whose certificates to request from the source `url` now, within a rate
+        limit.
 
-        The members may have replaced an accused key. Or they have certified a history without the last appointment,
-        or without this cluster's head. Or the next block is held until they have certified it.
+        None stands for its last certified block, which shows whether the members have replaced an accused producer.
+        The others show whether they have certified the last appointment, this cluster's head, or a next block that
+        must wait for their certificate.
         """
         role, head = self._role, self._machine.head.number
         number, is_other = role.unproven, answer.tenure != self.tenure
@@ -184,8 +191,11 @@ class Follower:
         return wanted if wanted and self._certified.take(now_ms, url) else []
 
     def _awaits_proof(self, now_ms: int) -> bool:
-        """Return whether the last appointment waits for a proof, because a later block is certified that may not
-        descend from it."""
+        """Return whether to delay importing the last appointment of a producer until a source proves it certified.
+
+        The members have certified a later block, which may not descend from it. The delay needs at least two sources,
+        and ends after `PROOF_WAIT_MS`.
+        """
         number, missed = self._role.unproven, self._role.certifier.certificates.missed
         if number is None or missed is None or missed.number <= number or len(self.urls) < 2:
             return False
@@ -198,13 +208,16 @@ class Follower:
 
     @property
     def last_final(self) -> RootBlock:
-        """The block with which a source's proof begins: the last one that can't be undone. Raises Corrupt."""
+        """The last block that can't be undone, from which a source's proof must start. Raises Corrupt."""
         chain = RootStore(self._reader)
         return chain.require(max(self._role.certifier.certificates.certified, chain.oldest()))
 
     def is_stopped_by(self, evidence: Evidence) -> bool:
-        """Return whether evidence stops this follower. A key that the members have replaced must not have that
-        power."""
+        """Return whether `evidence` against a producer must stop this follower from importing blocks.
+
+        On a chain with members, only evidence against the present producer does, so that a replaced key can't stop
+        it.
+        """
         highest, proven = self._role.tenures.highest, self._proven
         producer = highest.producer
         if proven is not None and proven.number > highest.last:
@@ -212,22 +225,23 @@ class Follower:
         return not highest.quorum.members or evidence.signer == data(producer or b"")
 
     def missing_signatures(self, now_ms: int, url: str) -> list[Epoch]:
-        """Return the blocks of this cluster for whose signed root blocks a source is asked now."""
+        """Return the numbers of the blocks whose missing signatures to request from the source `url` now."""
         return self._missing.to_ask(now_ms, url, self._role.tenures.own.appointment)
 
     def read_signature(self, number: Epoch, packed: bytes) -> BlockSignature:
-        """Return the missing signature in a source's signed root block. Raises InvalidInput, Corrupt."""
+        """Verify and return the producer's signature of block `number` in `packed`. Raises InvalidInput, Corrupt."""
         return self._missing.read(number, packed)
 
     def take_signature(self, now_ms: int, signature: BlockSignature) -> list[Effect]:
-        """Store what `read_signature` has returned. This is a step of the machine."""
+        """Store `signature`, which `read_signature` has verified. This is a step of the machine."""
         return self._machine.request(now_ms, self._importer.keep_signature, signature)
 
     @property
     def accepts_unsolicited_successions(self) -> bool:
-        """Whether to accept signer changes from clusters other than the sources.
+        """Whether to accept changes of the producer from clusters other than the sources.
 
-        Not while it catches up: it would still take former producers and owners for the present ones.
+        A follower doesn't while it catches up, because it would still take former producers and owners for the
+        present ones.
         """
         is_caught_up = (
             self._machine.head.number >= self._sources.highest and not self._role.lacks_anchor
@@ -242,7 +256,11 @@ class Follower:
         answer: Answer,
         blocks: Sequence[SignedBlock],
     ) -> list[Effect]:
-        """Handle `answer` from the source `url`, with its authenticated `blocks`. This is a step of the machine."""
+        """Record the `answer` of the source `url`, and queue its authenticated `blocks` for import.
+
+        The source counts as failed instead if its blocks need a newer release, contradict the known producer or a
+        trusted block, or end with an appointment that awaits confirmation. This is a step of the machine.
+        """
         revision = max((revision_of(block.root.next_rules) for block in blocks), default=0)
         if revision > self.revision:
             self.fail(now_ms, url, upgrade_advice(revision, self.revision))
@@ -280,8 +298,12 @@ class Follower:
         self._sources.failed(now_ms, url, reason)
 
     def refuted(self, now_ms: int, effect: Refuted) -> Evidence | None:
-        """Handle an invalid block. Return the evidence, or None if the source may be to blame or the key is
-        retired."""
+        """Handle a block that failed validation. Return the evidence against its producer if that stops this
+        follower.
+
+        Otherwise the source may be to blame, or the key is retired: back off from the current source, and return
+        None.
+        """
         if effect.is_provable:
             evidence = invalid_block(self._genesis, effect.blocks, effect.reason)
             if self.is_stopped_by(evidence):
@@ -304,7 +326,7 @@ class Follower:
         self._role.certifier.source_head = self._sources.highest if self._role.follows else 0
 
     def status(self, now_ms: int) -> NetworkStatus:
-        """Return what gateways show."""
+        """Return the status that gateways show: the role, the producer, the sync progress, and any problem."""
         role, head, sources = self._role, self._machine.head, self._sources
         highest = role.tenures.highest
         tenure = TenureStatus(
@@ -346,12 +368,16 @@ class Follower:
 
     @property
     def _lost_from(self) -> int:
+        """The first block of this cluster that is known to be orphaned; 0 if there is none."""
         role = self._role
         return role.disproved or role.tenures.lost_from(self._machine.last_block)
 
     def _tenure_trouble(self, *, is_syncing: bool) -> str:
-        """Return the status text for a higher tenure than the chain's, or for a conflicting certified history;
-        else ""."""
+        """Return the status text for a new producer whose blocks this cluster lacks, or for orphaned blocks of its
+        own.
+
+        Returns "" if there is neither, or if the cluster is still syncing towards the new producer's blocks.
+        """
         tenures = self._role.tenures
         if lost := self._role.disproved:
             return (
@@ -433,7 +459,12 @@ class MissingSignatures:
         self._pauses: Final = Pauses()
 
     def to_ask(self, now_ms: int, url: str, last: Appointment) -> list[Epoch]:
-        """Return the blocks whose signatures a source is asked for now. `last` is the chain's last appointment."""
+        """Return the numbers of the blocks whose signatures to request from the source `url` now, within a rate
+        limit.
+
+        These are the unsigned blocks just before appointments. They are searched again whenever `last`, the chain's
+        last appointment, has changed.
+        """
         if last != self._searched and last.block <= self._chain.head_number():
             successions = {*self._directory.successions(Epoch(0)), last.block}
             self._searched = last
@@ -442,7 +473,10 @@ class MissingSignatures:
         return self._numbers if self._numbers and self._pauses.take(now_ms, url) else []
 
     def read(self, number: Epoch, packed: bytes) -> BlockSignature:
-        """Return the signature in a source's signed root block. Raises InvalidInput, Corrupt."""
+        """Return the signature in `packed`, a source's signed root block, if it is the producer's of block `number`.
+
+        Raises InvalidInput if it isn't, and Corrupt.
+        """
         _, signature, signer = vouch(self._genesis, BlockRange.unpack(packed))
         block = self._chain.require(number)
         producer = rules_in_force(block.rules, self._genesis.rules).producer
@@ -451,6 +485,7 @@ class MissingSignatures:
         return signature
 
     def _is_missing(self, number: int) -> bool:
+        """Return whether block `number` is served to followers, precedes an appointment, and is unsigned."""
         chain = self._chain
         is_passed_on = number >= max(chain.first_kept(), self._genesis.first_block + 1)
         return (

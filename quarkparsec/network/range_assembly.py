@@ -42,7 +42,10 @@ def without_bodies(roots: SignedRoots) -> bytes:
 
 
 async def read_range(cluster: RangeReader, first: int, count: int) -> BlockRange | None:
-    """Return about `count` blocks from `first` on, or None if no signature covers block `first` yet."""
+    """Return about `count` signed blocks from `first` on, with their bodies; None if no signature covers `first` yet.
+
+    The count is halved while the bodies are too large, as long as a shorter range has a signature.
+    """
     while (roots := await read_roots(cluster, first, count)).blocks:
         is_shortest = count == 1 or len(roots.blocks) == 1
         count = max(1, min(count, len(roots.blocks)) // 2)

@@ -1,4 +1,6 @@
-"""Snap sync of the root chain: the pivot with its base, the landmarks, and the hashes that contracts can ask for.
+"""Snap sync of the root chain: downloads the root blocks that a pruned chain would keep, and the block hashes that
+contracts can read. Those blocks are the *pivot*, whose state is synced, and the *landmarks*, which create contracts,
+split the shards or change the rules. An empty pivot also needs its *base*, the last block in which a shard took part.
 
 On a chain with members, the pivot is certified, and any cluster sends *certified pages*. They are trusted once the
 whole store passes `certified_chain`.
@@ -63,14 +65,17 @@ class Landmarks(msgspec.Struct, frozen=True, array_like=True):
     """Where the next page begins; after the pivot if this is the last one."""
     blocks: list[bytes]
     hashes: list[bytes]
-    """In the last page, the hashes of the blocks before those that come in a row."""
+    """Only in the last page: the block hashes that contracts can read, up to where all blocks are sent."""
 
 
 # --- the source
 
 
 def signed_page(signed: SignedChain, pivot: int, first: int) -> bytes:
-    """Return a page with the producer's signature. Raises PrunedHistory, Unavailable."""
+    """Return the page of root blocks for `pivot` that starts at block `first`, signed with the producer's key.
+
+    Raises PrunedHistory, and Unavailable if this cluster can't sign, or is collecting the garbage of a split.
+    """
     page = msgspec.msgpack.encode(_page(signed.chain, pivot, pivot, first))
     block = signed.chain.require(pivot)
     # Members may have certified no later block, and need a new one among them to do so.
@@ -86,11 +91,12 @@ def signed_page(signed: SignedChain, pivot: int, first: int) -> bytes:
 def certified_page(
     genesis: Genesis, chain: RootStore, certified: int, first: int, wants_parent: bool = False
 ) -> bytes:
-    """Return a page for a certified block, with the certificate of its landmarks. Raises PrunedHistory,
-    Unavailable.
+    """Return the page of root blocks from `first` on, for a snap sync to the block `certified`.
 
-    A follower has no transactions of its pivot, so it can't show that block. If it `wants_parent`, the pivot is the
-    block before, where this chain has kept that.
+    It comes with the members' certificate of the landmarks. A follower has no transactions of its pivot, so it can't
+    show that block. If it `wants_parent`, the pivot is the block before, where this chain has kept that.
+
+    Raises PrunedHistory, Unavailable.
     """
     if not has_provable_landmarks(genesis, chain):
         raise PrunedHistory("the members haven't certified the landmarks of the pruned blocks")
@@ -112,8 +118,11 @@ def pack_certified(page: Landmarks, certificate: bytes) -> bytes:
 
 
 def _page(chain: RootStore, pivot: int, linked: int, first: int) -> Landmarks:
-    """Return the page that starts at block `first`. From block `linked` on, it has every block; before that, only
-    landmarks and the base of `linked`."""
+    """Return the page of root blocks up to `pivot` that starts at block `first`. Raises PrunedHistory.
+
+    From block `linked` on, it has every block. Before that, it has only the landmarks, and if `linked` is empty, the
+    block whose summaries that repeats.
+    """
     if not chain.oldest() <= pivot <= chain.head_number():
         raise PrunedHistory(f"block {pivot} isn't kept")
     blocks: list[bytes] = []
@@ -132,6 +141,7 @@ def _page_text(genesis: Genesis, page: bytes) -> str:
 
 
 def _first_linked(certificate: bytes) -> Epoch:
+    """Return the block of a landmark `certificate`, from which on all root blocks are sent; 0 without one."""
     return read_certificate(certificate).number if certificate else Epoch(0)
 
 
@@ -164,7 +174,11 @@ class RootDownload:
         return self._store.get(PLACE_ROW) is None and RootStore(self._store).is_begun()
 
     def take_certified(self, packed: bytes, proof: BlockProof, proven: Proven) -> None:
-        """Add the next certified page. The proven block may be a later one than before. Raises InvalidInput."""
+        """Store `packed`, the next page of root blocks of a chain with members.
+
+        With the last page, the whole download is verified against `proof` and its result `proven`, which may be for a
+        later block than at earlier pages. An invalid page empties the store, and raises InvalidInput.
+        """
         with self._cleared_on_error():
             page, certificate = msgspec.msgpack.decode(
                 inflate(packed, FRAME_BYTES_MAX), type=tuple[Landmarks, bytes]
@@ -184,8 +198,12 @@ class RootDownload:
     def take_signed(
         self, packed: bytes, proof: BlockProof, authority: Authority, pivot: RootBlock | None
     ) -> None:
-        """Add the next page that the producer has signed. Without members, it chooses the pivot. Raises
-        InvalidInput."""
+        """Store `packed`, the next page of root blocks, after checking that a producer has signed it.
+
+        `pivot` is the block that the members have certified. Without members it is None, and the producer chooses it.
+        With the last page, the download is verified against `proof`. An invalid page empties the store, and raises
+        InvalidInput.
+        """
         with self._cleared_on_error():
             inflated = inflate(packed, FRAME_BYTES_MAX)
             signature, encoded = inflated[:SIGNATURE_BYTES], inflated[SIGNATURE_BYTES:]
@@ -209,7 +227,10 @@ class RootDownload:
             self._store.write(batch, sync=False)
 
     def _batch(self, page: Landmarks, pivot: int, linked: Epoch) -> WriteBatch:
-        """Validate `page`, and return its rows. `linked`: the block from which all are sent."""
+        """Check that `page` is the next page for `pivot`, and return the rows that store it. Raises InvalidInput.
+
+        `linked` is the block from which on all root blocks are sent. The last page also marks the chain as pruned.
+        """
         blocks, first = list(map(RootBlock.decode, page.blocks)), self.place[1]
         numbers = first - 1, *(block.number for block in blocks), page.stop
         is_next = page.pivot == pivot >= linked and first == page.first < page.stop <= pivot + 1
@@ -230,8 +251,11 @@ class RootDownload:
     def _proved(
         self, batch: WriteBatch, proof: BlockProof, authority: Authority, proven: RootBlock | None
     ) -> WriteBatch:
-        """Check the store plus `batch`, the last page, against `proof`. Return the rows of the proof's signatures
-        and certificates."""
+        """Verify the complete download, the store plus the last page's `batch`, against `proof`. Raises InvalidInput.
+
+        It must end with the block `proven`, if there is one, or with its parent, have the same changes of members as
+        `authority`, and contain any anchor. Returns the rows that store the proof's signatures and certificates.
+        """
         reader: Reader = Overlay(self._store, batch)
         chain, certificates = RootStore(reader), Certificates(self._genesis, reader)
         head = decode_verified_root(chain.head().encode())
@@ -277,7 +301,7 @@ class RootDownload:
 
 
 def _check_has_nothing_else(chain: RootStore) -> None:
-    """Raise InvalidInput for a row that `check_landmarks` hasn't covered."""
+    """Raise InvalidInput if the downloaded `chain` stores a root block that `check_landmarks` hasn't verified."""
     linked = chain.first_linked()
     base = chain.base_of(linked)
     for number, row in chain.rows(0, chain.head_number() + 1):

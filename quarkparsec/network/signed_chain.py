@@ -54,9 +54,13 @@ class SignedChain:
         self._ahead: Final = role.tenures.ahead
 
     def roots(self, first: Epoch, count: int) -> SignedRoots:
-        """Return about `count` blocks from `first` on, or none if no signature covers block `first` yet.
+        """Return about `count` root blocks from `first` on, with a signature of the last, which is made now if
+        possible.
 
-        Raises PrunedHistory, and Unavailable if it can't be signed.
+        The range ends at a change of the signers or of the revision, or when it is full, but continues until a block
+        has a signature. It is empty if no signature covers `first` yet.
+
+        Raises PrunedHistory, and Unavailable if no signature will come.
         """
         self._check_is_kept(first)
         head = self.chain.head_number()
@@ -89,9 +93,9 @@ class SignedChain:
         return SignedRoots(encoded[:stop], participants, signature.encode())
 
     def unsigned_roots(self, first: Epoch, count: int) -> SignedRoots:
-        """Return at most `count` committed blocks from `first` on, whether anybody could sign them or not.
+        """Return at most `count` committed root blocks from `first` on, without a signature. Raises PrunedHistory.
 
-        They end with a succession, so that the next producer can sign what follows. Raises PrunedHistory.
+        They stop after a block that changes the signers, so that the next producer can sign what follows.
         """
         self._check_is_kept(first)
         roots, gas, size_bytes = SignedRoots([], [], b""), 0, 0
@@ -104,8 +108,10 @@ class SignedChain:
         return roots
 
     def successions(self, after: Epoch) -> list[SignedRoots]:
-        """Return a page of the signer changes after block `after`, up to the first one with members. Raises
-        Unavailable."""
+        """Return a page of the signed blocks after block `after` that change the producer or the owner.
+
+        It stops before the first block whose rules have members. Raises Unavailable if a signature is missing.
+        """
         found = []
         for number in islice(self._directory.successions(after), SIGNER_CHANGES_PER_ANSWER):
             block = self.chain.require(number)
@@ -119,8 +125,11 @@ class SignedChain:
         return found
 
     def proof_after(self, known: Hash32) -> list[SignedBlock]:
-        """Return a page of the highest tenure's proof: after the signer change with the hash `known`, or from the
-        start if the proof lacks it."""
+        """Return a page of the signed blocks that changed the signers, which together prove who produces now.
+
+        They include changes that this cluster has received but not imported. The page starts after the block with the
+        hash `known`, or at the beginning if that isn't among them.
+        """
         numbers, ahead = list(self._directory.successions(Epoch(0))), self._ahead
         hashes = [
             *map(self.chain.hash_of, numbers),
@@ -138,9 +147,11 @@ class SignedChain:
         )
 
     def retired_signature(self, first: int) -> BlockSignature | None:
-        """Return the next signature from a block on that followers need, and that only a retired key of this
-        cluster can make, or None if there is none. Once all are stored, the key can be destroyed. Raises
-        Unavailable."""
+        """Make the next signature, from block `first` on, that followers need from a retired key of this cluster.
+
+        Blocks are only signed on request, so the old key must sign those before it can be destroyed. Returns None if
+        none is left. Raises Unavailable.
+        """
         kept = max(self.chain.first_kept(), self.genesis.first_block + 1)
         starts = sorted({max(1, tenure.since) for tenure in self._authority.tenures})
         for start, stop in pairwise(starts):
@@ -178,7 +189,7 @@ class SignedChain:
             raise PrunedHistory(f"block {first} is no longer kept, or can't be executed again")
 
     def _last_of_revision(self, first: int, last: int) -> int:
-        """Return the last of some blocks that has the revision of the first."""
+        """Return the last block from `first` to `last` whose rules have the same revision as those of `first`."""
 
         def revision(number: int) -> int:
             return self.chain.require(number).revision
@@ -194,8 +205,11 @@ class SignedChain:
         return stored if key is None else BlockSignature.make(self.genesis, block, key)
 
     def _check_may_sign(self, blocks: list[RootBlock]) -> None:
-        """Raise Unavailable if `blocks` lack a signature that won't come. That of a newly imported block comes
-        with the end of its range."""
+        """Raise Unavailable if the unsigned `blocks` will never get a signature here.
+
+        That is so if a later block has one already, or if this cluster produces but can't sign. A follower's newly
+        imported block passes, because its signature comes with the end of its range.
+        """
         last = self.chain.last_signature()
         for block in blocks:
             if last is not None and block.number < last.number:

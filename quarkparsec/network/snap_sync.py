@@ -58,7 +58,7 @@ class ShardDownload:
 
     @property
     def is_done(self) -> bool:
-        """Whether the store is a shard's database."""
+        """Whether the download is complete and verified, so that the store is a shard's database."""
         return is_created(self._store)
 
     @property
@@ -67,9 +67,9 @@ class ShardDownload:
         return self._store.get(PLACE_ROW) or b""
 
     def take(self, packed: bytes, rest: bytes) -> None:
-        """Add a page. `rest` is where the next one begins; b"" if there is none.
+        """Store `packed`, a page of state rows. `rest` is the key at which the next page begins; b"" after the last.
 
-        Raises InvalidInput. If the rows don't give the state root, they are deleted first.
+        After the last page, the rows must give the shard's state root, or they are all deleted. Raises InvalidInput.
         """
         with malformed_as(InvalidInput, "malformed rows"):
             rows = msgspec.msgpack.decode(inflate(packed, FRAME_BYTES_MAX), type=_Rows)

@@ -154,7 +154,11 @@ class Sources:
         return self._sources[self._current].head if self._current else 0
 
     def due_ms(self, url: str, *, has_room: bool) -> int:
-        """Return when a source is to be asked. `has_room`: whether the follower can take more blocks."""
+        """Return when to send the source `url` its next request. `has_room` is whether more blocks can be queued.
+
+        The current source is due at once if there is room, a failed one after its back-off, and others every
+        `PROBE_MS`.
+        """
         source = self._sources[url]
         if source.probed_ms is None or source.trouble or (url == self._current and has_room):
             return source.paused_until_ms
@@ -163,21 +167,30 @@ class Sources:
     def request(
         self, url: str, tip: int, known: BlockSignature | None, *, has_room: bool
     ) -> Request:
-        """Return what to ask a source that is due."""
+        """Return the request for the source `url`: for the blocks after `tip`, or a probe that asks for no blocks.
+
+        Only the current source is asked for blocks, and only if the follower `has_room`. `known` is the follower's
+        last signature.
+        """
         if url != self._current or not has_room:
             return Request(tip + 1, 0, known, 0)
         wait_ms = 0 if self._sources[url].trouble else self._sources[url].wait_ms
         return Request(tip + 1, RANGE_BLOCKS_MAX, known, wait_ms)
 
     def answered(self, now_ms: int, url: str, request: Request, answer: Answer) -> None:
-        """Record a valid `answer` from the source `url`."""
+        """Record the head and the distance to the producer in `answer`, from the source `url`.
+
+        A source that claims a requested block but doesn't send it counts as failed. Otherwise it becomes the current
+        source if that one is backing off.
+        """
         source = self._sources[url]
         if request.blocks and not answer.packed and max(source.head, answer.head) >= request.first:
             self.failed(
                 now_ms, url, f"it claims to have block {request.first}, but doesn't send it"
             )
             return
-        # After a handover, a way to the producer appears within moments, and no block need end the request then.
+        # Poll a source without a route to the producer quickly at first: after a handover, a route appears within
+        # moments, and there may be no new block that would end a long poll.
         if answer.hops is not None:
             source.wait_ms = FETCH_WAIT_MS
         elif source.trouble or source.hops is not None:
@@ -199,7 +212,11 @@ class Sources:
             self._current = self._next(0) or url
 
     def tick(self, now_ms: int, head: int, head_age_ms: int, *, is_idle: bool) -> None:
-        """Judge the current source, and whether the follower is in sync. Call this a few times a second."""
+        """Note whether the follower is in sync, and leave a current source that lags. Call this a few times a second.
+
+        The source is replaced if the follower has been idle, and its `head` is still below what another source had
+        `PROBE_MS` ago.
+        """
         is_reachable = bool(self._current) and not self._sources[self._current].trouble
         if is_reachable:
             goal = (

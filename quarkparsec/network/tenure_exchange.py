@@ -30,21 +30,29 @@ class Peer(Protocol):
     """One side of an exchange."""
 
     async def proof_after(self, known: Hash32) -> Sequence[SignedBlock]:
-        """Return the page of the peer's proof after the signer change with the hash `known`, or the first page if
-        the proof lacks that change."""
+        """Return a page of the blocks that changed the signers, which prove who produces according to the peer.
+
+        The page starts after the block with the hash `known`, or at the beginning if the peer lacks that.
+        """
 
     async def show(self, succession: SignedBlock) -> None:
-        """Send `succession` to the peer, which admits it if it leads to a higher tenure."""
+        """Send the peer `succession`, a block that changes the signers.
+
+        It is accepted if it leads to a later tenure.
+        """
 
 
 async def exchange(ours: Peer, our_tenure: Hash32, theirs: Peer, their_tenure: Hash32) -> None:
-    """Bring two peers to the higher of their tenures. Their errors propagate."""
+    """Have two peers send each other their changes of the producer, so that both know who produces now.
+
+    `our_tenure` and `their_tenure` identify the last change that each knows. Their errors propagate.
+    """
     await tell(theirs, ours, our_tenure)
     await tell(ours, theirs, their_tenure)
 
 
 async def tell(sender: Peer, receiver: Peer, receiver_tenure: Hash32) -> None:
-    """Send `receiver` the signer changes of `sender` that it may lack. Their errors propagate."""
+    """Send `receiver` the changes of signers that `sender` knows after `receiver_tenure`. Their errors propagate."""
     async for succession in proof_of(sender, receiver_tenure):
         await receiver.show(succession)
 
@@ -61,7 +69,11 @@ async def proof_of(peer: Peer, known: Hash32) -> AsyncIterator[SignedBlock]:
 
 
 def highest_of(first: Authority, proofs: Sequence[Sequence[SignedBlock]]) -> Tenure:
-    """Return the highest tenure that `proofs` lead to from the authority `first`, in any combination."""
+    """Return the latest producer's term (tenure) that can be proved from `first`, the signers trusted at the start.
+
+    Each of `proofs` is one source's list of blocks that change the signers. They may be combined, and blocks that
+    prove nothing are skipped.
+    """
     # Apply proofs with members first, so that the producer can't override them.
     proofs = sorted(proofs, key=lambda proof: not reduce(admitting, proof, first).has_members)
     # Repeat them, because a proof may continue where a later one ends.
@@ -75,7 +87,7 @@ def pack_succession(succession: SignedBlock) -> bytes:
 
 
 def read_succession(genesis: Genesis, packed: bytes) -> SignedBlock:
-    """Decode a signer change and its signature, without checking who has signed. Raises InvalidInput."""
+    """Decode a block that changes the signers, with its signature. The signer isn't checked. Raises InvalidInput."""
     block_range = BlockRange.unpack(packed, SUCCESSION_BYTES_MAX)
     headers, signature, _ = vouch(genesis, block_range)
     block = read_root(block_range.roots[-1], headers[-1])

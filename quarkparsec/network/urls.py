@@ -23,7 +23,7 @@ _AS_SLASHES: Final = str.maketrans("&=;", "///")
 
 
 def check_url(url: str) -> None:
-    """Raise InvalidInput unless a source can have this URL."""
+    """Raise InvalidInput unless `url` is a valid HTTP or WebSocket URL of a node. The message omits its secrets."""
     try:
         parts = urlsplit(url)
         is_right = parts.scheme in HTTP_SCHEMES and bool(parts.hostname) and parts.port != 0
@@ -45,7 +45,7 @@ def token_file_of(url: str) -> str | None:
 
 
 def shown_url(url: str) -> str:
-    """Return a URL without its login, path and query. Of a malformed one, only what is surely none of those."""
+    """Return `url` without its login, path and query, which may be secret. Of a malformed one, at most the scheme."""
     try:
         parts = urlsplit(url)
         _ = parts.port
@@ -59,13 +59,15 @@ def shown_url(url: str) -> str:
 
 
 def may_have_secret(url: str) -> bool:
-    """Return whether a URL has more than can be shown."""
+    """Return whether `url` has more than a scheme, a host and a port, and so may hold a credential."""
     return url.rstrip("/") != shown_url(url)
 
 
 def without_secrets(text: str, url: str) -> str:
-    """Return a server's message without the secrets of its URL. Many repeat the path or the login that they
-    refuse."""
+    """Return `text`, a server's message, with the login, path and query of `url` hidden, also in encoded forms.
+
+    Many servers repeat the path or the login that they refuse.
+    """
     try:
         parts = urlsplit(url)
     except ValueError:
