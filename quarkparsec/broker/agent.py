@@ -1,4 +1,5 @@
-"""An agent leads one ticket: it locks in other shards what a batch of transactions needs, and commits there.
+"""Two-phase commit, the coordinator's side: an agent locks in other shards what a batch of transactions needs, and
+commits there. The batch is identified by its *ticket*, a number that is also its age in wound-wait.
 
     FINISHED ──> LOCKING ──> PREPARING ──> EXECUTING ──> COMMITTING ──> FINISHED
         ^          ^ │          │             │
@@ -48,7 +49,7 @@ Transitions = Mapping[tuple[AgentStage, type], Callable[[Any, ShardId, Any], lis
 
 
 class Agent:
-    """The leader of one ticket."""
+    """The coordinator of two-phase commit for one ticket, that is, one batch of cross-shard transactions."""
 
     def __init__(self, ticket: int) -> None:
         self.ticket: Final = ticket
@@ -81,12 +82,17 @@ class Agent:
     # --- orders
 
     def lock(self, now_ms: int, locks: Mapping[ShardId, Needs]) -> list[Outgoing]:
-        """Begin an attempt to acquire `locks`, which replace any locks that the ticket holds."""
+        """Begin a new attempt to acquire `locks`, which replace those that the ticket holds. Returns the messages to
+        send.
+
+        Shards that are no longer needed are rolled back first. The others release the old locks when the new attempt
+        reaches them.
+        """
         self._now_ms, self._next_locks = now_ms, locks
         return self._roll_back(self.locks.keys() - locks.keys())
 
     def fetch(self, now_ms: int, needs: Mapping[ShardId, Needs]) -> list[Outgoing]:
-        """Request copies of `needs` from shards that the ticket has locked as a whole."""
+        """Request copies of the state in `needs`, in mid-execution, from shards that this ticket has locked whole."""
         self._now_ms, self.copies = now_ms, {}
         self._fetches += 1
         asked = {
@@ -103,9 +109,12 @@ class Agent:
     def commit(
         self, now_ms: int, position: int, writes: Mapping[ShardId, Sequence[CallWrites]]
     ) -> list[Outgoing]:
-        """Send each locked shard its `writes`. `position` is the serial position of the batch's last transaction."""
+        """Send each locked shard a commit with its `writes`, which also releases the locks. Returns the messages.
+
+        `position` is the place of the batch's last transaction in the order of all cross-shard transactions.
+        """
         self._now_ms, self._next_locks = now_ms, None
-        # Whoever changes what the batch has only read must come after it, too. So each shard gets the last position.
+        # A later writer of what the batch has only read must be ordered after it, so every shard gets `position`.
         last = CallWrites(position, self.ticket, ())
         commits = {
             shard: lanes.CommitTicket(
@@ -139,7 +148,10 @@ class Agent:
         return sorted(self._awaited.items())
 
     def receive(self, now_ms: int, source: ShardId, item: Any) -> list[Outgoing]:
-        """Handle the answer of one shard."""
+        """Handle `item`, an answer of the shard `source`, and return the messages to send.
+
+        A late answer is ignored.
+        """
         self._now_ms = now_ms
         transition = self.transitions.get((self.stage, type(item)))
         if transition is None or item.attempt != self.attempt:
@@ -149,6 +161,7 @@ class Agent:
     # --- an attempt
 
     def _begin_attempt(self, locks: Mapping[ShardId, Needs]) -> list[Outgoing]:
+        """Start a new attempt, and return its requests for `locks`. Without locks, the batch may execute at once."""
         self.attempt += 1
         self.locks, self.copies, self.position = locks, {}, 0
         if not locks:
@@ -156,11 +169,15 @@ class Agent:
         asked = {shard: lanes.TryLock(self.ticket, self.attempt, locks[shard]) for shard in locks}
         outgoing = self._await(AgentStage.LOCKING, asked)
         if len(locks) == 1:
-            # It waits for no other shard, so it may be prepared as soon as it has its locks. That saves a round trip.
+            # The ticket waits for no other shard, so it may be prepared with its locks. That saves a round trip.
             outgoing += [(shard, lanes.Prepare(self.ticket, self.attempt)) for shard in locks]
         return outgoing
 
     def _locked(self, source: ShardId, item: lanes.Locked) -> list[Outgoing]:
+        """Store the state that `source` sent with its locks.
+
+        Once all shards have granted theirs, ask them to prepare.
+        """
         self.copies[source] = item.copies
         if not self._record_answer(source):
             return []
@@ -168,6 +185,7 @@ class Agent:
         return self._await(AgentStage.PREPARING, dict.fromkeys(self.locks, prepare))
 
     def _prepared(self, source: ShardId, item: lanes.Prepared) -> list[Outgoing]:
+        """Note the position of `source` in the transaction order. Once all are prepared, the batch may execute."""
         self.position = max(self.position, item.position)
         return self._execute() if self._record_answer(source) else []
 
@@ -181,6 +199,7 @@ class Agent:
         return self._await(AgentStage.EXECUTING, {})
 
     def _wounded(self, _: ShardId, __: lanes.Wounded) -> list[Outgoing]:
+        """Roll back in all shards and try again, because an older ticket has taken some of the locks."""
         self.wounds += 1
         return self._roll_back(self.locks)
 

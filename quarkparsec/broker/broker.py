@@ -53,7 +53,7 @@ class TicketCounts:
 
 
 class Broker:
-    """The live tickets of one shard."""
+    """Tracks the agents of one shard's cross-shard batches: routes their answers, resends, and enforces deadlines."""
 
     def __init__(self, tickets: Tickets, counts: TicketCounts, round_trips: RoundTrips) -> None:
         self.answers = 0
@@ -64,13 +64,15 @@ class Broker:
         self._agents: Final[dict[int, Agent]] = {}
 
     def oldest_number(self) -> int | None:
-        """Take the oldest unused number, for a ticket that competes for locks. Return None if all are used."""
+        """Take the smallest unused ticket number, which wins lock conflicts. Returns None if all are used."""
         taken, self._numbers = self._numbers[:1], self._numbers[1:]
         return taken[0] if taken else None
 
     def youngest_number(self) -> int | None:
-        """Take the youngest unused number, which only identifies a leg in blocks. That leaves the older numbers,
-        which win conflicts, to a busy shard's batches.
+        """Take the largest unused ticket number, for work that needs it only as an id in blocks. None if all are
+        used.
+
+        That leaves the smaller numbers, which win lock conflicts, to a busy shard's batches.
         """
         taken, self._numbers = self._numbers[-1:], self._numbers[:-1]
         return taken[0] if taken else None
@@ -88,7 +90,10 @@ class Broker:
         return agent.lock(now_ms, locks)
 
     def receive(self, now_ms: int, source: ShardId, item: Any) -> list[Outgoing]:
-        """Handle a shard's answer."""
+        """Pass `item`, an answer of the shard `source`, to the agent of its ticket, and return the messages to send.
+
+        This also counts wounds as retries, and samples the round-trip time to `source`.
+        """
         agent = self._agents.get(item.ticket)
         if agent is None:
             return []
@@ -104,14 +109,14 @@ class Broker:
         return outgoing
 
     def wake_ms(self, now_ms: int) -> int | None:
-        """Return when to wake the broker at the latest; None if no ticket waits for an answer."""
+        """Return when `wake` must be called for the next retransmission or deadline; None if there is neither."""
         agents = self._live_agents()
         due = [agent.sent_ms + RESEND_MS for agent in agents if agent.awaits_answers]
         due += [agent.release_ms for agent in agents if agent.release_ms is not None]
         return max(now_ms + 1, min(due)) if due else None
 
     def wake(self, now_ms: int) -> list[Outgoing]:
-        """Wake the agents that have run out of time, or have waited too long for an answer."""
+        """Roll back the tickets that are past their deadlines, and resend others' unanswered requests."""
         outgoing: list[Outgoing] = []
         for agent in self._live_agents():
             if agent.release_ms is not None and now_ms >= agent.release_ms:

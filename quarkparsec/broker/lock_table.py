@@ -112,7 +112,7 @@ class _Lock(Struct, gc=False):
     """Tickets, the oldest first."""
 
     def admits(self, ticket: int, lock_type: LockType) -> bool:
-        """Return whether the head of the queue may have the lock now."""
+        """Return whether `ticket` can be granted this lock as `lock_type` beside the present holders."""
         if lock_type is LockType.WRITE:
             return not self.holders or (len(self.holders) == 1 and ticket in self.holders)
         return len(self.holders) != 1 or LockType.WRITE not in self.holders.values()
@@ -141,8 +141,11 @@ class LockTable:
     # --- commands and queries
 
     def apply(self, command: TicketCommand) -> tuple[Reply, ...]:
-        """Apply `command` as `TRANSITIONS` says, and return all resulting replies. Any command may come at any
-        time.
+        """Apply a ticket's lock, prepare, commit or rollback `command`, and return the replies to all affected
+        tickets.
+
+        Any command may come at any time. One of an earlier attempt is ignored, and one of a later attempt first ends
+        the current one.
         """
         ticket = self._tickets.get(command.ticket)
         if ticket is None:
@@ -154,7 +157,12 @@ class LockTable:
         return self._take_replies()
 
     def foresee(self, ticket: int, accessed: Mapping[bytes, LockType]) -> Verdict:
-        """Return what `judge` would answer now. Changes nothing."""
+        """Return whether `ticket` could commit a local run that has `accessed` these keys now, without changing
+        anything.
+
+        It must RETRY if an older ticket holds a conflicting lock, and WAIT if a younger prepared one does. Otherwise
+        it may PROCEED, because `judge` would wound the other holders.
+        """
         if not self._locks:
             return Verdict.PROCEED
         in_the_way = [holder for holder, _ in self._conflicting_holders(ticket, accessed)]
@@ -167,8 +175,10 @@ class LockTable:
     def judge(
         self, ticket: int, accessed: Mapping[bytes, LockType]
     ) -> tuple[Verdict, tuple[Reply, ...]]:
-        """Decide whether `ticket` may commit a run that has `accessed` these keys, and return the verdict with any
-        replies. Only PROCEED changes the table: it wounds the conflicting holders.
+        """Decide whether `ticket` may commit a local run that has `accessed` these keys without locking them.
+
+        Returns the verdict of `foresee`, and the replies to send. Only PROCEED changes the table: it wounds the
+        conflicting holders, which lose their locks.
         """
         verdict = self.foresee(ticket, accessed)
         if verdict is not Verdict.PROCEED:
@@ -178,11 +188,11 @@ class LockTable:
         return verdict, self._take_replies()
 
     def skip_to(self, position: int) -> None:
-        """Let this shard's next transaction come after a position that another shard has committed."""
+        """Advance this shard's place in the cross-shard transaction order to at least `position`."""
         self.position = max(self.position, position)
 
     def use_position(self) -> None:
-        """Give the next position to a transaction that this shard has executed."""
+        """Advance this shard's place in the cross-shard transaction order by one transaction that it has executed."""
         self.position += 1
 
     def holders(self, key: bytes) -> Mapping[int, LockType]:
@@ -220,7 +230,7 @@ class LockTable:
         self._follow(_Ticket(ticket.number, attempt), command)
 
     def _follow(self, ticket: _Ticket, command: TicketCommand) -> None:
-        """Carry out a command as the table of states says."""
+        """Apply `command` to `ticket` as `TRANSITIONS` says: change its state, and reply or request the locks."""
         transition = TRANSITIONS[ticket.state][type(command)]
         if transition.unless and self._is_barred(ticket, command, transition):
             self._respond(ticket, transition.unless)
@@ -234,7 +244,7 @@ class LockTable:
             self._respond(ticket, transition.answer)
 
     def _is_barred(self, ticket: _Ticket, command: TicketCommand, transition: Transition) -> bool:
-        """Return whether the condition in `transition.unless` is met."""
+        """Return whether to refuse `command`: a Prepare while locks are awaited, or a prepared ticket's new lock."""
         if transition.unless is Reason.LOCK_QUEUED:
             return bool(ticket.places)
         if transition.unless is Reason.PREPARED and isinstance(command, TryLock):
@@ -296,6 +306,7 @@ class LockTable:
     def _enqueue(
         self, ticket: _Ticket, key: bytes, lock_type: LockType, request: _Request
     ) -> None:
+        """Queue `ticket` for `key` by its age, or add `request` to its place there, with the stronger lock type."""
         self._dirty_keys[key] = None
         place = ticket.places.get(key)
         if place is None:
@@ -333,7 +344,7 @@ class LockTable:
     def _conflicting_holders(
         self, ticket: int, keys: Mapping[bytes, LockType]
     ) -> Iterator[tuple[_Ticket, bytes]]:
-        """Return the tickets whose locks on these keys `ticket` can't share."""
+        """Yield (holder, key) for each lock of another ticket that conflicts with `ticket` accessing `keys`."""
         for key, lock_type in keys.items():
             if key in self._locks:
                 for holder in self._locks[key].conflicting(ticket, lock_type):
@@ -352,6 +363,7 @@ class LockTable:
             del self._locks[key]
 
     def _grant(self, lock: _Lock, ticket: _Ticket, key: bytes) -> None:
+        """Give `ticket` the awaited `lock` on `key`, and answer each of its requests that this completes."""
         place = ticket.places.pop(key)
         invariant(
             next(lock.conflicting(ticket.number, place.lock_type), None) is None,
@@ -378,7 +390,7 @@ class LockTable:
 
 
 def _not_held(ticket: _Ticket, needs: Needs) -> dict[bytes, LockType]:
-    """Return the locks that the ticket lacks, each at its strongest."""
+    """Return the locks in `needs` that `ticket` lacks or holds too weakly, each with the strongest type requested."""
     wanted: dict[bytes, LockType] = {}
     for need in needs:
         if ticket.held.get(need.key, -1) < need.lock_type:

@@ -19,7 +19,7 @@ SAMPLE_LIFETIME_MS: Final = 60_000
 
 
 class RoundTrips:
-    """What one shard has measured."""
+    """The latest round-trip times from one shard to each other shard."""
 
     def __init__(self) -> None:
         self._times_ms: Final = defaultdict[ShardId, deque[int]](lambda: deque(maxlen=SAMPLES))
@@ -31,7 +31,7 @@ class RoundTrips:
         self._last_answer_ms[shard_id] = now_ms
 
     def longest_ms(self, now_ms: int) -> int:
-        """Return the round-trip time to the slowest shard; 0 if none is known."""
+        """Return the slowest round trip among the shards that answered lately, each by its best sample, or 0."""
         last_answers = self._last_answer_ms.items()
         recent = [
             shard_id

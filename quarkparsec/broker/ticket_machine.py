@@ -35,7 +35,7 @@ GRANTS_RESERVED: Final = 64
 
 
 def numbers(tickets: Tickets) -> range:
-    """Return the numbers of a range, the oldest first."""
+    """Return the ticket numbers in the grant `tickets`, the smallest, and so the oldest, first."""
     return range(tickets.first, tickets.first + tickets.step * tickets.count, tickets.step)
 
 
@@ -57,9 +57,10 @@ class TicketMachine:
         return self._bound - self._next
 
     def reserve_if_low(self, needed: int) -> int | None:
-        """Return the bound to make durable so that more than `needed` numbers are left; None if they are.
+        """Return a new bound for the caller to persist if few numbers would be left after granting `needed` more.
 
-        Raises Rejected if there are too few 64-bit numbers left.
+        Returns None if enough are reserved, or being reserved. Call `reserved` once the bound is durable. Raises
+        Rejected if there are too few 64-bit numbers left.
         """
         if self._next + needed > TICKET_BOUND_MAX:
             raise Rejected("the tickets are exhausted: all 64-bit numbers have been given")
@@ -80,9 +81,9 @@ class TicketMachine:
     def grant(
         self, brokers: Sequence[ShardId], term: int, count_each: int
     ) -> dict[ShardId, Tickets]:
-        """Give each broker an equal count of numbers, interleaved in the given order.
+        """Give each of `brokers` `count_each` ticket numbers, interleaved so that none has all the older ones.
 
-        Raises Unavailable if too few are reserved, and Rejected if the term is over.
+        Raises Unavailable if too few are reserved, and Rejected if `term` is over.
         """
         if term < self._term:
             raise Rejected(f"term {term} is over; the current term is {self._term}")
