@@ -58,7 +58,7 @@ def test_a_promotion_aborts_the_round_in_which_a_join_has_counted_as_sealed(depo
 
 def test_a_leader_that_takes_part_stays_unless_it_is_deposed():
     driven, home, other = sealing()
-    with pytest.raises(Rejected, match="takes part"):
+    with pytest.raises(Rejected, match="still active"):
         promote(driven, deposes=False)
     driven.give(home)
     driven.give(other)
