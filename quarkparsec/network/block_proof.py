@@ -28,10 +28,10 @@ from quarkparsec.codec.quantities import data
 from quarkparsec.errors import InvalidInput, Unavailable
 from quarkparsec.network.block_range import (
     BlockRange,
+    check_signed_headers,
     decode_verified_root,
     inflate,
     read_root,
-    vouch,
 )
 from quarkparsec.network.tenure_exchange import read_succession
 from quarkparsec.root.signers.authority import Authority
@@ -128,7 +128,7 @@ class BlockProof(msgspec.Struct, frozen=True, omit_defaults=True):
     def _verify_signed(self, authority: Authority) -> Proven:
         """Verify the block by its producer's signature."""
         block_range = BlockRange.unpack(self.signed)
-        headers, _, signer = vouch(authority.genesis, block_range)
+        headers, _, signer = check_signed_headers(authority.genesis, block_range)
         authority.check_producer(headers[0].number, signer)
         block = read_root(block_range.roots[0], headers[0])
         _check_has_no_members(authority, block)

@@ -105,7 +105,7 @@ def inflate(packed: bytes, bytes_max: int) -> bytes:
     return inflated
 
 
-def vouch(genesis: Genesis, block_range: BlockRange) -> SignedHeaders:
+def check_signed_headers(genesis: Genesis, block_range: BlockRange) -> SignedHeaders:
     """Check that the headers of `block_range` form a chain up to the signed block, and recover the signer. Whether
     that key may sign isn't checked. Raises InvalidInput."""
     signature = BlockSignature.decode(block_range.signature)
@@ -152,7 +152,7 @@ def authenticate(
 
     `trusted` signs the blocks whose rules name no producer. `with_bodies`: how many must have bodies; by default all.
     """
-    headers, signature, signer = vouch(genesis, block_range)
+    headers, signature, signer = check_signed_headers(genesis, block_range)
     if headers[0].parent_hash != parent.hash:
         raise InvalidInput(
             f"its block {headers[0].number} doesn't follow block {parent.number} of this node"

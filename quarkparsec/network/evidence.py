@@ -23,7 +23,7 @@ from quarkparsec.codec.json_text import read_typed_json
 from quarkparsec.codec.quantities import data
 from quarkparsec.codec.text import plain_json
 from quarkparsec.errors import InvalidInput, malformed_as
-from quarkparsec.network.block_range import BlockRange, vouch
+from quarkparsec.network.block_range import BlockRange, check_signed_headers
 from quarkparsec.root.members.certifier import Equivocated
 from quarkparsec.root.store import RootStore
 from quarkparsec.types import Recipient
@@ -65,7 +65,7 @@ class Evidence(msgspec.Struct, frozen=True):
 def invalid_block(genesis: Genesis, blocks: Sequence[SignedBlock], reason: str) -> Evidence:
     """Return the evidence that the first of `blocks` is invalid. The last block carries the signature."""
     block_range = BlockRange.of(blocks, with_bodies=1)
-    signer = vouch(genesis, block_range).signer
+    signer = check_signed_headers(genesis, block_range).signer
     return Evidence(
         "invalid block",
         data(genesis.hash),
@@ -100,7 +100,7 @@ def common_signer(
 
     Returns that key's address, and the hash of the other block. Raises InvalidInput otherwise.
     """
-    headers, _, signer = vouch(genesis, theirs)
+    headers, _, signer = check_signed_headers(genesis, theirs)
     if headers[0].number != ours.number or headers[0].hash == ours.block_hash:
         raise InvalidInput(f"there is no second block {ours.number}")
     if signer != ours.signer(genesis):

@@ -21,7 +21,7 @@ from quarkparsec.chain.rules import revision_of, rules_in_force, upgrade_advice
 from quarkparsec.chain.signed import BlockSignature, SignedBlock, is_appointed, rules_after
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import InvalidInput
-from quarkparsec.network.block_range import BlockRange, vouch
+from quarkparsec.network.block_range import BlockRange, check_signed_headers
 from quarkparsec.network.evidence import Evidence, invalid_block
 from quarkparsec.network.signed_chain import SignedChain
 from quarkparsec.network.sources import (
@@ -477,7 +477,7 @@ class MissingSignatures:
 
         Raises InvalidInput if it isn't, and Corrupt.
         """
-        _, signature, signer = vouch(self._genesis, BlockRange.unpack(packed))
+        _, signature, signer = check_signed_headers(self._genesis, BlockRange.unpack(packed))
         block = self._chain.require(number)
         producer = rules_in_force(block.rules, self._genesis.rules).producer
         if not signature.is_of(block) or signer != producer:

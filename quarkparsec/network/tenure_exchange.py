@@ -14,7 +14,12 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.signed import SignedBlock, is_succession
 from quarkparsec.errors import InvalidInput
 from quarkparsec.limits import SIGNER_CHANGES_PER_ANSWER
-from quarkparsec.network.block_range import ROOT_BYTES_MAX, BlockRange, read_root, vouch
+from quarkparsec.network.block_range import (
+    ROOT_BYTES_MAX,
+    BlockRange,
+    check_signed_headers,
+    read_root,
+)
 from quarkparsec.root.signers.authority import Authority, Tenure
 from quarkparsec.root.signers.tenures import admitting
 from quarkparsec.types import Hash32
@@ -89,7 +94,7 @@ def pack_succession(succession: SignedBlock) -> bytes:
 def read_succession(genesis: Genesis, packed: bytes) -> SignedBlock:
     """Decode a block that changes the signers, with its signature. The signer isn't checked. Raises InvalidInput."""
     block_range = BlockRange.unpack(packed, SUCCESSION_BYTES_MAX)
-    headers, signature, _ = vouch(genesis, block_range)
+    headers, signature, _ = check_signed_headers(genesis, block_range)
     block = read_root(block_range.roots[-1], headers[-1])
     if not is_succession(block):
         raise InvalidInput(f"block {block.number} changes neither the producer nor the owner")

@@ -27,7 +27,12 @@ from quarkparsec.maintenance.audit.findings import Findings
 from quarkparsec.maintenance.audit.importing import EpochImport
 from quarkparsec.maintenance.audit.replaying import ClusterReplay
 from quarkparsec.maintenance.audit.tables import oldest_readable_state
-from quarkparsec.network.block_range import BlockRange, authenticate, range_bytes_max, vouch
+from quarkparsec.network.block_range import (
+    BlockRange,
+    authenticate,
+    check_signed_headers,
+    range_bytes_max,
+)
 from quarkparsec.network.evidence import Evidence, common_signer, invalid_block, two_histories
 from quarkparsec.primitives.progress import Track
 from quarkparsec.primitives.store import Reader, Store
@@ -89,7 +94,7 @@ class EvidenceChecker:
 
         Raises Rejected if it is valid or its bodies aren't signed, and Unavailable if this node lacks its parent.
         """
-        header = vouch(self._genesis, block_range).headers[0]
+        header = check_signed_headers(self._genesis, block_range).headers[0]
         parent = self._chain.block_by_hash(header.parent_hash)
         if parent is None or parent.number < self._chain.oldest():
             raise Unavailable(

@@ -97,7 +97,8 @@ ARRIVAL_MS: Final = 10_000
 """A slave gets replicas this long after it connects. By then, the other slaves of its host have connected, too."""
 
 RETRY_MS: Final = (10_000, 3_600_000)
-"""The first and the longest pause before a move that has failed is tried again."""
+"""The pause of all moves after a failure, and the longest pause of the move that failed. That move first waits
+twice as long as the others."""
 
 Target = TypeVar("Target", bound=Hashable)
 

@@ -70,7 +70,7 @@ class SyncSession:
         opening: OpenSync,
     ) -> None:
         """`replicated`: the leader's shards of which the slave has a replica. `opening`: the first request."""
-        self._holdings: Final = store
+        self._store: Final = store
         self._guard: Final = guard
         self.unsent_bans: Final = guard.banned
         self.in_flight: OpenSync | SyncPools | None = opening
@@ -175,7 +175,7 @@ class SyncSession:
 
         It is fetched if the leader's is missing or older. If both are equally old, the leader's needn't be sent.
         """
-        own = self._holdings.find(shard_id, transaction_hash)
+        own = self._store.find(shard_id, transaction_hash)
         if own is None or arrived_ms - own.arrived_ms > SAME_ARRIVAL_MS:
             self.wanted.append((shard_id, transaction_hash))
         elif own.arrived_ms - arrived_ms <= SAME_ARRIVAL_MS:
@@ -188,7 +188,7 @@ class SyncSession:
         """
         size_bytes = 0
         for shard_id, unsent in self._unsent.items():
-            for transaction_hash in self._holdings.lacking(shard_id, unsent) if unsent else ():
+            for transaction_hash in self._store.lacking(shard_id, unsent) if unsent else ():
                 del unsent[transaction_hash]
             for copy in list(unsent.values()):
                 if size_bytes >= KEPT_BYTES_MAX:
@@ -206,7 +206,7 @@ class SyncSession:
         unneeded = {shard_id: list(self._slave_hashes[shard_id]) for shard_id in safe}
         if not self.is_reconciled:
             for shard_id in self._unsent:
-                unneeded[shard_id] = self._holdings.lacking(shard_id, self._slave_hashes[shard_id])
+                unneeded[shard_id] = self._store.lacking(shard_id, self._slave_hashes[shard_id])
         placed = (
             (shard_id, unneeded_hash)
             for shard_id, hashes in unneeded.items()
