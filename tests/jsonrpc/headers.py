@@ -1,4 +1,4 @@
-"""Headers of made-up blocks: what a cluster without a network seals its epochs with."""
+"""Headers of made-up blocks: what the stub seals its epochs with."""
 
 from __future__ import annotations
 
@@ -15,9 +15,8 @@ from quarkparsec.types import Epoch, Gas, Recipient, ShardId, Wei
 SHARD_COUNT = 4
 SHARD_GAS_LIMIT = 30_000_000
 GWEI = 10**9
+GENESIS_TIME = 1_700_000_000
 COINBASE = Recipient(bytes.fromhex("c0" * 20))
-TOP_NODE = b"\xc1\x80"
-"""The top node of every shard's state."""
 
 
 def shard_header(epoch: int, gas_used: int, logs: Sequence[Log]) -> Header:
@@ -29,7 +28,7 @@ def shard_header(epoch: int, gas_used: int, logs: Sequence[Log]) -> Header:
         gas_used=Gas(gas_used),
         base_fee=Wei(GWEI),
         logs_bloom=bloom(logs),
-        state_root=keccak(TOP_NODE),
+        state_root=EMPTY_TRIE_ROOT,
     )
 
 
@@ -44,7 +43,9 @@ def root_block(
         parent_hash=parent.hash if parent else ZERO_HASH,
         number=Epoch(parent.number + 1 if parent else 0),
         gas_limit=Gas(SHARD_GAS_LIMIT * SHARD_COUNT),
-        gas_used=Gas(sum(summaries[i].shard_header().gas_used for i in participants)),
+        gas_used=Gas(
+            sum(summaries[shard_id].shard_header().gas_used for shard_id in participants)
+        ),
         base_fee=base_fee_after(parent) if parent else Wei(GWEI),
         logs_bloom=logs_bloom,
         state_root=EMPTY_TRIE_ROOT,
@@ -57,7 +58,7 @@ def _header(**fields: Any) -> Header:
         coinbase=COINBASE,
         transactions_root=EMPTY_TRIE_ROOT,
         receipts_root=EMPTY_TRIE_ROOT,
-        timestamp=1_700_000_000 + fields["number"],
+        timestamp=GENESIS_TIME + fields["number"],
         prevrandao=keccak(b"seed"),
         parent_beacon_block_root=ZERO_HASH,
         **fields,

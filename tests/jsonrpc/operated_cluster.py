@@ -1,7 +1,8 @@
-"""A cluster without a network that operators may rearrange.
+"""A stub that operators may rearrange.
 
 What may be asked of it is decided by the code of the master itself: the split's rule, the topology, the mover. So are
-the words of refusals. Nothing follows from what it grants: shards that begin to move never arrive.
+the words of refusals. Nothing follows from what it grants: shards that begin to move never arrive, whereas a
+development chain moves them at once.
 """
 
 from __future__ import annotations
@@ -27,13 +28,13 @@ from quarkparsec.wire.operations import (
     RulesChanged,
 )
 from quarkparsec.wire.queries import Encoded
-from tests.jsonrpc.cluster import MemoryCluster
 from tests.jsonrpc.headers import SHARD_COUNT
+from tests.jsonrpc.stub import StubNode
 
 NOW_MS = 1_700_000_000_000
 
 
-class OperatedCluster(MemoryCluster):
+class OperatedCluster(StubNode):
     """An Operator: shard s is on slave s mod 2, and both slaves are there."""
 
     def __init__(self) -> None:
@@ -41,7 +42,9 @@ class OperatedCluster(MemoryCluster):
         names = ("slave-0", "slave-1")
         self.topology = Topology(
             version=1,
-            slaves=tuple(SlavePlace(name, "127.0.0.1", 9000 + n) for n, name in enumerate(names)),
+            slaves=tuple(
+                SlavePlace(name, "127.0.0.1", 9000 + number) for number, name in enumerate(names)
+            ),
             groups=alone(names[shard_id % 2] for shard_id in range(SHARD_COUNT)),
         )
         self.mover = Mover(1, self.topology)
@@ -52,6 +55,9 @@ class OperatedCluster(MemoryCluster):
         self.changes: list[RuleChange] = []
         self.told: Moves | None = None
         """The moves to report, instead of the real ones."""
+
+    def _next_epoch(self) -> Epoch:
+        return Epoch(self.head().number + 1)
 
     async def reshard(self, shard_count: int) -> Epoch:
         check_split(self.head(), shard_count)

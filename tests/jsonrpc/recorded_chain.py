@@ -23,11 +23,13 @@ from quarkparsec.jsonrpc.node import Accesses, Simulation
 from quarkparsec.operator_limits import DEFAULT_LIMITS
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.shard.blocks.rows import ROOT, epoch_key
+from quarkparsec.shard.queries.accounts import ReadAccount
 from quarkparsec.types import Epoch, Gas, Recipient, ShardId, ShardKey, Wei, home_key
 from quarkparsec.wire.root_queries import Location, TroubleChanged
 from quarkparsec.wire.simulation import SimulatedBlock
 from tests.jsonrpc import execution_apis
-from tests.jsonrpc.cluster import Door, MemoryCluster
+from tests.jsonrpc.door import Door
+from tests.jsonrpc.stub import StubNode
 from tests.shard.calls.cluster_in_memory import ClusterInMemory, first_stores, genesis_with
 
 Response = TypeVar("Response")
@@ -42,7 +44,7 @@ def recorded_door() -> Door:
     return Door(_Chain())
 
 
-class _Chain(MemoryCluster):
+class _Chain(StubNode):
     """A node that executes calls, and knows the last two blocks."""
 
     chain_id = CHAIN_ID
@@ -56,6 +58,9 @@ class _Chain(MemoryCluster):
             for number, header in enumerate(headers, 1):
                 store.write({epoch_key(ROOT, number): keccak(header)}, sync=False)
         self._calls = RemoteCalls(router)  # type: ignore[arg-type]
+
+    async def request(self, query: ReadAccount) -> None:
+        """An estimate asks whether its sender has code. No recorded sender has."""
 
     async def call(self, request: CallMessage, epoch: Epoch, *, is_next: bool = False) -> bytes:
         return await self._calls.call(request, epoch, is_next=is_next)
@@ -104,7 +109,10 @@ class _Router:
                 call.key,
                 call.sender,
                 call.access_list,
-                {each: self._locate(each) for each in placement.recipients_of([call])},
+                {
+                    recipient: self._locate(recipient)
+                    for recipient in placement.recipients_of([call])
+                },
             )
             for call in calls
         ]

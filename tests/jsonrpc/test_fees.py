@@ -14,16 +14,17 @@ from quarkparsec.jsonrpc.fees import (
     suggested_tip,
 )
 from quarkparsec.types import Demand
-from tests.jsonrpc.cluster import Did, MemoryCluster, sign
+from tests.jsonrpc.accounts import sign
 from tests.jsonrpc.headers import GWEI, SHARD_GAS_LIMIT
+from tests.jsonrpc.stub import Did, StubNode
 
 
-def crowded(tip: int) -> MemoryCluster:
+def crowded(tip: int) -> StubNode:
     """A cluster whose last block is full and paid `tip` per gas."""
-    cluster = MemoryCluster()
+    stub = StubNode()
     raw = sign(maxPriorityFeePerGas=tip, maxFeePerGas=tip + 50 * GWEI)
-    cluster.seal({shard: [Did(raw, SHARD_GAS_LIMIT)] for shard in range(4)})
-    return cluster
+    stub.seal({shard: [Did(raw, SHARD_GAS_LIMIT)] for shard in range(4)})
+    return stub
 
 
 def test_without_blocks_the_suggestion_is_the_least() -> None:
@@ -31,9 +32,9 @@ def test_without_blocks_the_suggestion_is_the_least() -> None:
 
 
 def test_blocks_that_have_room_do_not_count() -> None:
-    cluster = MemoryCluster()
-    cluster.seal({0: [Did(sign(maxPriorityFeePerGas=5 * GWEI, maxFeePerGas=50 * GWEI))]})
-    assert suggested_tip(cluster.roots) == TIP_MIN
+    stub = StubNode()
+    stub.seal({0: [Did(sign(maxPriorityFeePerGas=5 * GWEI, maxFeePerGas=50 * GWEI))]})
+    assert suggested_tip(stub.roots) == TIP_MIN
 
 
 def test_the_suggestion_is_between_its_bounds() -> None:
@@ -48,20 +49,20 @@ def test_the_suggestion_is_the_60th_percentile_of_crowded_blocks() -> None:
 
 
 def test_low_tips_in_other_shards_do_not_lower_the_suggestion() -> None:
-    cluster = MemoryCluster()
+    stub = StubNode()
     dear, cheap = (sign(maxPriorityFeePerGas=tip, maxFeePerGas=50 * GWEI) for tip in (GWEI, 0))
     others = {shard: [Did(cheap, SHARD_GAS_LIMIT * 2 // 3)] for shard in (1, 2, 3)}
-    cluster.seal({0: [Did(dear, SHARD_GAS_LIMIT)], **others})
-    assert suggested_tip(cluster.roots) == GWEI + 1
+    stub.seal({0: [Did(dear, SHARD_GAS_LIMIT)], **others})
+    assert suggested_tip(stub.roots) == GWEI + 1
 
 
 def test_a_crowd_of_long_ago_counts_only_if_it_is_the_latest_block() -> None:
-    cluster = crowded(GWEI)
-    then_s = cluster.roots[-1].header.timestamp
-    assert suggested_tip(cluster.roots, then_s + 60) == GWEI + 1
-    cluster.seal({})
-    assert suggested_tip(cluster.roots, then_s + SUGGESTION_S) == GWEI + 1
-    assert suggested_tip(cluster.roots, then_s + 60) == TIP_MIN
+    stub = crowded(GWEI)
+    then_s = stub.roots[-1].header.timestamp
+    assert suggested_tip(stub.roots, then_s + 60) == GWEI + 1
+    stub.seal({})
+    assert suggested_tip(stub.roots, then_s + SUGGESTION_S) == GWEI + 1
+    assert suggested_tip(stub.roots, then_s + 60) == TIP_MIN
 
 
 def test_blocks_that_put_heavy_transactions_off_hide_what_those_pay() -> None:
@@ -73,7 +74,7 @@ def test_blocks_that_put_heavy_transactions_off_hide_what_those_pay() -> None:
 
 
 def test_the_history_shows_the_load_that_the_base_fee_follows() -> None:
-    empty = MemoryCluster().seal({})
+    empty = StubNode().seal({})
     extra_data = LoadRecord(Demand.UNMET, FULL // 4).encode()
     late = replace(empty, header=replace(empty.header, extra_data=extra_data))
     assert fee_history_view([empty, late], None, 1)["gasUsedRatio"] == [0, 0.25]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import closing
 from typing import Any
 
 import pytest
@@ -11,34 +12,39 @@ from web3 import Web3
 from quarkparsec.chain.chain_ids import key_chain_id
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.types import Nonce, Recipient, ShardKey, Slot, Wei
+from quarkparsec.types import Recipient, ShardKey, Slot
 from tests.chain.signed import sign_native
-from tests.jsonrpc.cluster import ALICE, BOB, CHAIN_ID, TOKEN, Door, MemoryCluster, sign
+from tests.jsonrpc.accounts import (
+    ALICE,
+    BOB,
+    CAROL,
+    CHAIN_ID,
+    KEY,
+    PLACED,
+    TOKEN_CODE,
+    hash_of,
+    sign,
+    text,
+    words,
+)
+from tests.jsonrpc.chain import Chain
+from tests.jsonrpc.door import Door
 from tests.jsonrpc.headers import GWEI
-from tests.state.words import new_account
+from tests.jsonrpc.history import NEXT_PAYMENT
 
-KEY = ShardKey(0x0A0B0C0D)
 OTHER = ShardKey(0x0A0B0C11)
 """Another key of the same shard."""
 NETWORK = key_chain_id(CHAIN_ID, KEY)
 
 
 @pytest.fixture
-def placed(cluster: MemoryCluster) -> MemoryCluster:
-    """BOB and TOKEN under KEY."""
-    cluster.accounts[BOB] = new_account(KEY, Wei(7))._replace(nonce=Nonce(3))
-    cluster.accounts[TOKEN] = new_account(KEY, Wei(1))._replace(code_hash=keccak(b"\x60\x00"))
-    return cluster
+def door(chain: Chain) -> Door:
+    return chain.door(KEY)
 
 
 @pytest.fixture
-def door(placed: MemoryCluster) -> Door:
-    return Door(placed, KEY)
-
-
-@pytest.fixture
-def other(placed: MemoryCluster) -> Door:
-    return Door(placed, OTHER)
+def other(chain: Chain) -> Door:
+    return chain.door(OTHER)
 
 
 def test_the_network_has_the_chain_id_of_its_key(door: Door) -> None:
@@ -50,95 +56,100 @@ def test_the_network_has_the_chain_id_of_its_key(door: Door) -> None:
 def test_a_user_under_the_key_is_shown_and_one_under_another_is_without_money(
     door: Door, other: Door
 ) -> None:
-    bob = "0x" + BOB.hex()
-    assert [one.request("eth_getBalance", bob) for one in (door, other)] == ["0x7", "0x0"]
-    assert [one.request("eth_getTransactionCount", bob) for one in (door, other)] == ["0x3", "0x3"]
-    assert door.request("eth_getProof", bob, [])["balance"] == "0x7"
-    assert "nothing to prove under key" in other.refusal("eth_getProof", bob, [])["message"]
+    carol = CAROL.address
+    for network, balance in ((door, 10**18), (other, 0)):
+        assert network.request("eth_getBalance", carol) == hex(balance)
+        assert network.request("eth_getTransactionCount", carol) == "0x3"
+    assert door.request("eth_getProof", carol, [])["balance"] == hex(10**18)
+    assert "nothing to prove under key" in other.refusal("eth_getProof", carol, [])["message"]
 
 
-def test_a_contract_is_the_same_under_every_key(
-    door: Door, other: Door, placed: MemoryCluster
-) -> None:
-    token = "0x" + TOKEN.hex()
-    for one in (door, other):
-        assert one.request("eth_getBalance", token) == "0x1"
-        assert int(one.request("eth_getStorageAt", token, "0x2"), 16) == 7
-        assert one.request("eth_getProof", token, [])["balance"] == "0x1"
-        assert one.request("eth_getCode", token) == "0x6000"
-    placed.any_key = False
-    assert door.request("eth_getCode", token) == "0x6000"
-    assert other.request("eth_getCode", token) == "0x600080fd", "the contract rule hides the code"
+def test_a_contract_is_the_same_under_every_key(door: Door, other: Door) -> None:
+    token = text(PLACED)
+    for network in (door, other):
+        assert network.request("eth_getBalance", token) == "0x1"
+        assert network.request("eth_getStorageAt", token, "0x2") == text(words(7))
+        assert network.request("eth_getProof", token, [])["balance"] == "0x1"
+        assert network.request("eth_getCode", token) == text(TOKEN_CODE)
+
+
+def test_the_contract_rule_hides_the_code_from_other_keys() -> None:
+    with closing(Chain(contract_calls="same_key")) as chain:
+        codes = [chain.door(key).request("eth_getCode", text(PLACED)) for key in (KEY, OTHER)]
+    assert codes == [text(TOKEN_CODE), "0x600080fd"]
 
 
 def test_an_address_may_still_be_of_any_key(other: Door) -> None:
-    address = "0x" + BOB.hex() + KEY.to_bytes(4, "big").hex()
-    assert other.request("qp_getBalance", address) == "0x7"
+    assert other.request("qp_getBalance", f"{CAROL.address}{KEY:08x}") == hex(10**18)
 
 
-def test_calls_run_under_the_key(door: Door, placed: MemoryCluster) -> None:
-    wanted = {"to": "0x" + TOKEN.hex(), "chainId": hex(NETWORK)}
-    door.request("eth_call", wanted)
-    door.request("eth_estimateGas", wanted)
-    assert [request.key for request, _ in placed.calls] == [KEY, KEY]
-    words = f"chainId does not match node's (have={CHAIN_ID}, want={NETWORK})"
-    assert door.refusal("eth_call", {**wanted, "chainId": hex(CHAIN_ID)})["message"] == words
+@pytest.mark.parametrize("method", ["eth_call", "eth_estimateGas"])
+def test_calls_run_under_the_key(door: Door, other: Door, method: str) -> None:
+    payment = {"from": CAROL.address, "to": text(BOB), "value": "0x1"}
+    assert door.request(method, payment | {"chainId": hex(NETWORK)})
+    assert "insufficient funds" in other.refusal(method, payment)["message"]
+    message = f"chainId does not match node's (have={CHAIN_ID}, want={NETWORK})"
+    assert door.refusal(method, payment | {"chainId": hex(CHAIN_ID)})["message"] == message
 
 
-def test_a_transaction_of_the_network_is_taken(door: Door, placed: MemoryCluster) -> None:
-    raw = sign(chainId=NETWORK)
-    assert door.request("eth_sendRawTransaction", "0x" + raw.hex()) == "0x" + keccak(raw).hex()
-    assert placed.submitted == [[raw]]
+def test_a_transaction_of_the_network_is_taken(door: Door, chain: Chain) -> None:
+    raw = sign(CAROL, nonce=3, chainId=NETWORK, value=5)
+    assert door.request("eth_sendRawTransaction", text(raw)) == hash_of(raw)
+    chain.mine()
+    assert door.request("eth_getBalance", text(BOB)) == "0x5"
 
 
 @pytest.mark.parametrize(
     "raw",
     [
-        sign(),
+        NEXT_PAYMENT,
         sign(chainId=key_chain_id(CHAIN_ID, OTHER)),
         sign(chainId=key_chain_id(CHAIN_ID + 1, KEY), gasPrice=GWEI),
         sign_native(fromKey=KEY, toKey=KEY),
     ],
     ids=["cluster's", "another key's", "another cluster's", "native"],
 )
-def test_a_transaction_of_another_network_is_refused(
-    door: Door, placed: MemoryCluster, raw: bytes
-) -> None:
+def test_a_transaction_of_another_network_is_refused(door: Door, raw: bytes) -> None:
     have = decode_transaction(raw).chain_id
     words = f"invalid chain id for signer: have {have} want {NETWORK}"
     for method in ("eth_sendRawTransaction", "qp_sendRawTransaction"):
         error = door.refusal(method, "0x" + raw.hex())
         assert error == {"code": -32000, "message": words}
-    assert not any(placed.submitted)
+    assert door.request("eth_getTransactionByHash", hash_of(raw)) is None
 
 
-def test_of_many_only_the_networks_own_are_taken_each_with_its_answer(
-    door: Door, placed: MemoryCluster
-) -> None:
-    raws = [sign(nonce=0), sign(chainId=NETWORK), b"\x02\xc0", sign(chainId=NETWORK, nonce=1)]
+def test_of_many_only_the_networks_own_are_taken_each_with_its_answer(door: Door) -> None:
+    first, second = (sign(CAROL, chainId=NETWORK, nonce=nonce) for nonce in (3, 4))
+    raws = [NEXT_PAYMENT, first, b"\x02\xc0", second]
     answers = door.exchange(
         [
-            {"jsonrpc": "2.0", "id": index, "method": "eth_sendRawTransaction", "params": [text]}
-            for index, text in enumerate("0x" + raw.hex() for raw in raws)
+            {
+                "jsonrpc": "2.0",
+                "id": index,
+                "method": "eth_sendRawTransaction",
+                "params": [text(raw)],
+            }
+            for index, raw in enumerate(raws)
         ]
     )
     assert ["result" in answer for answer in answers] == [False, True, False, True]
     assert answers[3]["result"] == "0x" + keccak(raws[3]).hex()
-    assert placed.submitted == [[raws[1], raws[3]]]
+    assert door.request("txpool_status") == {"pending": "0x2", "queued": "0x0"}
 
 
-def test_blocks_and_receipts_are_the_clusters(door: Door, placed: MemoryCluster) -> None:
+def test_blocks_and_receipts_are_the_clusters(door: Door, chain: Chain) -> None:
     block = door.request("eth_getBlockByNumber", "0x1", False)
-    assert block == Door(placed).request("eth_getBlockByNumber", "0x1", False)
+    assert block == chain.door().request("eth_getBlockByNumber", "0x1", False)
     assert door.request("eth_getBlockByHash", block["hash"], False) == block
     first = block["transactions"][0]
     assert door.request("eth_getTransactionReceipt", first)["blockNumber"] == "0x1"
     assert door.request("eth_getTransactionByHash", first)["chainId"] == hex(CHAIN_ID)
     assert len(door.request("eth_getBlockReceipts", "0x1")) == len(block["transactions"])
     assert len(door.request("eth_getLogs", {"fromBlock": "0x0"})) == 5
-    assert door.request("web3_clientVersion") == placed.client_version
-    assert door.request("qp_getAddress", "0x" + BOB.hex())["shardKey"] == hex(KEY)
-    assert door.request("qp_chooseKey", "random") == Door(placed).request("qp_chooseKey", "random")
+    assert door.request("web3_clientVersion") == chain.node.client_version
+    assert door.request("qp_getAddress", text(PLACED))["shardKey"] == hex(KEY)
+    chain.node.entropy = lambda: bytes(32)
+    assert door.request("qp_chooseKey", "random")["shardKey"] == "0x0"
 
 
 @pytest.mark.parametrize(

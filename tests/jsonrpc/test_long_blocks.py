@@ -2,21 +2,21 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import closing
 from typing import Any
 
 import pytest
 
-from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import InvalidInput, Unavailable
 from quarkparsec.jsonrpc import long_blocks
 from quarkparsec.jsonrpc.limits import STREAM_BYTES
 from quarkparsec.jsonrpc.searches import logs
 from quarkparsec.shard.queries.blocks import ReadBodySize
-from quarkparsec.types import Recipient
-from tests.jsonrpc.cluster import Did, Door, MemoryCluster, sign, transfer_log
-
-OTHER_TOKEN = Recipient(b"\x77" * 20)
-LOUD = sign(nonce=99)
+from tests.jsonrpc.accounts import TOKEN, TOKENS, hash_of, sign_call, text, words
+from tests.jsonrpc.chain import Chain
+from tests.jsonrpc.door import Door
+from tests.jsonrpc.history import BLOCKS, busy_block
 
 REQUESTS = [
     ("eth_getBlockByNumber", "latest", True),
@@ -25,25 +25,18 @@ REQUESTS = [
     ("debug_getRawBlock", "latest"),
     ("debug_getRawReceipts", "latest"),
     ("eth_getLogs", {}),
-    ("eth_getLogs", {"address": "0x" + OTHER_TOKEN.hex()}),
-    ("eth_getTransactionReceipt", "0x" + keccak(LOUD).hex()),
+    ("eth_getLogs", {"address": text(TOKENS[-1])}),
+    ("eth_getTransactionReceipt", hash_of(busy_block()[7])),
 ]
 
 
-@pytest.fixture
-def mixed(cluster: MemoryCluster) -> MemoryCluster:
-    """The last block has the transactions of three shards in turn, and one with many logs."""
-    done = [
-        (
-            each % 3,
-            Did(sign(nonce=10 + each), 30_000 + each, logs=(transfer_log(each),) * (each % 3)),
-        )
-        for each in range(40)
-    ]
-    many = tuple(transfer_log(each, OTHER_TOKEN) for each in range(50))
-    done[7:7] = [(1, Did(LOUD, 90_000, logs=many)), (2, Did(sign(nonce=98), 22_000, status=0))]
-    cluster.seal_in_order(*done)
-    return cluster
+@pytest.fixture(scope="module")
+def shared_chain() -> Iterator[Chain]:
+    """The history, and then the busy block."""
+    with closing(Chain()) as chain:
+        for raws in (*BLOCKS.values(), busy_block()):
+            chain.mine(*raws)
+        yield chain
 
 
 def stream_everything(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -56,7 +49,7 @@ def stream_everything(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("asked", REQUESTS, ids=str)
 def test_a_stream_has_the_same_result(
-    mixed: MemoryCluster, door: Door, monkeypatch: pytest.MonkeyPatch, asked: Any
+    door: Door, monkeypatch: pytest.MonkeyPatch, asked: Any
 ) -> None:
     whole = door.request(*asked)
     assert whole
@@ -69,10 +62,10 @@ def test_a_stream_has_the_same_result(
 
 
 def test_a_filter_streams_the_logs_of_a_long_block(
-    cluster: MemoryCluster, door: Door, monkeypatch: pytest.MonkeyPatch
+    chain: Chain, door: Door, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     filter_id = door.request("eth_newFilter", {})
-    cluster.seal({0: [Did(LOUD, logs=(transfer_log(),) * 9)]})
+    chain.mine(sign_call(6 + len(busy_block()), TOKEN, words(*range(9))))
     whole = door.request("eth_getLogs", {})
     stream_everything(monkeypatch)
     assert door.request("eth_getFilterChanges", filter_id) == whole
@@ -81,7 +74,7 @@ def test_a_filter_streams_the_logs_of_a_long_block(
 
 
 def test_a_batch_with_streams_is_in_order_and_needs_room_for_one(
-    mixed: MemoryCluster, door: Door, monkeypatch: pytest.MonkeyPatch
+    door: Door, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     batch = [
         {"jsonrpc": "2.0", "id": number, "method": method, "params": params}
@@ -98,21 +91,21 @@ def test_a_batch_with_streams_is_in_order_and_needs_room_for_one(
 
 
 def test_a_block_that_only_its_gas_makes_seem_long_is_not_streamed(
-    mixed: MemoryCluster, door: Door, monkeypatch: pytest.MonkeyPatch
+    chain: Chain, door: Door, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(long_blocks, "RPC_RESPONSE_BYTES_MAX", 200_000)
-    assert mixed.head().header.gas_used // 4 > 200_000
-    assert len(door.request("eth_getBlockReceipts", "latest")) == 42
+    assert chain.node.head().header.gas_used // 4 > 200_000
+    assert len(door.request("eth_getBlockReceipts", "latest")) == 32
     assert not door.pieces
 
 
 def test_slaves_without_pages_still_give_a_whole_block(
-    mixed: MemoryCluster, door: Door, monkeypatch: pytest.MonkeyPatch
+    door: Door, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def unknown(*_: object) -> int:
         raise InvalidInput("a malformed query")
 
     stream_everything(monkeypatch)
     monkeypatch.setattr(ReadBodySize, "handle", unknown)
-    assert len(door.request("eth_getBlockReceipts", "latest")) == 42
+    assert len(door.request("eth_getBlockReceipts", "latest")) == 32
     assert not door.pieces

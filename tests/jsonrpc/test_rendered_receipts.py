@@ -3,34 +3,21 @@
 import orjson
 import pytest
 
+from cluster.gateway.cluster_node import ClusterNode
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc import rendered_receipts, service
 from quarkparsec.shard.queries import receipt_json
-from tests.jsonrpc.cluster import Did, sign, transfer_log
+from tests.jsonrpc.accounts import text
+from tests.jsonrpc.history import busy_block
 from tests.spies import spy
 
 
 @pytest.fixture
-def answer(cluster, door, monkeypatch):
-    """Gives the text of the receipts of four shards in turn, of which one is long, and one has reverted."""
-    done = [
-        (
-            number % 4,
-            Did(
-                sign(nonce=10 + number),
-                30_000 + number,
-                logs=(transfer_log(number),) * (number % 3),
-            ),
-        )
-        for number in range(30)
-    ]
-    long = Did(sign(nonce=99), 90_000, logs=tuple(map(transfer_log, range(50))))
-    done[7:7] = [(1, long), (2, Did(sign(nonce=98), 22_000, status=0))]
-    cluster.seal_in_order(*done)
+def answer(chain, door, monkeypatch):
+    """Gives the text of the receipts of the busy block, of which one is long, and one has reverted."""
+    chain.mine(*busy_block())
+    monkeypatch.setattr(ClusterNode, "is_development", False)  # or the gateway renders them all
     texts, encode = [], service.encode_result
-
-    async def revert_data(_block, wanted, *_):
-        return dict.fromkeys(wanted, b"why")
 
     def keep_text(request_id, result):
         texts.append(encode(1, result))
@@ -40,7 +27,6 @@ def answer(cluster, door, monkeypatch):
         door.request("eth_getBlockReceipts", "latest")
         return texts.pop()
 
-    monkeypatch.setattr(cluster, "revert_data", revert_data, raising=False)
     monkeypatch.setattr(service, "encode_result", keep_text)
     monkeypatch.setattr(receipt_json, "RENDERED_BYTES_MAX", 1_000)
     return ask
@@ -51,7 +37,7 @@ def test_the_gateway_renders_only_long_and_failed_receipts(answer, monkeypatch, 
     in_shards = spy(monkeypatch, receipt_json, "to_json")
     in_gateway = spy(monkeypatch, rendered_receipts, "receipt_view")
     whole = answer()
-    assert "revertReason" in orjson.loads(whole)["result"][8]
+    assert orjson.loads(whole)["result"][8]["revertReason"] == text(b"why")
     assert not in_shards
     monkeypatch.setattr(rendered_receipts, "TRANSACTIONS_MIN", 32)
     monkeypatch.setattr(rendered_receipts, "PAGE_RECEIPTS_MAX", page_receipts)

@@ -19,7 +19,10 @@ from quarkparsec.jsonrpc import service
 from quarkparsec.jsonrpc.call_errors import CallFailed, ExecutionReverted
 from quarkparsec.jsonrpc.limits import RPC_BATCH_MAX, RPC_BATCH_RESPONSE_BYTES_MAX
 from quarkparsec.jsonrpc.methods.table import METHODS
-from tests.jsonrpc.cluster import Door, MemoryCluster, sign
+from tests.jsonrpc.accounts import REFUSER, sign, text
+from tests.jsonrpc.chain import Chain
+from tests.jsonrpc.door import Door
+from tests.jsonrpc.stub import StubNode
 
 CALL = {"to": "0x" + "70" * 20}
 
@@ -66,13 +69,11 @@ def test_an_unknown_method_is_refused_in_the_words_that_ethers_looks_for(
     assert door.refusal(name) == {"code": -32601, "message": words}
 
 
-def test_a_notification_runs_and_is_answered_with_silence(
-    door: Door, cluster: MemoryCluster
-) -> None:
+def test_a_notification_runs_and_is_answered_with_silence(door: Door) -> None:
     raw = "0x" + sign(nonce=6).hex()
     body = {"jsonrpc": "2.0", "method": "eth_sendRawTransaction", "params": [raw]}
     assert door.handle(orjson.dumps(body)) == b""
-    assert len(cluster.waiting) == 1
+    assert door.request("txpool_status")["pending"] == "0x1"
     assert door.handle(b'{"jsonrpc":"2.0","method":"eth_noSuchMethod"}') == b""
 
 
@@ -92,7 +93,7 @@ def test_a_body_that_is_not_json_is_a_parse_error_without_id(door: Door) -> None
 
 def test_a_batch_is_answered_in_its_order_with_every_id(door: Door) -> None:
     ids = [1, "x", None, 2.5, 1]
-    answers = door.exchange([message("eth_chainId", id=each) for each in ids])
+    answers = door.exchange([message("eth_chainId", id=request_id) for request_id in ids])
     assert [answer["id"] for answer in answers] == ids
 
 
@@ -127,14 +128,15 @@ def test_a_batch_of_notifications_is_answered_with_silence(door: Door) -> None:
 
 
 def test_neighbouring_transactions_of_a_batch_reach_the_pool_together_and_in_order(
-    door: Door, cluster: MemoryCluster
+    door: Door, chain: Chain
 ) -> None:
-    raws = [sign(nonce=nonce) for nonce in range(6, 10)]
+    raws, submissions = [sign(nonce=nonce) for nonce in range(6, 10)], chain.spy("submit")
     sends = [
-        message("eth_sendRawTransaction", "0x" + raw.hex(), id=i) for i, raw in enumerate(raws)
+        message("eth_sendRawTransaction", "0x" + raw.hex(), id=number)
+        for number, raw in enumerate(raws)
     ]
     answers = door.exchange([*sends[:3], message("eth_chainId", id=9), sends[3]])
-    assert cluster.submitted == [raws[:3], raws[3:]]
+    assert [call.args[0] for call in submissions.call_args_list] == [raws[:3], raws[3:]]
     assert [answer["id"] for answer in answers] == [0, 1, 2, 9, 3]
     assert [answer["result"][:2] for answer in answers] == ["0x"] * 5
 
@@ -149,46 +151,48 @@ def test_a_refused_transaction_does_not_disturb_its_neighbours(door: Door) -> No
 
 
 @pytest.mark.slow
-def test_answers_beyond_the_limit_are_refused_unasked(door: Door, cluster: MemoryCluster) -> None:
-    cluster.outcome = bytes(RPC_BATCH_RESPONSE_BYTES_MAX // 16)
-    answers = door.exchange([message("eth_call", CALL, id=i) for i in range(40)])
-    refused = [each["id"] for each in answers if "error" in each]
+def test_answers_beyond_the_limit_are_refused_unasked(stub_door: Door, stub: StubNode) -> None:
+    stub.outcome = bytes(RPC_BATCH_RESPONSE_BYTES_MAX // 16)
+    answers = stub_door.exchange([message("eth_call", CALL, id=number) for number in range(40)])
+    refused = [answer["id"] for answer in answers if "error" in answer]
     assert refused == list(range(16, 40))
-    assert len(cluster.calls) == 16
+    assert len(stub.calls) == 16
     assert answers[-1]["error"] == {"code": -32003, "message": "response too large"}
 
 
 @pytest.mark.slow
-def test_answers_that_came_together_count_towards_that_limit(cluster: MemoryCluster) -> None:
+def test_answers_that_came_together_count_towards_that_limit(stub: StubNode) -> None:
     async def all_but_the_last(node, requests) -> list[str | None]:
         return [*["0" * (RPC_BATCH_RESPONSE_BYTES_MAX // 8)] * (len(requests) - 1), None]
 
-    door = Door(
-        cluster, methods={"eth_call": METHODS["eth_call"]._replace(run_many=all_but_the_last)}
+    stub_door = Door(
+        stub, methods={"eth_call": METHODS["eth_call"]._replace(run_many=all_but_the_last)}
     )
-    answers = door.exchange([message("eth_call", CALL, id=i) for i in range(9)])
-    assert [each["id"] for each in answers if "error" in each] == [8]
-    assert not cluster.calls
+    answers = stub_door.exchange([message("eth_call", CALL, id=number) for number in range(9)])
+    assert [answer["id"] for answer in answers if "error" in answer] == [8]
+    assert not stub.calls
 
 
-def test_a_postponed_read_runs_alone_and_keeps_its_place(cluster: MemoryCluster) -> None:
+def test_a_postponed_read_runs_alone_and_keeps_its_place(stub: StubNode) -> None:
     sizes = []
 
     async def every_other(node, requests):
         sizes.append(len(requests))
         return [None if number % 2 else "0xfa" for number in range(len(requests))]
 
-    cluster.outcome = b"\x51"
-    door = Door(cluster, methods={"eth_call": METHODS["eth_call"]._replace(run_many=every_other)})
-    answers = door.exchange([message("eth_call", CALL, id=i) for i in range(300)])
-    assert [(each["id"], each["result"]) for each in answers] == list(
+    stub.outcome = b"\x51"
+    stub_door = Door(
+        stub, methods={"eth_call": METHODS["eth_call"]._replace(run_many=every_other)}
+    )
+    answers = stub_door.exchange([message("eth_call", CALL, id=number) for number in range(300)])
+    assert [(answer["id"], answer["result"]) for answer in answers] == list(
         enumerate(["0xfa", "0x51"] * 150)
     )
-    assert (sizes, len(cluster.calls)) == ([128, 128, 44], 150)
+    assert (sizes, len(stub.calls)) == ([128, 128, 44], 150)
 
 
 @pytest.mark.parametrize("reads", [1, 2])
-def test_a_read_that_could_be_postponed_begins_before_later_requests(cluster, reads) -> None:
+def test_a_read_that_could_be_postponed_begins_before_later_requests(stub, reads) -> None:
     begun = []
 
     def recording(name):
@@ -198,35 +202,35 @@ def test_a_read_that_could_be_postponed_begins_before_later_requests(cluster, re
 
         return METHODS[name]._replace(run=run)
 
-    door = Door(cluster, methods={name: recording(name) for name in ("eth_call", "eth_chainId")})
-    calls = [message("eth_call", CALL, id=i) for i in range(reads)]
-    door.exchange([*calls, message("eth_chainId", id=9)])
+    stub_door = Door(stub, methods={name: recording(name) for name in ("eth_call", "eth_chainId")})
+    calls = [message("eth_call", CALL, id=number) for number in range(reads)]
+    stub_door.exchange([*calls, message("eth_chainId", id=9)])
     assert begun == ["eth_call"] * reads + ["eth_chainId"]
 
 
-def test_a_batch_without_budget_is_given_up_whole(door: Door, cluster: MemoryCluster) -> None:
-    cluster.outcome = bytes(1_000)
-    door.room_bytes = 20 * 2_000
+def test_a_batch_without_budget_is_given_up_whole(stub_door: Door, stub: StubNode) -> None:
+    stub.outcome = bytes(1_000)
+    stub_door.room_bytes = 20 * 2_000
     with pytest.raises(Unavailable, match="too many large answers at once"):
-        door.exchange([message("eth_call", CALL, id=i) for i in range(40)])
-    assert len(cluster.calls) == 32
+        stub_door.exchange([message("eth_call", CALL, id=number) for number in range(40)])
+    assert len(stub.calls) == 32
     with pytest.raises(Unavailable):
-        door.exchange(message("eth_call", CALL))
+        stub_door.exchange(message("eth_call", CALL))
 
 
 def test_an_answer_that_is_too_large_is_refused_alone(
-    monkeypatch: pytest.MonkeyPatch, door: Door, cluster: MemoryCluster
+    monkeypatch: pytest.MonkeyPatch, stub_door: Door, stub: StubNode
 ) -> None:
     monkeypatch.setattr(service, "RPC_RESPONSE_BYTES_MAX", 1_000)
-    cluster.outcome = bytes(1_000)
-    large, small = door.exchange([message("eth_call", CALL), message("eth_chainId")])
+    stub.outcome = bytes(1_000)
+    large, small = stub_door.exchange([message("eth_call", CALL), message("eth_chainId")])
     assert large["error"] == {"code": -32003, "message": "response too large"}
     assert small["result"] == "0x5143"
 
 
 def test_a_spent_budget_refuses_what_is_left(door: Door) -> None:
     door.budget = 3
-    answers = door.exchange([message("eth_chainId", id=i) for i in range(5)])
+    answers = door.exchange([message("eth_chainId", id=number) for number in range(5)])
     refused = {"code": -32005, "message": "too many requests"}
     assert [answer.get("error") for answer in answers] == [None] * 3 + [refused] * 2
 
@@ -262,42 +266,41 @@ def test_a_proof_is_paid_for_slot_by_slot(door: Door) -> None:
     ],
 )
 def test_expected_errors_are_told(
-    door: Door, cluster: MemoryCluster, raised: Exception, code: int, words: str
+    stub_door: Door, stub: StubNode, raised: Exception, code: int, words: str
 ) -> None:
-    cluster.outcome = raised
-    error = door.refusal("eth_call", CALL)
+    stub.outcome = raised
+    error = stub_door.refusal("eth_call", CALL)
     assert error["code"] == code
     assert error["message"].startswith(words)
-    assert not door.faults
+    assert not stub_door.faults
 
 
-def test_pruned_history_names_the_oldest_block(door: Door, cluster: MemoryCluster) -> None:
-    cluster.outcome = PrunedHistory("gone")
-    assert "data" not in door.refusal("eth_call", CALL)
-    cluster.first_kept = 2
+def test_pruned_history_names_the_oldest_block(stub_door: Door, stub: StubNode) -> None:
+    stub.outcome = PrunedHistory("gone")
+    assert "data" not in stub_door.refusal("eth_call", CALL)
+    stub.first_kept = 2
     expected = {"code": 4444, "message": "pruned history unavailable", "data": "0x2"}
-    assert door.refusal("eth_getBlockByNumber", "0x1", False) == expected
+    assert stub_door.refusal("eth_getBlockByNumber", "0x1", False) == expected
 
 
-def test_a_revert_carries_its_data(door: Door, cluster: MemoryCluster) -> None:
-    cluster.outcome = ExecutionReverted(b"\x12\x34")
+def test_a_revert_carries_its_data(door: Door) -> None:
     expected = {"code": 3, "message": "execution reverted", "data": "0x1234"}
-    assert door.refusal("eth_call", CALL) == expected
-    assert door.refusal("eth_estimateGas", CALL) == expected
+    for method in ("eth_call", "eth_estimateGas"):
+        assert door.refusal(method, {"to": text(REFUSER), "data": "0x1234"}) == expected
 
 
 @pytest.mark.parametrize(
     "fault", [ValueError("/etc/secret"), Corrupt("bad block"), InvariantBroken("x"), KeyError(1)]
 )
 def test_our_own_faults_are_reported_to_the_operator_and_not_to_the_client(
-    door: Door, cluster: MemoryCluster, fault: Exception
+    stub_door: Door, stub: StubNode, fault: Exception
 ) -> None:
-    cluster.outcome = fault
-    assert door.refusal("eth_call", CALL) == {"code": -32603, "message": "internal error"}
-    assert door.faults == [("eth_call", fault)]
+    stub.outcome = fault
+    assert stub_door.refusal("eth_call", CALL) == {"code": -32603, "message": "internal error"}
+    assert stub_door.faults == [("eth_call", fault)]
 
 
-def test_a_result_that_cannot_be_written_is_our_fault(door: Door, cluster: MemoryCluster) -> None:
-    cluster.client_version = object()  # type: ignore[assignment]
-    assert door.refusal("web3_clientVersion")["code"] == -32603
-    assert [name for name, _ in door.faults] == ["web3_clientVersion"]
+def test_a_result_that_cannot_be_written_is_our_fault(stub_door: Door, stub: StubNode) -> None:
+    stub.client_version = object()  # type: ignore[assignment]
+    assert stub_door.refusal("web3_clientVersion")["code"] == -32603
+    assert [name for name, _ in stub_door.faults] == ["web3_clientVersion"]

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import closing
 from typing import Any
 
 import orjson
@@ -10,16 +12,11 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from quarkparsec.jsonrpc.methods.table import METHODS
-from tests.jsonrpc.cluster import (
-    ALICE,
-    TOKEN,
-    TRANSFER,
-    Did,
-    Door,
-    MemoryCluster,
-    sign,
-    transfer_log,
-)
+from quarkparsec.wire.development import SetMining
+from tests.jsonrpc.accounts import ALICE, TOKEN, TRANSFER, sign
+from tests.jsonrpc.chain import Chain
+from tests.jsonrpc.door import Door
+from tests.jsonrpc.history import BLOCKS
 
 ADDRESS = "0x" + TOKEN.hex()
 HASH = "0x" + TRANSFER.hex()
@@ -60,12 +57,13 @@ messages = st.fixed_dictionaries(
 
 
 @pytest.fixture(scope="module")
-def busy() -> Door:
-    """A cluster with some history."""
-    cluster = MemoryCluster()
-    cluster.seal({1: [Did(sign(), logs=(transfer_log(),))], 2: [Did(sign(nonce=1))]})
-    cluster.seal({0: [Did(sign(nonce=2, gasPrice=10**10))]})
-    return Door(cluster)
+def busy() -> Iterator[Door]:
+    """A chain with the history. It mines at once, so that no request waits for a block."""
+    with closing(Chain()) as chain:
+        for raws in BLOCKS.values():
+            chain.mine(*raws)
+        chain.run(chain.node.order(SetMining(at_once=True)))
+        yield chain.door()
 
 
 def check(door: Door, body: bytes) -> None:
@@ -73,10 +71,10 @@ def check(door: Door, body: bytes) -> None:
     answer = door.handle(body)
     assert not door.faults
     parsed = orjson.loads(answer) if answer else []
-    for each in parsed if isinstance(parsed, list) else [parsed]:
-        assert each["jsonrpc"] == "2.0"
-        assert ("result" in each) != ("error" in each)
-        assert each.get("error", {}).get("code") != -32603
+    for response in parsed if isinstance(parsed, list) else [parsed]:
+        assert response["jsonrpc"] == "2.0"
+        assert ("result" in response) != ("error" in response)
+        assert response.get("error", {}).get("code") != -32603
 
 
 @given(messages)

@@ -5,7 +5,8 @@ from __future__ import annotations
 import pytest
 
 from tests.jsonrpc import execution_apis
-from tests.jsonrpc.cluster import ALICE, TOKEN, TRANSFER, Door, sign
+from tests.jsonrpc.accounts import ALICE, TOKEN, TRANSFER, sign
+from tests.jsonrpc.door import Door
 
 ADDRESS = ALICE.address
 CALL = {"from": ADDRESS, "to": "0x" + TOKEN.hex(), "input": "0x70a08231"}

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from typing import Any
+from unittest.mock import AsyncMock
 
 import pytest
 from web3 import Web3
@@ -11,8 +12,19 @@ from web3.providers.base import JSONBaseProvider
 from web3.types import RPCEndpoint, RPCResponse
 
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.jsonrpc.call_errors import ExecutionReverted
-from tests.jsonrpc.cluster import ALICE, CHAIN_ID, TOKEN, TRANSFER, Door, MemoryCluster, sign
+from tests.jsonrpc.accounts import (
+    ALICE,
+    CHAIN_ID,
+    REFUSER,
+    TOKEN,
+    TOKEN_CODE,
+    TRANSFER,
+    reason,
+    sign,
+    text,
+)
+from tests.jsonrpc.chain import Chain
+from tests.jsonrpc.door import Door
 
 CONTRACT = Web3.to_checksum_address("0x" + TOKEN.hex())
 
@@ -50,7 +62,8 @@ def test_blocks_link_and_hash_as_headers_do(web3: Any) -> None:
         web3.eth.get_block(99)
 
 
-def test_a_transaction_is_sent_and_found(web3: Any) -> None:
+def test_a_transaction_is_sent_and_found(web3: Any, chain: Chain) -> None:
+    chain.node.committed = AsyncMock(return_value=None)
     sent = web3.eth.send_raw_transaction(sign(nonce=6))
     assert sent == keccak(sign(nonce=6))
     assert web3.eth.get_transaction(sent)["nonce"] == 6
@@ -80,15 +93,12 @@ def test_fees_are_understood(web3: Any) -> None:
 
 
 def test_state_is_read(web3: Any) -> None:
-    assert web3.eth.get_balance(ALICE.address) == 10**18
-    assert web3.eth.get_code(CONTRACT) == b"\x60\x00"
+    assert web3.eth.get_balance(ALICE.address, 0) == 10**18
+    assert web3.eth.get_code(CONTRACT) == TOKEN_CODE
     assert int.from_bytes(web3.eth.get_storage_at(CONTRACT, 2), "big") == 7
     assert web3.eth.get_proof(CONTRACT, [2])["storageProof"][0]["value"]
 
 
-def test_a_revert_is_recognised(web3: Any, cluster: MemoryCluster) -> None:
-    reason = b"not yours"
-    words = (32).to_bytes(32, "big") + len(reason).to_bytes(32, "big") + reason.ljust(32, b"\0")
-    cluster.outcome = ExecutionReverted(bytes.fromhex("08c379a0") + words)
+def test_a_revert_is_recognised(web3: Any) -> None:
     with pytest.raises(ContractLogicError, match="execution reverted: not yours"):
-        web3.eth.call({"to": CONTRACT})
+        web3.eth.call({"to": text(REFUSER), "data": reason("not yours")})

@@ -8,7 +8,7 @@ from quarkparsec.jsonrpc.answers.cluster import Host, StarvingTransaction
 from quarkparsec.jsonrpc.methods.admin import ADMIN_METHODS
 from quarkparsec.jsonrpc.schemas.notation import HASH, QUANTITY, TEXT, list_of, or_null, record
 from tests.jsonrpc.answers.samples import whole
-from tests.jsonrpc.cluster import Door
+from tests.jsonrpc.door import Door
 from tests.jsonrpc.operated_cluster import OperatedCluster
 
 

@@ -7,8 +7,8 @@ import pytest
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.arguments.block import Tag, parse_block, parse_height, resolve_epoch
 from quarkparsec.jsonrpc.rpc_error import RpcError
-from tests.cluster.steady_loop import run_steadily
-from tests.jsonrpc.cluster import Door, MemoryCluster
+from tests.jsonrpc.chain import Chain
+from tests.jsonrpc.door import Door
 
 HASH = "0x" + "ab" * 32
 
@@ -61,25 +61,25 @@ def test_wrong_objects_are_refused(value: object) -> None:
         parse_block(value)
 
 
-def test_every_way_to_name_the_head_resolves_to_it(cluster: MemoryCluster) -> None:
-    head = cluster.head()
+def test_every_way_to_name_the_head_resolves_to_it(chain: Chain) -> None:
+    head = chain.node.head()
     for block in (Tag.LATEST, Tag.PENDING, head.number, head.hash):
-        assert run_steadily(resolve_epoch(cluster, block)) == head.number
+        assert chain.run(resolve_epoch(chain.node, block)) == head.number
 
 
-def test_an_older_block_resolves_to_its_number(cluster: MemoryCluster) -> None:
-    for block in (1, cluster.roots[1].hash):
-        assert run_steadily(resolve_epoch(cluster, block)) == 1
+def test_an_older_block_resolves_to_its_number(chain: Chain) -> None:
+    for block in (1, chain.node.head().header.parent_hash):
+        assert chain.run(resolve_epoch(chain.node, block)) == 1
 
 
 @pytest.mark.parametrize(
     ("block", "words"), [(3, "header not found"), (bytes(32), "header for hash not found")]
 )
 def test_state_of_an_unknown_block_is_an_error(
-    cluster: MemoryCluster, block: int | bytes, words: str
+    chain: Chain, block: int | bytes, words: str
 ) -> None:
     with pytest.raises(RpcError, match=f"^{words}$"):
-        run_steadily(resolve_epoch(cluster, block))
+        chain.run(resolve_epoch(chain.node, block))
 
 
 def test_an_unknown_block_itself_is_null(door: Door) -> None:

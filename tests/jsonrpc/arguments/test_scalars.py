@@ -21,7 +21,7 @@ from quarkparsec.jsonrpc.arguments.scalars import (
 )
 from quarkparsec.jsonrpc.rpc_error import RpcError
 from tests.jsonrpc import execution_apis
-from tests.jsonrpc.cluster import Door
+from tests.jsonrpc.door import Door
 
 WRONG_QUANTITIES: list[object] = [
     *[

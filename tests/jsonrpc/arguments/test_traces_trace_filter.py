@@ -9,7 +9,7 @@ from quarkparsec.jsonrpc.arguments.block import Tag
 from quarkparsec.jsonrpc.arguments.traces import parse_trace_filter
 from quarkparsec.jsonrpc.limits import LOG_FILTER_ITEMS_MAX
 from quarkparsec.wire.traces import CallFilter
-from tests.jsonrpc.cluster import Door
+from tests.jsonrpc.door import Door
 
 ANN, BEN = "0x" + "a1" * 20, "0x" + "b2" * 20
 

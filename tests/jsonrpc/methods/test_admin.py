@@ -27,8 +27,10 @@ from quarkparsec.wire.operations import (
     RemoveSlave,
     SetAutopilot,
 )
-from tests.jsonrpc.cluster import Did, Door, sign
+from tests.jsonrpc.accounts import sign
+from tests.jsonrpc.door import Door
 from tests.jsonrpc.operated_cluster import OperatedCluster
+from tests.jsonrpc.stub import Did
 
 INVALID_PARAMS, REFUSED, NOT_FOUND = -32602, -32000, -32601
 

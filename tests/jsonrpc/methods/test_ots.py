@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from tests.jsonrpc.cluster import ALICE, TOKEN, Door, MemoryCluster
+from tests.jsonrpc.accounts import ALICE, BOB, CREATED, RELAY, TOKEN, hash_of, reason, sign, text
+from tests.jsonrpc.door import Door
+from tests.jsonrpc.history import HASHES, RELAYED, REVERTED
+from tests.runners.assembler import assemble
 
 
 def test_the_interface_has_a_version(door: Door) -> None:
@@ -13,31 +16,33 @@ def test_the_interface_has_a_version(door: Door) -> None:
 
 def test_contracts_have_code_and_users_have_none(door: Door) -> None:
     assert door.request("ots_hasCode", "0x" + TOKEN.hex(), "latest") is True
-    assert door.request("ots_hasCode", "0x" + TOKEN.hex(), 1) is True
+    assert door.request("ots_hasCode", text(CREATED), 1) is True
+    assert door.request("ots_hasCode", text(CREATED), 0) is False
     assert door.request("ots_hasCode", ALICE.address) is False
 
 
 @pytest.mark.parametrize(
-    ("method", "tracer"),
-    [
-        ("ots_traceTransaction", "otsCalls"),
-        ("ots_getInternalOperations", "otsOperations"),
-        ("ots_getTransactionError", "otsRevertData"),
-    ],
+    "method", ["ots_traceTransaction", "ots_getInternalOperations", "ots_getTransactionError"]
 )
-def test_a_transaction_is_traced_for_it(
-    door: Door, cluster: MemoryCluster, method: str, tracer: str
-) -> None:
-    cluster.trace = ["a trace"]
-    wanted = door.request("eth_getBlockByNumber", "0x1", False)["transactions"][0]
-    assert door.request(method, wanted) == ["a trace"]
-    assert cluster.traced[-1].tracer == tracer
+def test_an_unknown_transaction_has_no_trace(door: Door, method: str) -> None:
     assert door.request(method, "0x" + "00" * 32) is None
+
+
+def test_a_transaction_is_traced_for_its_calls_its_payments_and_its_error(door, chain) -> None:
+    calls = door.request("ots_traceTransaction", hash_of(RELAYED))
+    assert [(call["depth"], call["to"]) for call in calls] == [(0, text(RELAY)), (1, text(TOKEN))]
+    assert door.request("ots_getTransactionError", hash_of(REVERTED)) == text(reason("user error"))
+    paying = sign(nonce=6, to=b"", data=assemble(f"0 0 0 0 1 {text(BOB)} GAS CALL"), gas=100_000)
+    chain.mine(paying)
+    (payment,) = door.request("ots_getInternalOperations", hash_of(paying))
+    assert (payment["type"], payment["to"], payment["value"]) == (0, text(BOB), "0x1")
 
 
 def test_the_details_of_a_block_are_counts_and_fees(door: Door) -> None:
     receipts = door.request("eth_getBlockReceipts", "0x1")
-    fees = sum(int(each["gasUsed"], 16) * int(each["effectiveGasPrice"], 16) for each in receipts)
+    fees = sum(
+        int(receipt["gasUsed"], 16) * int(receipt["effectiveGasPrice"], 16) for receipt in receipts
+    )
     block_hash = door.request("eth_getBlockByNumber", "0x1", False)["hash"]
     for details in (
         door.request("ots_getBlockDetails", 1),
@@ -49,19 +54,19 @@ def test_the_details_of_a_block_are_counts_and_fees(door: Door) -> None:
     assert door.request("ots_getBlockDetails", 99) is None
 
 
-def test_the_first_page_of_a_block_has_its_last_transactions(door: Door) -> None:
-    whole = door.request("eth_getBlockByNumber", "0x1", False)["transactions"]
-    pages = [door.request("ots_getBlockTransactions", 1, page, 2) for page in range(3)]
-    found = [[each["hash"] for each in page["fullblock"]["transactions"]] for page in pages]
+def test_the_first_page_of_a_block_has_its_last_transactions(any_door: Door) -> None:
+    whole = HASHES["0x1"]
+    pages = [any_door.request("ots_getBlockTransactions", 1, page, 2) for page in range(3)]
+    found = [[shown["hash"] for shown in page["fullblock"]["transactions"]] for page in pages]
     assert found == [whole[1:], whole[:1], []]
-    assert [each["transactionHash"] for each in pages[0]["receipts"]] == whole[1:]
+    assert [receipt["transactionHash"] for receipt in pages[0]["receipts"]] == whole[1:]
     assert pages[0]["fullblock"]["transactionCount"] == 3
 
 
 def test_a_page_has_only_the_selectors_of_inputs(door: Door) -> None:
     page = door.request("ots_getBlockTransactions", 1, 0, 9)
-    assert all(len(each["input"]) <= 10 for each in page["fullblock"]["transactions"])
-    assert all(each["logs"] is None for each in page["receipts"])
+    assert all(len(shown["input"]) <= 10 for shown in page["fullblock"]["transactions"])
+    assert all(receipt["logs"] is None for receipt in page["receipts"])
     assert door.request("ots_getBlockTransactions", 99, 0, 9) is None
 
 

@@ -4,34 +4,55 @@ from __future__ import annotations
 
 import pytest
 
+from quarkparsec.chain.chain_ids import key_chain_id
 from quarkparsec.chain.rules import LATEST_REVISION, RuleChange
-from quarkparsec.crypto.keccak import keccak
 from quarkparsec.operator_limits import Limits
-from quarkparsec.shard.queries.blocks import BlockId
-from quarkparsec.types import Address, Nonce, Recipient, ShardKey, Wei, home_key
+from quarkparsec.types import home_key
 from quarkparsec.wire.load import BusyContract, BusySlot, Limit, LoadReport
 from quarkparsec.wire.network import NetworkStatus
-from tests.jsonrpc.cluster import BOB, TOKEN, Door, MemoryCluster, sign
-from tests.state.words import new_account
+from tests.jsonrpc.accounts import (
+    BOB,
+    CAROL,
+    CHAIN_ID,
+    KEY,
+    PLACED,
+    RELAY,
+    TOKEN,
+    hash_of,
+    sign,
+    text,
+)
+from tests.jsonrpc.chain import Chain
+from tests.jsonrpc.door import Door
+from tests.jsonrpc.history import BLOCKS, NEXT_PAYMENT, PAYMENT, RELAYED, REVERTED
+from tests.jsonrpc.stub import StubNode
 
 
 def test_the_cluster_tells_its_shards_and_slaves(door: Door) -> None:
     cluster = door.request("qp_getCluster")
-    assert cluster["shardCount"] == "0x4"
-    assert cluster["epoch"] == "0x2"
+    assert (cluster["shardCount"], cluster["epoch"]) == ("0x4", "0x2")
     assert [shard["shardId"] for shard in cluster["shards"]] == ["0x0", "0x1", "0x2", "0x3"]
-    assert cluster["slaves"][1] == {"name": "slave-1", "connected": False}
-    assert int(cluster["supply"], 16) == 10**24
+    assert cluster["slaves"][1] == {"name": "slave-1", "connected": True}
+    blocks = [door.request("eth_getBlockByNumber", number, False) for number in BLOCKS]
+    burnt = sum(int(block["gasUsed"], 16) * int(block["baseFeePerGas"], 16) for block in blocks)
+    assert int(cluster["supply"], 16) == 2 * 10**18 + 1 - burnt
+
+
+def test_the_cluster_tells_of_a_slave_that_is_away(stub_door: Door) -> None:
+    assert stub_door.request("qp_getCluster")["slaves"][1] == {
+        "name": "slave-1",
+        "connected": False,
+    }
 
 
 def test_a_shard_block_tells_which_keys_its_transactions_ran_under(
-    door: Door, cluster: MemoryCluster
+    door: Door, chain: Chain
 ) -> None:
-    block = door.request("qp_getShardBlock", 1, "0x1")
-    assert block["shardId"] == "0x1"
-    assert block["hash"] == "0x" + cluster.roots[1].summaries[1].block_hash.hex()
-    (first, _) = block["transactions"]
-    assert int(first["toShardKey"], 16) == home_key(BOB)
+    block = door.request("qp_getShardBlock", 3, "0x2")
+    assert block["shardId"] == "0x3"
+    assert block["hash"] == text(chain.node.head().summaries[3].block_hash)
+    (relayed,) = block["transactions"]
+    assert (relayed["hash"], int(relayed["toShardKey"], 16)) == (hash_of(RELAYED), home_key(RELAY))
 
 
 def test_the_epoch_is_the_latest_if_none_is_named(door: Door) -> None:
@@ -40,10 +61,10 @@ def test_the_epoch_is_the_latest_if_none_is_named(door: Door) -> None:
     )
 
 
-def test_a_shard_that_was_carried_over_has_no_block(door: Door) -> None:
-    assert door.request("qp_getShardBlock", "0x2", "0x1") is None
-    assert door.request("qp_getShardBlock", "0x1", "0x2") is None
-    assert door.request("qp_getShardBlock", "0x1", "0x7f") is None
+def test_a_shard_that_was_carried_over_has_no_block(door: Door, chain: Chain) -> None:
+    chain.mine()
+    assert door.request("qp_getShardBlock", "0x3", "0x3") is None
+    assert door.request("qp_getShardBlock", "0x3", "0x7f") is None
 
 
 def test_a_shard_that_does_not_exist_is_an_error(door: Door) -> None:
@@ -54,14 +75,14 @@ def test_a_shard_that_does_not_exist_is_an_error(door: Door) -> None:
 # --- the load
 
 
-def test_the_load_names_contracts_slots_and_holders(door: Door, cluster: MemoryCluster) -> None:
+def test_the_load_names_contracts_slots_and_holders(stub_door: Door, stub: StubNode) -> None:
     token, bob = "0x" + TOKEN.hex(), "0x" + BOB.hex()
     rows = (
         BusyContract(TOKEN, 30, 750, (0, 3), BusySlot(TOKEN + b"\xee" * 32, BOB, 500)),
         BusyContract(b"", 2, 250, (1,), BusySlot(BOB, b"", 100)),
     )
-    cluster.load = LoadReport(Limit.SLOT, "No.", rows, payments=5, busy_ms=2_900)
-    load = door.request("qp_getLoad")
+    stub.load = LoadReport(Limit.SLOT, "No.", rows, payments=5, busy_ms=2_900)
+    load = stub_door.request("qp_getLoad")
     first, others = load.pop("contracts")
     counts = {"calls": "0x20", "payments": "0x5", "busySeconds": "0x3"}
     assert load == {"limit": "slot", "advice": "No.", **counts}
@@ -82,11 +103,11 @@ def test_the_load_names_contracts_slots_and_holders(door: Door, cluster: MemoryC
     assert (others["address"], others["slot"]["key"], others["slot"]["holder"]) == (None,) * 3
 
 
-def test_a_node_that_measures_no_load_says_why(door: Door, cluster: MemoryCluster) -> None:
-    cluster.network.status = NetworkStatus(follows=True)
-    of_follower = door.request("qp_getLoad")
-    cluster.is_development = True
-    of_development = door.request("qp_getLoad")
+def test_a_node_that_measures_no_load_says_why(
+    door: Door, stub_door: Door, stub: StubNode
+) -> None:
+    stub.network.status = NetworkStatus(follows=True)
+    of_follower, of_development = stub_door.request("qp_getLoad"), door.request("qp_getLoad")
     assert of_follower["limit"] == of_development["limit"] == "unknown"
     assert "ask the producer" in of_follower["advice"]
     assert "development chain" in of_development["advice"]
@@ -94,33 +115,23 @@ def test_a_node_that_measures_no_load_says_why(door: Door, cluster: MemoryCluste
 
 # --- addresses and keys
 
-KEY = ShardKey(0x0A0B0C0D)
+
+def address(recipient: str, key: int) -> str:
+    return f"{recipient}{key:08x}"
 
 
-def text(recipient: bytes, key: int) -> str:
-    return "0x" + Address(Recipient(recipient), ShardKey(key)).encode().hex()
+def test_an_address_has_the_money_of_its_key_only(door: Door) -> None:
+    assert door.request("qp_getBalance", address(CAROL.address, KEY), "latest") == hex(10**18)
+    assert door.request("qp_getBalance", address(CAROL.address, KEY + 4)) == "0x0"
+    assert door.request("qp_getBalance", address(text(BOB), KEY)) == "0x0"
 
 
-def put(cluster: MemoryCluster) -> None:
-    """BOB under KEY, nonce 3."""
-    cluster.accounts[BOB] = new_account(KEY, Wei(7))._replace(nonce=Nonce(3))
-
-
-def test_an_address_has_the_money_of_its_key_only(door: Door, cluster: MemoryCluster) -> None:
-    put(cluster)
-    assert door.request("qp_getBalance", text(BOB, KEY), "latest") == "0x7"
-    assert door.request("qp_getBalance", text(BOB, KEY + 4)) == "0x0"
-    assert door.request("qp_getBalance", text(TOKEN, KEY)) == "0x0"
-
-
-def test_the_nonce_is_the_entrys_and_pending_counts_the_pool(
-    door: Door, cluster: MemoryCluster
-) -> None:
-    put(cluster)
+def test_the_nonce_is_the_entrys_and_pending_counts_the_pool(door: Door, chain: Chain) -> None:
+    chain.send(sign(CAROL, nonce=3, chainId=key_chain_id(CHAIN_ID, KEY)))
     for key in (KEY, KEY + 4):
-        assert door.request("qp_getTransactionCount", text(BOB, key), "latest") == "0x3"
-        assert door.request("qp_getTransactionCount", text(BOB, key), "pending") == "0x3"
-    assert door.request("qp_getTransactionCount", text(TOKEN, KEY)) == "0x0"
+        asked = "qp_getTransactionCount", address(CAROL.address, key)
+        assert [door.request(*asked, tag) for tag in ("latest", "pending")] == ["0x3", "0x4"]
+    assert door.request("qp_getTransactionCount", address(text(BOB), KEY)) == "0x0"
 
 
 def test_an_address_has_24_bytes(door: Door) -> None:
@@ -130,23 +141,18 @@ def test_an_address_has_24_bytes(door: Door) -> None:
         assert error == {"code": -32602, "message": words}
 
 
-def test_a_recipient_is_found_under_its_key_and_in_its_shard(
-    door: Door, cluster: MemoryCluster
-) -> None:
-    put(cluster)
-    assert door.request("qp_getAddress", "0x" + BOB.hex()) == {
-        "address": text(BOB, KEY),
+def test_a_recipient_is_found_under_its_key_and_in_its_shard(door: Door) -> None:
+    assert door.request("qp_getAddress", text(PLACED)) == {
+        "address": address(text(PLACED), KEY),
         "shardKey": "0xa0b0c0d",
         "shardId": "0x1",
     }
-    home = door.request("qp_getAddress", "0x" + TOKEN.hex())
-    assert home["address"] == text(TOKEN, home_key(TOKEN))
+    assert door.request("qp_getAddress", text(BOB))["address"] == address(text(BOB), 0xB0B0B0B0)
 
 
-def test_a_random_key_is_what_the_machine_draws(door: Door, cluster: MemoryCluster) -> None:
-    drawn = int.from_bytes(cluster.entropy()[:4], "big")
-    chosen = door.request("qp_chooseKey", "random")
-    assert chosen == {"shardKey": hex(drawn), "shardId": hex(drawn % 4)}
+def test_a_random_key_is_what_the_machine_draws(door: Door, chain: Chain) -> None:
+    chain.node.entropy = lambda: bytes(range(3, 35))
+    assert door.request("qp_chooseKey", "random") == {"shardKey": "0x3040506", "shardId": "0x2"}
 
 
 def test_a_recipients_key_is_its_home_key(door: Door) -> None:
@@ -182,38 +188,29 @@ def test_a_key_is_not_chosen_by_what_is_no_choice(
 # --- tickets
 
 
-def test_a_transaction_shows_its_place_in_the_serial_order(
-    door: Door, cluster: MemoryCluster
-) -> None:
-    first = cluster.mined[keccak(cluster.blocks[_first_block(cluster)].entries[0].raw)]
-    shown = door.request("qp_getTicket", "0x" + keccak(first.entry.raw).hex())
-    assert shown["status"] == "committed"
-    assert shown["fingerprint"] == {
-        "epoch": hex(first.block.epoch),
-        "lane": "0x1",
-        "n": "0x0",
-    }
-    assert shown["ticket"] is None
+def test_a_transaction_shows_its_ticket_and_its_place_in_the_serial_order(door: Door) -> None:
+    shown = door.request("qp_getTicket", hash_of(REVERTED))
+    assert (shown["status"], shown["shardId"], shown["ticket"]) == ("committed", "0x2", "0x2")
+    assert (shown["fingerprint"]["epoch"], shown["fingerprint"]["lane"]) == ("0x2", "0x2")
 
 
-def test_a_transaction_that_waits_has_no_ticket_yet(door: Door, cluster: MemoryCluster) -> None:
-    raw = sign(nonce=9)
-    waiting = keccak(raw)
-    door.request("eth_sendRawTransaction", "0x" + raw.hex())
-    assert waiting in cluster.waiting
-    assert door.request("qp_getTicket", "0x" + waiting.hex())["status"] == "pending"
+def test_a_transaction_of_the_first_lane_has_no_ticket(stub_door: Door) -> None:
+    shown = stub_door.request("qp_getTicket", hash_of(PAYMENT))
+    assert (shown["status"], shown["ticket"]) == ("committed", None)
+    assert shown["fingerprint"] == {"epoch": "0x1", "lane": "0x1", "n": "0x0"}
+
+
+def test_a_transaction_that_waits_has_no_ticket_yet(door: Door, chain: Chain) -> None:
+    chain.send(NEXT_PAYMENT)
+    assert door.request("qp_getTicket", hash_of(NEXT_PAYMENT))["status"] == "pending"
 
 
 def test_an_unknown_transaction_has_no_ticket(door: Door) -> None:
     assert door.request("qp_getTicket", "0x" + bytes(32).hex()) is None
 
 
-def _first_block(cluster: MemoryCluster) -> BlockId:
-    return next(block_id for block_id, block in cluster.blocks.items() if block.entries)
-
-
-def test_each_block_has_its_rules_and_the_changes_to_come(door, cluster) -> None:
-    cluster.record(RuleChange(4, gas_limit=2**25))
+def test_each_block_has_its_rules_and_the_changes_to_come(stub_door, stub) -> None:
+    stub.seal_true(RuleChange(4, gas_limit=2**25))
     old = {
         "since": "0x0",
         "trueBlocks": False,
@@ -242,15 +239,15 @@ def test_each_block_has_its_rules_and_the_changes_to_come(door, cluster) -> None
         "nextProposal": "0x1",
         "upcoming": [],
     }
-    assert door.request("qp_getRules", "0x2") == old
+    assert stub_door.request("qp_getRules", "0x2") == old
     upcoming = [{"atBlock": "0x4", "gasLimit": hex(2**25)}]
     true = old | {"trueBlocks": True, "revision": hex(LATEST_REVISION)}
-    assert door.request("qp_getRules") == true | {"since": "0x3", "upcoming": upcoming}
-    assert door.request("qp_getRules", "pending") == true | {
+    assert stub_door.request("qp_getRules") == true | {"since": "0x3", "upcoming": upcoming}
+    assert stub_door.request("qp_getRules", "pending") == true | {
         "since": "0x4",
         "gasLimit": hex(2**25),
     }
-    assert door.request("qp_getRules", "0x4") is None
+    assert stub_door.request("qp_getRules", "0x4") is None
 
 
 @pytest.mark.parametrize("choice", ["random", "network"])
@@ -259,8 +256,8 @@ def test_a_recipient_is_refused_where_it_would_not_count(door: Door, choice: str
     assert error["message"] == f'invalid argument 1: "{choice}" takes no recipient'
 
 
-def test_the_status_of_the_index_is_that_of_the_slowest_shard(door, cluster):
+def test_the_status_of_the_index_is_that_of_the_slowest_shard(stub_door, stub):
     shown = {"enabled": True, "complete": False, "percent": hex(70), "untracedBlocks": hex(6)}
-    assert door.request("qp_getIndexStatus") == shown
-    cluster.limits = Limits(is_index_disabled=True)
-    assert door.request("qp_getIndexStatus") == shown | {"enabled": False, "percent": "0x0"}
+    assert stub_door.request("qp_getIndexStatus") == shown
+    stub.limits = Limits(is_index_disabled=True)
+    assert stub_door.request("qp_getIndexStatus") == shown | {"enabled": False, "percent": "0x0"}

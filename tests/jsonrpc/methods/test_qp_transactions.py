@@ -2,64 +2,62 @@
 
 from __future__ import annotations
 
-from typing import Any
+import time
+from contextlib import closing
+from unittest.mock import AsyncMock
 
 import pytest
 
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.jsonrpc.node import TransactionStatus
-from quarkparsec.types import Epoch, Fingerprint, Hash32, ShardId, Stage
-from tests.chain.signed import sign_native
-from tests.jsonrpc.cluster import Door, MemoryCluster, sign
+from quarkparsec.types import Epoch, Fingerprint, ShardId, Stage
+from tests.chain.signed import WALLET, sign_native
+from tests.jsonrpc.accounts import ALICE, hash_of, sign, text
+from tests.jsonrpc.chain import Chain
+from tests.jsonrpc.door import Door
+from tests.jsonrpc.history import NEXT_PAYMENT
 
 UNKNOWN = "0x" + bytes(32).hex()
-
-
-def text(raw: bytes) -> str:
-    return "0x" + raw.hex()
 
 
 # --- sending
 
 
-def test_whoever_sends_learns_the_first_epoch_that_the_transaction_can_be_in(
-    door: Door, cluster: MemoryCluster
-) -> None:
-    raw = sign(nonce=9)
-    assert door.request("qp_sendRawTransaction", text(raw)) == {
-        "transactionHash": text(keccak(raw)),
+def test_whoever_sends_learns_the_first_epoch_that_the_transaction_can_be_in(door: Door) -> None:
+    before_s = int(time.time())
+    sent = door.request("qp_sendRawTransaction", text(NEXT_PAYMENT))
+    assert before_s <= int(sent.pop("epochStart"), 16) <= time.time()
+    assert sent == {
+        "transactionHash": hash_of(NEXT_PAYMENT),
         "stage": "admitted",
-        "shardId": hex(int.from_bytes(cluster.waiting[keccak(raw)].sender[-4:], "big") % 4),
+        "shardId": hex(int(ALICE.address, 16) % 4),
         "epoch": "0x3",
-        "epochStart": hex(cluster.head().header.timestamp),
     }
 
 
-def test_a_native_transaction_goes_to_the_pool_as_any_other(
-    door: Door, cluster: MemoryCluster
-) -> None:
-    native, ordinary = sign_native(), sign(nonce=9)
-    for raw in (native, ordinary):
-        sent = door.request("qp_sendRawTransaction", text(raw))
-        assert sent["transactionHash"] == text(keccak(raw))
-    assert cluster.submitted == [[native], [ordinary]]
-    waiting = door.request("eth_getTransactionByHash", text(keccak(native)))
+def test_a_native_transaction_goes_to_the_pool_as_any_other() -> None:
+    native = sign_native(value=1)
+    funded = {WALLET.address: {"balance": hex(10**18), "shard_key": 9}}
+    with closing(Chain(alloc=funded)) as chain:
+        door = chain.door()
+        assert door.request("qp_sendRawTransaction", text(native))["shardId"] == "0x1"
+        waiting = door.request("eth_getTransactionByHash", hash_of(native))
     assert (waiting["type"], waiting["fromKey"], waiting["toKey"]) == ("0x51", "0x9", "0xffffffff")
 
 
 def test_neighbours_in_a_batch_are_handed_in_together_and_each_gets_its_answer(
-    door: Door, cluster: MemoryCluster
+    door: Door, chain: Chain
 ) -> None:
-    raws = [sign(nonce=nonce) for nonce in (6, 7)]
+    raws, submissions = [sign(nonce=nonce) for nonce in (6, 7)], chain.spy("submit")
     texts = [text(raws[0]), "0x00", text(raws[1]), text(raws[0])]
     answers = door.exchange(
         [
-            {"jsonrpc": "2.0", "id": index, "method": "qp_sendRawTransaction", "params": [each]}
-            for index, each in enumerate(texts)
+            {"jsonrpc": "2.0", "id": index, "method": "qp_sendRawTransaction", "params": [sent]}
+            for index, sent in enumerate(texts)
         ]
     )
-    assert len(cluster.submitted) == 1
-    hashes = [each.get("result", {}).get("transactionHash") for each in answers]
+    assert submissions.call_count == 1
+    hashes = [answer.get("result", {}).get("transactionHash") for answer in answers]
     assert hashes == [text(keccak(raws[0])), None, text(keccak(raws[1])), None]
     assert answers[3]["error"] == {"code": -32000, "message": "already known"}
 
@@ -71,13 +69,14 @@ def test_an_unknown_transaction_has_no_status(door: Door) -> None:
     assert door.request("qp_getTransactionStatus", UNKNOWN) is None
 
 
-def test_what_waits_is_admitted_and_has_no_place_yet(door: Door) -> None:
-    sent = door.request("qp_sendRawTransaction", text(sign(nonce=9)))
+@pytest.mark.parametrize(("nonce", "pool"), [(6, "pending"), (7, "queued")])
+def test_what_waits_is_admitted_and_has_no_place_yet(door: Door, nonce: int, pool: str) -> None:
+    sent = door.request("qp_sendRawTransaction", text(sign(nonce=nonce)))
     assert door.request("qp_getTransactionStatus", sent["transactionHash"]) == {
         "stage": "admitted",
         "shardId": sent["shardId"],
         "epoch": sent["epoch"],
-        "pool": "pending",
+        "pool": pool,
         "reason": None,
         "fingerprint": None,
         "blockHash": None,
@@ -94,51 +93,38 @@ def test_who_sends_again_is_told_so_and_the_status_is_the_first_ones(door: Door)
     assert door.request("qp_getTransactionStatus", sent) == before
 
 
-@pytest.mark.parametrize(
-    ("status", "shown"),
-    [
-        ((Stage.ADMITTED, None, True), ("admitted", "queued", None)),
-        ((Stage.ADMITTED, None, False), ("admitted", "pending", None)),
-        ((Stage.ORDERED, (3, 1, 5), False), ("ordered", None, "0x5")),
-        ((Stage.EXECUTED, (3, 2, 5), False), ("executed", None, "0x5")),
-        ((Stage.SEALED, (3, 3, 5), False), ("sealed", None, "0x5")),
-    ],
-)
+@pytest.mark.parametrize(("stage", "lane"), [("ordered", 1), ("executed", 2), ("sealed", 3)])
 def test_on_its_way_a_transaction_has_a_place_in_the_order_but_in_no_block(
-    door: Door, cluster: MemoryCluster, status: tuple[Any, ...], shown: tuple[Any, ...]
-) -> None:
-    stage, place, is_queued = status
-    fingerprint = None if place is None else Fingerprint(*place)
-    cluster.on_the_way[Hash32(bytes(32))] = TransactionStatus(
-        stage, ShardId(2), Epoch(3), fingerprint, 7, is_queued
+    door, chain, stage, lane
+):
+    """On a development chain, no request sees these stages."""
+    status = TransactionStatus(
+        Stage[stage.upper()], ShardId(2), Epoch(3), Fingerprint(3, lane, 5), 7
     )
+    chain.node.transaction_status = AsyncMock(return_value=status)
     answer = door.request("qp_getTransactionStatus", UNKNOWN)
-    n = answer["fingerprint"] and answer["fingerprint"]["n"]
-    assert (answer["stage"], answer["pool"], n) == shown
+    assert (answer["stage"], answer["pool"], answer["fingerprint"]["n"]) == (stage, None, "0x5")
     assert (answer["shardId"], answer["epoch"]) == ("0x2", "0x3")
     assert (answer["blockHash"], answer["transactionIndex"]) == (None, None)
 
 
-def test_a_refused_transaction_has_a_reason_and_no_place(
-    door: Door, cluster: MemoryCluster
-) -> None:
-    cluster.on_the_way[Hash32(bytes(32))] = TransactionStatus(
-        Stage.REFUSED, ShardId(2), Epoch(3), None, 0, reason="nonce too low"
-    )
-    answer = door.request("qp_getTransactionStatus", UNKNOWN)
-    assert (answer["stage"], answer["reason"]) == ("refused", "nonce too low")
+def test_a_refused_transaction_has_a_reason_and_no_place(door: Door, chain: Chain) -> None:
+    chain.send(NEXT_PAYMENT)
+    chain.run(chain.node.drop(keccak(NEXT_PAYMENT)))
+    answer = door.request("qp_getTransactionStatus", hash_of(NEXT_PAYMENT))
+    assert (answer["stage"], answer["reason"]) == ("refused", "dropped by the chain's owner")
     assert (answer["epoch"], answer["pool"], answer["fingerprint"]) == ("0x3", None, None)
 
 
 def test_a_committed_transactions_place_is_that_of_the_clusters_view(door: Door) -> None:
     for number in ("0x1", "0x2"):
-        for each in door.request("eth_getBlockReceipts", number):
-            answer = door.request("qp_getTransactionStatus", each["transactionHash"])
+        for receipt in door.request("eth_getBlockReceipts", number):
+            answer = door.request("qp_getTransactionStatus", receipt["transactionHash"])
             assert answer["stage"] == "committed"
             assert answer["epoch"] == answer["fingerprint"]["epoch"] == number
             assert answer["pool"] is None
             for name in ("blockHash", "transactionIndex"):
-                assert answer[name] == each[name]
+                assert answer[name] == receipt[name]
 
 
 # --- logs
@@ -165,9 +151,9 @@ def test_every_transaction_is_found_by_its_shard_and_its_fingerprint(door: Door)
             }
 
 
-def test_the_same_fingerprint_in_another_shard_is_another_transaction(door: Door) -> None:
+def test_the_same_fingerprint_in_another_shard_is_another_transaction(stub_door: Door) -> None:
     first = {"epoch": 2, "lane": 1, "n": 0}
-    here, there = (door.request("qp_getLogsByFingerprint", first, shard) for shard in (0, 3))
+    here, there = (stub_door.request("qp_getLogsByFingerprint", first, shard) for shard in (0, 3))
     assert here["fingerprint"] == there["fingerprint"]
     assert here["transactionHash"] != there["transactionHash"]
 
@@ -177,9 +163,11 @@ def test_the_same_fingerprint_in_another_shard_is_another_transaction(door: Door
     [(2, 1, 2, 3), (2, 2, 0, 3), (2, 3, 0, 3), (2, 1, 0, 1), (0, 1, 0, 0), (3, 1, 0, 0)],
     ids=["beyond the last", "lane 2", "lane 3", "absent shard", "genesis", "future"],
 )
-def test_what_nobody_has_is_null(door: Door, epoch: int, lane: int, n: int, shard_id: int) -> None:
+def test_what_nobody_has_is_null(
+    stub_door: Door, epoch: int, lane: int, n: int, shard_id: int
+) -> None:
     fingerprint = {"epoch": hex(epoch), "lane": hex(lane), "n": hex(n)}
-    assert door.request("qp_getLogsByFingerprint", fingerprint, shard_id) is None
+    assert stub_door.request("qp_getLogsByFingerprint", fingerprint, shard_id) is None
 
 
 @pytest.mark.parametrize(

@@ -6,7 +6,9 @@ import pytest
 
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
-from tests.jsonrpc.cluster import Door, sign
+from tests.jsonrpc.accounts import hash_of, sign
+from tests.jsonrpc.door import Door
+from tests.jsonrpc.history import BLOCKS
 
 UNKNOWN = "0x" + "de" * 32
 
@@ -19,25 +21,26 @@ def raw(door: Door, method: str, *params: object) -> bytes:
 
 @pytest.mark.parametrize("number", ["0x0", "0x1", "0x2"])
 def test_a_raw_block_has_the_header_and_the_transactions_of_the_block(
-    door: Door, number: str
+    any_door: Door, number: str
 ) -> None:
-    block = door.request("eth_getBlockByNumber", number, False)
-    header = raw(door, "debug_getRawHeader", number)
+    block = any_door.request("eth_getBlockByNumber", number, False)
+    header = raw(any_door, "debug_getRawHeader", number)
     assert "0x" + keccak(header).hex() == block["hash"]
-    encoded = raw(door, "debug_getRawBlock", number)
+    encoded = raw(any_door, "debug_getRawBlock", number)
     assert len(encoded) == int(block["size"], 16)
     sent_header, transactions, ommers, withdrawals = rlp.decode_list(encoded)
     assert (sent_header, ommers, withdrawals) == (rlp.decode(header), [], [])
-    for each, transaction_hash in zip(transactions, block["transactions"], strict=True):
-        sent = raw(door, "debug_getRawTransaction", transaction_hash)
-        assert "0x" + keccak(sent).hex() == transaction_hash
-        assert each == (sent if isinstance(each, bytes) else rlp.decode(sent))
+    for item, sent in zip(transactions, BLOCKS.get(number, ()), strict=True):
+        assert raw(any_door, "debug_getRawTransaction", hash_of(sent)) == sent
+        assert item == (sent if isinstance(item, bytes) else rlp.decode(sent))
 
 
 @pytest.mark.parametrize("number", ["0x0", "0x1", "0x2"])
-def test_raw_receipts_agree_with_those_in_json(door: Door, number: str) -> None:
-    receipts = door.request("eth_getBlockReceipts", number)
-    encoded = [bytes.fromhex(each[2:]) for each in door.request("debug_getRawReceipts", number)]
+def test_raw_receipts_agree_with_those_in_json(any_door: Door, number: str) -> None:
+    receipts = any_door.request("eth_getBlockReceipts", number)
+    encoded = [
+        bytes.fromhex(shown[2:]) for shown in any_door.request("debug_getRawReceipts", number)
+    ]
     for sent, receipt in zip(encoded, receipts, strict=True):
         kind = int(receipt["type"], 16)
         assert kind == (0 if sent[0] >= 0xC0 else sent[0])

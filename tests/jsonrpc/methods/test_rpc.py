@@ -10,7 +10,8 @@ from quarkparsec.jsonrpc.methods.rpc import with_description
 from quarkparsec.jsonrpc.methods.table import METHODS
 from quarkparsec.jsonrpc.schemas.arguments import ARGUMENTS
 from quarkparsec.jsonrpc.schemas.results import RESULTS
-from tests.jsonrpc.cluster import Door, MemoryCluster
+from tests.jsonrpc.chain import Chain
+from tests.jsonrpc.door import Door
 
 
 def test_the_modules_are_the_namespaces_of_the_methods(door: Door) -> None:
@@ -19,7 +20,7 @@ def test_the_modules_are_the_namespaces_of_the_methods(door: Door) -> None:
     assert set(modules.values()) == {"1.0"}
 
 
-def test_the_document_lists_the_methods_that_are_served(cluster: MemoryCluster) -> None:
+def test_the_document_lists_the_methods_that_are_served(chain: Chain) -> None:
     async def greet(_node: object) -> None:
         """Greet.
 
@@ -27,7 +28,7 @@ def test_the_document_lists_the_methods_that_are_served(cluster: MemoryCluster) 
         """
 
     served = with_description({"test_greet": Method("test_greet", greet, (), Cost.MEMORY)})
-    document = Door(cluster, methods=served).request("rpc.discover")
+    document = chain.door(methods=served).request("rpc.discover")
     assert [entry["name"] for entry in document["methods"]] == list(served)
     assert document["methods"][0]["summary"] == "Greet."
 
@@ -50,5 +51,7 @@ def test_every_argument_has_a_schema() -> None:
     arguments: list[tuple[str, Argument]] = [
         (name, argument) for name, method in METHODS.items() for argument in method.arguments
     ]
-    missing = [(name, one.name) for name, one in arguments if one.parse not in ARGUMENTS]
+    missing = [
+        (name, argument.name) for name, argument in arguments if argument.parse not in ARGUMENTS
+    ]
     assert missing == []

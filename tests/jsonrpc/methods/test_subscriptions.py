@@ -15,7 +15,8 @@ from quarkparsec.jsonrpc.pubsub.kinds import (
     TransactionProgress,
 )
 from quarkparsec.types import Hash32
-from tests.jsonrpc.cluster import TOKEN, Door
+from tests.jsonrpc.accounts import TOKEN
+from tests.jsonrpc.door import Door
 
 HASH = "0x" + "11" * 32
 

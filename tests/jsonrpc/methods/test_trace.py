@@ -2,64 +2,91 @@
 
 from __future__ import annotations
 
+import orjson
 import pytest
 
 from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.limits import SEARCH_TIME_MS
-from quarkparsec.operator_limits import Limits
-from tests.jsonrpc.cluster import ALICE, BOB, TOKEN, Did, Door, MemoryCluster, sign
+from tests.jsonrpc.accounts import (
+    ALICE,
+    BOB,
+    REFUSER,
+    RELAY,
+    TOKEN,
+    computing,
+    hash_of,
+    sign,
+    text,
+    words,
+)
+from tests.jsonrpc.chain import Chain
+from tests.jsonrpc.door import Door
+from tests.jsonrpc.history import BLOCKS, DIRECT, HASHES, PAYMENT, RELAYED
+from tests.jsonrpc.stub import Did, StubNode
 
-ANN, BEN = "0x" + "a1" * 20, "0x" + BOB.hex()
-CALLS = [{"action": {"from": ANN, "to": BEN}}, {"action": {"from": BEN, "to": BEN}}]
+ANN, SENDER = "0x" + "a1" * 20, ALICE.address.lower()
+FIRST = [(SENDER, text(BOB)), (SENDER, None), (SENDER, text(TOKEN))]
+SECOND = [
+    (SENDER, text(RELAY)),
+    (text(RELAY), text(TOKEN)),
+    (SENDER, text(REFUSER)),
+    (SENDER, text(TOKEN)),
+]
+"""The callers and the targets of the calls in blocks 1 and 2."""
+CALLS = [{"action": {"to": ANN}}] * 2
+"""The stub's trace of every transaction."""
 
 
-@pytest.fixture(autouse=True)
-def _calls(cluster: MemoryCluster) -> None:
-    cluster.trace = CALLS
+@pytest.fixture
+def stub(stub: StubNode) -> StubNode:
+    stub.trace = CALLS
+    return stub
+
+
+def parties(calls: list[dict]) -> list[tuple[str, str | None]]:
+    return [(call["action"]["from"], call["action"].get("to")) for call in calls]
 
 
 def test_the_calls_of_a_transaction_are_a_list(door: Door) -> None:
-    wanted = door.request("eth_getBlockByNumber", "0x1", False)["transactions"][0]
-    assert door.request("trace_transaction", wanted) == CALLS
+    assert parties(door.request("trace_transaction", hash_of(RELAYED))) == SECOND[:2]
     assert door.request("trace_transaction", "0x" + "00" * 32) is None
 
 
-def test_the_calls_of_a_block_are_one_list(door: Door, cluster: MemoryCluster) -> None:
-    assert door.request("trace_block", "0x1") == 3 * CALLS
+def test_the_calls_of_a_block_are_one_list(door: Door) -> None:
+    assert parties(door.request("trace_block", "0x2")) == SECOND
     assert door.request("trace_block", "0x0") == []
     assert door.request("trace_block", "0x99") is None
-    cluster.trace = []
-    assert door.request("trace_block", "0x1") == []
 
 
-def test_the_shards_choose_the_calls_and_the_gateway_counts_them(
-    door: Door, cluster: MemoryCluster
-) -> None:
-    assert door.request("trace_filter", {"fromBlock": "0x1", "toBlock": "0x2"}) == 6 * CALLS
-    assert (
-        door.request("trace_filter", {"toAddress": [BEN], "after": 1, "count": 2}) == CALLS[::-1]
-    )
-    assert cluster.traced[-1].calls.recipients == {bytes.fromhex(BEN[2:])}
+def test_transactions_without_calls_leave_no_gaps_in_the_list(stub_door, stub) -> None:
+    stub.trace = []
+    assert stub_door.request("trace_block", "0x1") == []
 
 
-def test_a_search_ends_as_soon_as_its_client_has_no_room(
-    door: Door, cluster: MemoryCluster
-) -> None:
-    door.room_bytes = 100
+def test_the_shards_choose_the_calls_and_the_gateway_counts_them(door: Door) -> None:
+    whole = door.request("trace_filter", {"fromBlock": "0x1", "toBlock": "0x2"})
+    assert parties(whole) == FIRST + SECOND
+    some = door.request("trace_filter", {"toAddress": [text(TOKEN)], "after": 1, "count": 2})
+    assert some == [whole[4], whole[6]]
+
+
+def test_a_search_ends_as_soon_as_its_client_has_no_room(door: Door, chain: Chain) -> None:
+    door.room_bytes, traces = 100, chain.spy("chosen_traces")
     with pytest.raises(Unavailable):
         door.request("trace_filter", {})
-    assert len(cluster.traced) == 1
+    assert traces.call_count == 1
 
 
-def test_the_traces_of_all_blocks_count_together(door: Door, cluster: MemoryCluster) -> None:
-    cluster.limits = Limits(trace_bytes=800)
-    assert door.request("trace_block", "0x1") == door.request("trace_block", "0x2")
+def test_the_traces_of_all_blocks_count_together(door: Door, chain: Chain) -> None:
+    chain.limit(trace_bytes=len(orjson.dumps(door.request("trace_block", "0x2"))) + 100)
+    assert [len(door.request("trace_block", number)) for number in BLOCKS] == [3, 4]
     assert door.refusal("trace_filter", {})["message"].startswith("the traces are larger than")
 
 
-def test_a_search_ends_when_enough_is_found(door: Door, cluster: MemoryCluster) -> None:
-    assert door.request("trace_filter", {"count": 2}) == CALLS
-    assert len(cluster.traced) == 1
+def test_a_search_ends_when_enough_is_found(door: Door, chain: Chain) -> None:
+    traces = chain.spy("chosen_traces")
+    assert parties(door.request("trace_filter", {"count": 2})) == FIRST[:2]
+    assert traces.call_count == 1
 
 
 def test_a_search_pays_for_each_block_and_names_those_that_its_budget_covers(door: Door) -> None:
@@ -69,58 +96,68 @@ def test_a_search_pays_for_each_block_and_names_those_that_its_budget_covers(doo
     )
 
 
-def test_a_search_may_cover_any_number_of_blocks(door: Door, cluster: MemoryCluster) -> None:
-    for nonce in range(200):
-        cluster.seal({0: [Did(sign(nonce=100 + nonce))]})
-    assert door.request("trace_filter", {}) == 206 * CALLS
+def test_a_search_may_cover_any_number_of_blocks(stub_door: Door, stub: StubNode) -> None:
+    for _ in range(200):
+        stub.seal({0: [Did(PAYMENT)]})
+    assert stub_door.request("trace_filter", {}) == 206 * CALLS
 
 
-def test_a_search_that_takes_too_long_names_a_range_that_works(door, cluster) -> None:
+def test_a_search_that_takes_too_long_names_a_range_that_works(stub_door, stub) -> None:
     for nonce in range(20):
-        cluster.seal({0: [Did(sign(nonce=100 + nonce))]})
-    cluster.search_ms = SEARCH_TIME_MS // 8
-    works = door.refusal("trace_filter", {"fromBlock": "0x3"})["data"]
+        stub.seal({0: [Did(sign(nonce=100 + nonce))]})
+    stub.search_ms = SEARCH_TIME_MS // 8
+    works = stub_door.refusal("trace_filter", {"fromBlock": "0x3"})["data"]
     assert works == {"from": "0x3", "to": "0x5"}
-    assert door.request("trace_filter", {"fromBlock": "0x3", "toBlock": "0x5"}) == 3 * CALLS
+    assert stub_door.request("trace_filter", {"fromBlock": "0x3", "toBlock": "0x5"}) == 3 * CALLS
 
 
 @pytest.mark.parametrize(
-    ("wanted", "transactions"),
+    ("wanted", "calls", "traced"),
     [
-        ({"toAddress": [ANN]}, 1),
-        ({"fromAddress": [ANN], "toAddress": ["0x" + TOKEN.hex()]}, 0),
-        ({"fromAddress": [ANN], "toAddress": ["0x" + TOKEN.hex()], "mode": "union"}, 2),
-        ({"fromAddress": [ALICE.address]}, 8),
+        ({"toAddress": [text(TOKEN)]}, [FIRST[2], SECOND[1], SECOND[3]], 3),
+        ({"fromAddress": [text(RELAY)], "toAddress": [text(BOB)]}, [], 0),
+        (
+            {"fromAddress": [text(RELAY)], "toAddress": [text(BOB)], "mode": "union"},
+            [FIRST[0], SECOND[1]],
+            2,
+        ),
+        ({"fromAddress": [ALICE.address]}, [*FIRST, SECOND[0], *SECOND[2:]], 6),
     ],
 )
-def test_only_the_transactions_of_the_accounts_are_traced(door, cluster, wanted, transactions):
-    cluster.seal({0: [Did(sign(nonce=6)), Did(sign(nonce=7), callees=(b"\xa1" * 20,))]})
-    assert door.request("trace_filter", wanted) == transactions * CALLS
+def test_only_the_transactions_of_the_accounts_are_traced(door, chain, wanted, calls, traced):
+    traces = chain.spy("chosen_traces")
+    assert parties(door.request("trace_filter", wanted)) == calls
+    chosen = [positions for call in traces.call_args_list for positions in call.args[1].values()]
+    assert sum(map(len, chosen)) == traced
 
 
-def test_a_search_that_is_slow_for_untraced_blocks_says_that_this_will_pass(door, cluster):
-    cluster.is_old_release, cluster.search_ms = True, SEARCH_TIME_MS // 8
+def test_a_search_that_is_slow_for_untraced_blocks_says_that_this_will_pass(stub_door, stub):
+    stub.is_old_release, stub.search_ms = True, SEARCH_TIME_MS // 8
     for nonce in range(20):
-        cluster.seal({0: [Did(sign(nonce=100 + nonce), 30_000)]})
-    refusal = door.refusal("trace_filter", {"toAddress": [ANN]})
+        stub.seal({0: [Did(sign(nonce=100 + nonce), 30_000)]})
+    refusal = stub_door.refusal("trace_filter", {"toAddress": [ANN]})
     assert "until the index has traced" in refusal["message"]
 
 
-def test_a_block_of_an_earlier_release_is_traced_whole_or_refused(door, cluster) -> None:
-    cluster.is_old_release = True
-    cluster.seal({0: [Did(sign(nonce=6)), Did(sign(nonce=7), 30_000)]})
-    assert door.request("trace_filter", {"toAddress": [ANN]}) == 2 * CALLS
-    cluster.oldest_state = 3
-    assert door.refusal("trace_filter", {"toAddress": [ANN]})["code"] == 4444
+def test_a_block_of_an_earlier_release_is_traced_whole_or_refused(stub_door, stub) -> None:
+    stub.is_old_release = True
+    stub.seal({0: [Did(sign(nonce=6)), Did(sign(nonce=7), 30_000)]})
+    assert stub_door.request("trace_filter", {"toAddress": [ANN]}) == 2 * CALLS
+    stub.oldest_state = 3
+    assert stub_door.refusal("trace_filter", {"toAddress": [ANN]})["code"] == 4444
 
 
-def test_a_replay_shows_the_parts_that_are_asked_for(door, cluster) -> None:
-    cluster.trace = {"output": "0x"}
-    hashes = door.request("eth_getBlockByNumber", "0x1", False)["transactions"]
-    assert door.request("trace_replayTransaction", hashes[1], ["stateDiff"]) == cluster.trace
-    replays = door.request("trace_replayBlockTransactions", "0x1", ["trace", "vmTrace"])
-    assert replays == [{"output": "0x", "transactionHash": each} for each in hashes]
-    assert [each.parts for each in cluster.traced] == [{"stateDiff"}, {"trace", "vmTrace"}]
+def parts_in(replay: dict) -> set[str]:
+    return {part for part in ("trace", "stateDiff", "vmTrace") if replay[part]}
+
+
+def test_a_replay_shows_the_parts_that_are_asked_for(door) -> None:
+    replay = door.request("trace_replayTransaction", hash_of(DIRECT), ["stateDiff"])
+    assert (replay["output"], parts_in(replay)) == (text(words(7)), {"stateDiff"})
+    assert replay["stateDiff"][SENDER]["nonce"] == {"*": {"from": "0x5", "to": "0x6"}}
+    replays = door.request("trace_replayBlockTransactions", "0x2", ["trace", "vmTrace"])
+    assert [replay["transactionHash"] for replay in replays] == HASHES["0x2"]
+    assert list(map(parts_in, replays)) == [{"trace", "vmTrace"}] * 3
     assert door.request("trace_replayTransaction", "0x" + "00" * 32, []) is None
     assert door.request("trace_replayBlockTransactions", "0x99", []) is None
 
@@ -132,10 +169,6 @@ def test_a_replay_refuses_other_parts(door, parts) -> None:
     assert "some of trace, stateDiff, vmTrace" in refusal["message"]
 
 
-def test_a_call_is_replayed_with_the_parts_that_are_asked_for(
-    door: Door, cluster: MemoryCluster
-) -> None:
-    assert (
-        door.request("trace_call", {"to": "0x" + "11" * 20}, ["vmTrace"], "0x1") == cluster.trace
-    )
-    assert (cluster.traced[-1].tracer, cluster.traced[-1].parts) == ("parityReplay", {"vmTrace"})
+def test_a_call_is_replayed_with_the_parts_that_are_asked_for(door: Door) -> None:
+    replay = door.request("trace_call", computing("NUMBER"), ["vmTrace"], "0x1")
+    assert (replay["output"], parts_in(replay)) == (text(words(1)), {"vmTrace"})

@@ -5,7 +5,8 @@ from __future__ import annotations
 import pytest
 
 from quarkparsec.jsonrpc.methods import txpool
-from tests.jsonrpc.cluster import ALICE, BOB, Door, sign
+from tests.jsonrpc.accounts import ALICE, BOB, sign
+from tests.jsonrpc.door import Door
 
 SENDER = ALICE.address.lower()
 

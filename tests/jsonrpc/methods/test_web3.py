@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from tests.jsonrpc.cluster import Door
+from quarkparsec.versions import RELEASE
+from tests.jsonrpc.door import Door
 
 
 def test_the_client_says_its_name_and_version(door: Door) -> None:
-    assert door.request("web3_clientVersion") == "QuarkParsec/v0.1.0/test"
+    assert door.request("web3_clientVersion").startswith(f"QuarkParsec/v{RELEASE}/")
 
 
 def test_sha3_is_keccak(door: Door) -> None:

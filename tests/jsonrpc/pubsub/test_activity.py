@@ -14,7 +14,8 @@ from quarkparsec.jsonrpc.pubsub.activity import (
 from quarkparsec.shard.queries.activity import Glance
 from quarkparsec.types import ShardId, ShardKey, Wei
 from tests.cluster.gateway.port.live_cluster import LiveCluster
-from tests.jsonrpc.cluster import BOB, Did, sign
+from tests.jsonrpc.accounts import BOB, sign
+from tests.jsonrpc.stub import Did
 
 
 def test_credits_flow_to_their_target_and_tickets_to_their_executor() -> None:

@@ -14,14 +14,14 @@ from quarkparsec.shard.queries.shard import Shard
 from quarkparsec.state.shard_state import ShardState
 from quarkparsec.state.tables import account_key
 from quarkparsec.types import Epoch, ShardId, Wei, home_key
-from tests.jsonrpc.cluster import MemoryCluster
+from tests.jsonrpc.stub import StubNode
 from tests.shard.calls.cluster_in_memory import first_stores, genesis_with
 from tests.state.opening import commit, transact
 from tests.state.words import SHARD_ID, at_home, away, new_account
 
 OWNERS = [away(1), *map(at_home, range(1, 2 * SUMMED_ACCOUNTS_MAX + 2))]
 GENESIS = genesis_with({each: {"balance": hex(2**70)} for each in OWNERS}, 4)
-BLOCK = replace(MemoryCluster().head(), supply=Wei(GENESIS.supply + 5), fees_pending=Wei(5))
+BLOCK = replace(StubNode().head(), supply=Wei(GENESIS.supply + 5), fees_pending=Wei(5))
 
 
 def counted(stores: dict[ShardId, Store]) -> SupplyCount:

@@ -7,7 +7,10 @@ from quarkparsec.chain.header import Header
 from quarkparsec.jsonrpc.views.block import block_view
 from quarkparsec.types import Recipient, ShardId, ShardKey, Wei
 from tests.jsonrpc import execution_apis
-from tests.jsonrpc.cluster import Door, MemoryCluster
+from tests.jsonrpc.accounts import text
+from tests.jsonrpc.chain import Chain
+from tests.jsonrpc.door import Door
+from tests.jsonrpc.history import HASHES
 
 
 @execution_apis.needed
@@ -24,28 +27,21 @@ def test_a_recorded_block_looks_the_same_field_by_field_even_its_size() -> None:
 
 
 def test_a_block_of_an_earlier_release_shows_its_transactions_in_shard_order(
-    door: Door, cluster: MemoryCluster
+    stub_door: Door,
 ) -> None:
-    block = door.request("eth_getBlockByNumber", "0x1", True)
-    shown = [transaction["hash"] for transaction in block["transactions"]]
-    places = {
-        "0x" + transaction_hash.hex(): (mined.block.shard_id, mined.transaction_index)
-        for transaction_hash, mined in cluster.mined.items()
-        if mined.block.epoch == 1
-    }
-    assert shown == sorted(places, key=places.__getitem__)
-    assert [int(each["transactionIndex"], 16) for each in block["transactions"]] == [0, 1, 2]
+    transactions = stub_door.request("eth_getBlockByNumber", "0x1", True)["transactions"]
+    assert [shown["hash"] for shown in transactions] == HASHES["0x1"]
+    assert [shown["transactionIndex"] for shown in transactions] == ["0x0", "0x1", "0x2"]
 
 
 def test_hashes_and_full_transactions_tell_of_the_same(door: Door) -> None:
     hashes = door.request("eth_getBlockByNumber", "0x2", False)
     full = door.request("eth_getBlockByNumber", "0x2", True)
-    assert hashes["transactions"] == [each["hash"] for each in full["transactions"]]
+    assert hashes["transactions"] == [shown["hash"] for shown in full["transactions"]]
     assert hashes | {"transactions": None} == full | {"transactions": None}
 
 
-def test_a_blocks_hash_is_the_root_blocks(door: Door, cluster: MemoryCluster) -> None:
-    assert (
-        door.request("eth_getBlockByNumber", "0x1", False)["hash"]
-        == "0x" + cluster.roots[1].hash.hex()
+def test_a_blocks_hash_is_the_root_blocks(door: Door, chain: Chain) -> None:
+    assert door.request("eth_getBlockByNumber", "0x2", False)["hash"] == text(
+        chain.node.head().hash
     )

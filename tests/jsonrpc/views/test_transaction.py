@@ -14,7 +14,7 @@ from quarkparsec.shard.queries.receipt_json import BlockMark
 from quarkparsec.types import Wei
 from tests.chain.signed import sign_native
 from tests.jsonrpc import execution_apis
-from tests.jsonrpc.cluster import sign
+from tests.jsonrpc.accounts import sign
 from tests.jsonrpc.headers import GWEI
 
 MARK = BlockMark("0x" + "ab" * 32, "0x1", "0x2", Wei(3 * GWEI))

@@ -2,7 +2,7 @@
 
 from quarkparsec.chain.transaction import _TYPED_FIELDS, decode_transaction
 from quarkparsec.shard.queries.receipt_json import target_in
-from tests.jsonrpc.cluster import sign
+from tests.jsonrpc.accounts import sign
 from tests.simulation.wallet import Wallet
 
 

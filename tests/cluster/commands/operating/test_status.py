@@ -13,7 +13,8 @@ from cluster.access.rpc_client import RpcClient
 from cluster.commands.operating import status
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.jsonrpc.views.load import load_view
-from tests.jsonrpc.cluster import Door, MemoryCluster
+from tests.jsonrpc.door import Door
+from tests.jsonrpc.stub import StubNode
 from tests.root.load.scenes import COUNTER, Scene, calls
 
 
@@ -37,7 +38,7 @@ def test_only_a_cluster_that_is_away_should_be_started(error, advice, monkeypatc
 
 @pytest.mark.parametrize("error", [None, Rejected("no such method"), Unavailable("it is gone")])
 def test_the_load_is_shown_if_it_is_told_and_is_no_problem(error, monkeypatch):
-    door = Door(MemoryCluster())
+    door = Door(StubNode())
     view = door.request("qp_getCluster")
     load = load_view(Scene().run(5, {0: [calls(0.5, slot=COUNTER)]}).report()).view()
 
@@ -59,7 +60,7 @@ def test_the_load_is_shown_if_it_is_told_and_is_no_problem(error, monkeypatch):
 
 @pytest.mark.parametrize("fill", [0.1, 0.95])
 def test_blocks_that_are_full_of_payments_get_a_command_that_can_be_copied(fill, monkeypatch):
-    view = Door(MemoryCluster()).request("qp_getCluster")
+    view = Door(StubNode()).request("qp_getCluster")
     load = load_view(Scene().run(10, {}, payments=50, fill=fill).report()).view()
 
     async def answer(_, method):
@@ -87,7 +88,7 @@ def test_blocks_that_are_full_of_payments_get_a_command_that_can_be_copied(fill,
 def test_advice_to_run_a_command_names_an_unusual_data_directory(
     folder, problem, is_named, monkeypatch
 ):
-    view = Door(MemoryCluster()).request("qp_getCluster")
+    view = Door(StubNode()).request("qp_getCluster")
 
     async def answer(_, method):
         return view if method == "qp_getCluster" else None
@@ -103,7 +104,7 @@ def test_advice_to_run_a_command_names_an_unusual_data_directory(
 
 @pytest.mark.parametrize("is_reached", [True, False])
 def test_watching_names_the_data_directory_too(is_reached, monkeypatch):
-    view = Door(MemoryCluster()).request("qp_getCluster")
+    view = Door(StubNode()).request("qp_getCluster")
 
     async def answer(_, method):
         if not is_reached:

@@ -1,9 +1,8 @@
-"""A cluster in memory behind a real port, with WebSockets."""
+"""A stub of a node behind a real port, with WebSockets."""
 
 from __future__ import annotations
 
 import asyncio
-import os
 from collections.abc import AsyncIterator, Coroutine, Mapping, Sequence
 from contextlib import asynccontextmanager
 from typing import Any
@@ -12,6 +11,7 @@ import aiohttp
 import orjson
 
 from cluster.gateway.port.http_server import Handler, HttpServer
+from cluster.gateway.port.monitors import LiveNode
 from cluster.gateway.port.publisher import Publisher
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.jsonrpc.key_node import KeyNode
@@ -21,11 +21,11 @@ from quarkparsec.jsonrpc.policy import AccessPolicy
 from quarkparsec.jsonrpc.service import Service
 from quarkparsec.types import Epoch, Hash32, ShardKey
 from tests.cluster.free_port import free_port
-from tests.jsonrpc.cluster import Did, MemoryCluster
+from tests.jsonrpc.stub import Did, StubNode
 from tests.patience import PATIENCE_S
 
 
-class LiveCluster(MemoryCluster):
+class LiveCluster(StubNode):
     """A `LiveNode`."""
 
     def __init__(self) -> None:
@@ -37,9 +37,6 @@ class LiveCluster(MemoryCluster):
         self._sealed.set()
         self._sealed = asyncio.Event()
         return block
-
-    def entropy(self) -> bytes:
-        return os.urandom(32)
 
     async def until_cluster_changed(self, limit_s: float) -> None:
         await asyncio.sleep(limit_s)
@@ -56,7 +53,7 @@ class LiveCluster(MemoryCluster):
 
 @asynccontextmanager
 async def serving(
-    cluster: LiveCluster, policy: AccessPolicy | None = None, **options: Any
+    cluster: LiveNode, policy: AccessPolicy | None = None, **options: Any
 ) -> AsyncIterator[str]:
     """The URL of the cluster's port. `options` are the server's."""
 
@@ -108,7 +105,10 @@ class Caller:
     async def hear_notifications(self, count: int) -> list[tuple[str, Any]]:
         """The next notifications: the id of each subscription, and the result."""
         messages = [await self.hear() for _ in range(count)]
-        return [(one["params"]["subscription"], one["params"]["result"]) for one in messages]
+        return [
+            (message["params"]["subscription"], message["params"]["result"])
+            for message in messages
+        ]
 
 
 @asynccontextmanager

@@ -20,7 +20,8 @@ from quarkparsec.jsonrpc.policy import AccessPolicy
 from quarkparsec.jsonrpc.quotas import MemoryBudget
 from tests.cluster.gateway.port import live_cluster
 from tests.cluster.gateway.port.echo_server import JSON, plain, run, serving, talk
-from tests.jsonrpc.cluster import Did, sign
+from tests.jsonrpc.accounts import sign
+from tests.jsonrpc.stub import Did
 from tests.patience import PATIENCE_S
 
 PIECES = [b"[", b"", b"1" * 700_000, b"]"]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Coroutine, Sequence
+from contextlib import closing
 from typing import Any
 
 import pytest
@@ -14,7 +15,9 @@ from quarkparsec.shard.queries.query import Query
 from quarkparsec.wire.network import NetworkStatus
 from tests.cluster.gateway.port.live_cluster import LiveCluster, calling, serving
 from tests.cluster.steady_loop import run_steadily
-from tests.jsonrpc.cluster import TOKEN, Did, sign, transfer_log
+from tests.jsonrpc.accounts import TOKEN, sign
+from tests.jsonrpc.chain import Chain
+from tests.jsonrpc.stub import Did, transfer_log
 from tests.patience import PATIENCE_S
 
 
@@ -27,6 +30,15 @@ def run(scene: Callable[[LiveCluster, str], Coroutine[Any, Any, None]]) -> None:
     run_steadily(serve())
 
 
+def run_on_chain(scene: Callable[[Chain, str], Coroutine[Any, Any, None]]) -> None:
+    async def serve() -> None:
+        async with asyncio.timeout(60), serving(chain.node) as url:
+            await scene(chain, url)
+
+    with closing(Chain()) as chain:
+        chain.run(serve())
+
+
 def seal_log(cluster: LiveCluster, amount: int) -> None:
     cluster.seal({1: [Did(sign(nonce=amount), logs=(transfer_log(amount),))]})
 
@@ -35,11 +47,11 @@ def test_every_block_after_the_subscription_is_told_in_order() -> None:
     async def scene(cluster: LiveCluster, url: str) -> None:
         cluster.seal({0: []})
         async with calling(url) as caller, calling(url + "/key/0000000a") as other:
-            ids = [await each.request("eth_subscribe", "newHeads") for each in (caller, other)]
+            ids = [await client.request("eth_subscribe", "newHeads") for client in (caller, other)]
             for _ in range(3):
                 cluster.seal({0: []})
-            for subscription, each in zip(ids, (caller, other), strict=True):
-                heard = await each.hear_notifications(3)
+            for subscription, client in zip(ids, (caller, other), strict=True):
+                heard = await client.hear_notifications(3)
                 assert [(told, head["number"]) for told, head in heard] == [
                     (subscription, hex(number)) for number in (2, 3, 4)
                 ]
@@ -106,7 +118,7 @@ def test_logs_of_a_shard_that_is_away_are_told_when_it_is_back(
 
 
 def test_transactions_are_told_as_soon_as_a_pool_accepts_them() -> None:
-    async def scene(cluster: LiveCluster, url: str) -> None:
+    async def scene(chain: Chain, url: str) -> None:
         async with calling(url) as caller:
             brief = await caller.request("eth_subscribe", "newPendingTransactions")
             full = await caller.request("eth_subscribe", "newPendingTransactions", True)
@@ -114,11 +126,11 @@ def test_transactions_are_told_as_soon_as_a_pool_accepts_them() -> None:
             heard = dict(await caller.hear_notifications(2))
             assert heard[brief] == heard[full]["hash"] == sent
 
-    run(scene)
+    run_on_chain(scene)
 
 
 def test_the_course_of_a_transaction_is_told_to_its_end() -> None:
-    async def scene(cluster: LiveCluster, url: str) -> None:
+    async def scene(chain: Chain, url: str) -> None:
         async with calling(url) as caller:
             transaction = "0x" + sign().hex()
             sent = await caller.request("eth_sendRawTransaction", transaction)
@@ -126,14 +138,14 @@ def test_the_course_of_a_transaction_is_told_to_its_end() -> None:
             assert [status["stage"] for _, status in await caller.hear_notifications(1)] == [
                 "admitted"
             ]
-            cluster.seal({0: [Did(sign())]})
+            await chain.mine_in_request()
             assert [status["stage"] for _, status in await caller.hear_notifications(1)] == [
                 "committed"
             ]
             refusal = await caller.request("qp_unsubscribe", course)
             assert refusal["message"] == "subscription not found"
 
-    run(scene)
+    run_on_chain(scene)
 
 
 def test_the_cluster_is_told_at_once_and_after_each_change() -> None:

@@ -14,7 +14,8 @@ from quarkparsec.jsonrpc.pubsub.kinds import Logs
 from tests.cluster.gateway.port.live_cluster import LiveCluster
 from tests.cluster.gateway.port.slow_client import Client, outbox_to
 from tests.cluster.steady_loop import run_steadily
-from tests.jsonrpc.cluster import Did, sign, transfer_log
+from tests.jsonrpc.accounts import sign
+from tests.jsonrpc.stub import Did, transfer_log
 from tests.patience import PATIENCE_S
 
 EVERYTHING = Logs(LogFilter(frozenset(), ()))

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from tests.jsonrpc.cluster import Door, MemoryCluster
+from tests.jsonrpc.chain import Chain
+from tests.jsonrpc.door import Door
+from tests.jsonrpc.history import HASHES
 
 UNKNOWN = "0x" + "de" * 32
 
@@ -26,8 +28,8 @@ def test_each_block_names_the_one_before_it(door: Door) -> None:
     assert [block["parentHash"] for block in blocks[1:]] == [block["hash"] for block in blocks[:2]]
 
 
-def test_transactions_are_counted_over_the_shards(door: Door, cluster: MemoryCluster) -> None:
-    cluster.seal({})
+def test_transactions_are_counted_over_the_shards(door: Door, chain: Chain) -> None:
+    chain.mine()
     counts = [
         door.request("eth_getBlockTransactionCountByNumber", hex(number)) for number in range(4)
     ]
@@ -39,7 +41,7 @@ def test_transactions_are_counted_over_the_shards(door: Door, cluster: MemoryClu
 def test_receipts_of_a_block_are_the_same_by_number_and_by_hash(door: Door) -> None:
     block_hash = door.request("eth_getBlockByNumber", "0x2", False)["hash"]
     receipts = door.request("eth_getBlockReceipts", "latest")
-    assert len(receipts) == 3
+    assert [receipt["transactionHash"] for receipt in receipts] == HASHES["0x2"]
     assert receipts == door.request("eth_getBlockReceipts", block_hash)
     assert receipts == door.request("eth_getBlockReceipts", {"blockHash": block_hash})
 

@@ -5,17 +5,20 @@ from __future__ import annotations
 import pytest
 
 from quarkparsec.wire.network import NetworkStatus
-from tests.jsonrpc.cluster import CHAIN_ID, Door, MemoryCluster
+from tests.jsonrpc.accounts import CHAIN_ID
+from tests.jsonrpc.chain import Chain
+from tests.jsonrpc.door import Door
 from tests.jsonrpc.headers import COINBASE
+from tests.jsonrpc.stub import StubNode
 
 
 def test_the_chain_id_is_the_clusters(door: Door) -> None:
     assert int(door.request("eth_chainId"), 16) == CHAIN_ID
 
 
-def test_the_block_number_follows_the_head(door: Door, cluster: MemoryCluster) -> None:
+def test_the_block_number_follows_the_head(door: Door, chain: Chain) -> None:
     assert door.request("eth_blockNumber") == "0x2"
-    cluster.seal({})
+    chain.mine()
     assert door.request("eth_blockNumber") == "0x3"
 
 
@@ -39,8 +42,8 @@ def test_the_coinbase_is_that_of_the_head(door: Door) -> None:
     ],
 )
 def test_a_follower_is_syncing_unless_it_keeps_up_with_the_chain(
-    door: Door, cluster: MemoryCluster, status: NetworkStatus, trouble: str, highest: str | None
+    stub_door: Door, stub: StubNode, status: NetworkStatus, trouble: str, highest: str | None
 ) -> None:
-    cluster.network.status, cluster.trouble = status, trouble
+    stub.network.status, stub.trouble = status, trouble
     progress = {"startingBlock": "0x0", "currentBlock": "0x2", "highestBlock": highest}
-    assert door.request("eth_syncing") == (progress if highest else False)
+    assert stub_door.request("eth_syncing") == (progress if highest else False)

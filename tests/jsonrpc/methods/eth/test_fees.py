@@ -7,8 +7,12 @@ import pytest
 from quarkparsec.jsonrpc.fees import TIP_MIN
 from quarkparsec.jsonrpc.limits import FEE_HISTORY_BLOCKS_MAX, FEE_HISTORY_REWARD_BLOCKS_MAX
 from quarkparsec.types import Epoch
-from tests.jsonrpc.cluster import Did, Door, MemoryCluster, sign
+from tests.jsonrpc.accounts import TOKENS, sign, sign_call
+from tests.jsonrpc.chain import Chain
+from tests.jsonrpc.door import Door
 from tests.jsonrpc.headers import GWEI, SHARD_GAS_LIMIT
+from tests.jsonrpc.history import NEXT_PAYMENT
+from tests.jsonrpc.stub import Did, StubNode
 
 PERCENTILES = [0, 50, 100]
 
@@ -20,56 +24,47 @@ def test_an_idle_cluster_suggests_next_to_nothing(door: Door) -> None:
 
 @pytest.mark.parametrize("is_rising", [False, True])
 def test_the_quoted_price_covers_the_latest_block_and_the_next(
-    door: Door, cluster: MemoryCluster, is_rising: bool
+    stub_door: Door, stub: StubNode, is_rising: bool
 ) -> None:
     full = {shard: [Did(sign(nonce=6), SHARD_GAS_LIMIT)] for shard in range(4)}
-    latest = cluster.seal(full if is_rising else {}).header.base_fee
+    latest = stub.seal(full if is_rising else {}).header.base_fee
     following, tip, price = (
-        int(door.request(f"eth_{name}"), 16)
+        int(stub_door.request(f"eth_{name}"), 16)
         for name in ("baseFee", "maxPriorityFeePerGas", "gasPrice")
     )
     assert (following > latest) == is_rising
     assert price == (following if is_rising else latest) + tip
 
 
-def test_a_crowded_cluster_suggests_more_than_others_paid(
-    door: Door, cluster: MemoryCluster
-) -> None:
+def test_a_crowded_cluster_suggests_more_than_others_paid(stub_door: Door, stub: StubNode) -> None:
     for nonce in range(6, 10):
         raw = sign(nonce=nonce, maxPriorityFeePerGas=3 * GWEI, maxFeePerGas=100 * GWEI)
-        cluster.seal({shard: [Did(raw, SHARD_GAS_LIMIT)] for shard in range(4)})
-    assert int(door.request("eth_maxPriorityFeePerGas"), 16) == 3 * GWEI + 1
+        stub.seal({shard: [Did(raw, SHARD_GAS_LIMIT)] for shard in range(4)})
+    assert int(stub_door.request("eth_maxPriorityFeePerGas"), 16) == 3 * GWEI + 1
 
 
-def test_the_base_fee_is_the_one_that_the_next_block_will_have(
-    door: Door, cluster: MemoryCluster
-) -> None:
+def test_the_base_fee_is_the_one_that_the_next_block_will_have(door: Door, chain: Chain) -> None:
     announced = int(door.request("eth_baseFee"), 16)
-    assert cluster.seal({}).header.base_fee == announced
+    assert chain.mine().header.base_fee == announced
 
 
-def test_the_history_tells_base_fees_and_fullness(door: Door, cluster: MemoryCluster) -> None:
+def test_the_history_tells_base_fees_and_fullness(door: Door, chain: Chain) -> None:
+    blocks = [chain.mine(NEXT_PAYMENT), chain.mine()]
     history = door.request("eth_feeHistory", "0x2", "latest", [])
-    assert history["oldestBlock"] == "0x1"
-    fees = [block.header.base_fee for block in cluster.roots[1:]]
-    announced = int(door.request("eth_baseFee"), 16)
-    assert [int(fee, 16) for fee in history["baseFeePerGas"]] == [*fees, announced]
-    limit = 4 * SHARD_GAS_LIMIT
-    assert history["gasUsedRatio"] == [151_000 / limit, 91_000 / limit]
+    assert history["oldestBlock"] == "0x3"
+    assert history["baseFeePerGas"] == [
+        hex(block.header.base_fee) for block in (*blocks, chain.mine())
+    ]
+    assert history["gasUsedRatio"] == [21_000 / (4 * SHARD_GAS_LIMIT), 0]
     assert "reward" not in history
 
 
-def test_rewards_are_weighted_by_gas_cheapest_first(door: Door, cluster: MemoryCluster) -> None:
-    cheap = sign(nonce=6, maxPriorityFeePerGas=1 * GWEI, maxFeePerGas=50 * GWEI)
-    dear = sign(nonce=7, maxPriorityFeePerGas=9 * GWEI, maxFeePerGas=50 * GWEI)
-    cluster.seal({0: [Did(dear, 30_000)], 2: [Did(cheap, 70_000)]})
-    history = door.request("eth_feeHistory", "0x1", "latest", [0, 69, 71, 100])
-    assert [int(reward, 16) for reward in history["reward"][0]] == [
-        1 * GWEI,
-        1 * GWEI,
-        9 * GWEI,
-        9 * GWEI,
-    ]
+def test_rewards_are_weighted_by_gas_cheapest_first(door: Door, chain: Chain) -> None:
+    dear = sign(nonce=6, maxPriorityFeePerGas=9 * GWEI)
+    cheap = sign_call(7, TOKENS[2], b"", maxPriorityFeePerGas=GWEI)  # READ_GAS is 52.4 % of both
+    chain.mine(dear, cheap)
+    (rewards,) = door.request("eth_feeHistory", "0x1", "latest", [0, 52, 53, 100])["reward"]
+    assert rewards == [hex(tip * GWEI) for tip in (1, 1, 9, 9)]
 
 
 def test_an_empty_block_has_rewards_of_zero(door: Door) -> None:
@@ -88,9 +83,8 @@ def test_a_history_of_no_blocks_is_empty(door: Door) -> None:
     assert door.request("eth_feeHistory", "0x0", "latest")["gasUsedRatio"] == []
 
 
-def test_a_long_history_is_cut(door: Door, cluster: MemoryCluster) -> None:
-    for _ in range(FEE_HISTORY_BLOCKS_MAX):
-        cluster.seal({})
+def test_a_long_history_is_cut(door: Door, chain: Chain) -> None:
+    chain.mine(count=FEE_HISTORY_BLOCKS_MAX)
     history = door.request("eth_feeHistory", "0xffff", "latest")
     assert len(history["gasUsedRatio"]) == FEE_HISTORY_BLOCKS_MAX
     history = door.request("eth_feeHistory", "0xffff", "latest", [50])
@@ -104,26 +98,26 @@ def test_a_history_beyond_the_head_is_refused(door: Door) -> None:
 
 @pytest.mark.parametrize("first_kept", [2, 3])
 def test_fees_are_suggested_without_earlier_blocks(
-    door: Door, cluster: MemoryCluster, first_kept: int
+    stub_door: Door, stub: StubNode, first_kept: int
 ) -> None:
-    cluster.seal({})
-    cluster.first_kept = first_kept
-    assert int(door.request("eth_maxPriorityFeePerGas"), 16) == TIP_MIN
-    assert int(door.request("eth_gasPrice"), 16) > TIP_MIN
+    stub.seal({})
+    stub.first_kept = first_kept
+    assert int(stub_door.request("eth_maxPriorityFeePerGas"), 16) == TIP_MIN
+    assert int(stub_door.request("eth_gasPrice"), 16) > TIP_MIN
 
 
 def test_the_history_is_shorter_if_its_first_blocks_are_pruned_meanwhile(
-    door: Door, cluster: MemoryCluster, monkeypatch: pytest.MonkeyPatch
+    stub_door: Door, stub: StubNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for _ in range(6):
-        cluster.seal({})
-    read = cluster.root_blocks
+        stub.seal({})
+    read = stub.root_blocks
 
     async def read_after_pruning(epochs: list[Epoch]) -> object:
-        cluster.first_kept += 1
+        stub.first_kept += 1
         return await read(epochs)
 
-    cluster.first_kept = 1
-    monkeypatch.setattr(cluster, "root_blocks", read_after_pruning)
-    history = door.request("eth_feeHistory", "0x400", "latest", [50])
+    stub.first_kept = 1
+    monkeypatch.setattr(stub, "root_blocks", read_after_pruning)
+    history = stub_door.request("eth_feeHistory", "0x400", "latest", [50])
     assert (history["oldestBlock"], len(history["reward"])) == ("0x5", 4)

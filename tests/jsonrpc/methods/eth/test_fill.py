@@ -6,13 +6,14 @@ import pytest
 import rlp
 
 from quarkparsec.chain.transaction import decode_transaction
-from quarkparsec.jsonrpc.call_errors import ExecutionReverted
 from quarkparsec.jsonrpc.fees import TIP_MIN
 from tests.jsonrpc import execution_apis
-from tests.jsonrpc.cluster import ALICE, TOKEN, Door, MemoryCluster, sign
+from tests.jsonrpc.accounts import ALICE, BOB, CHAIN_ID, REFUSER, TOKEN, text
+from tests.jsonrpc.chain import Chain
+from tests.jsonrpc.door import Door
+from tests.jsonrpc.history import LISTED, NEXT_PAYMENT
 
-CALL = {"from": ALICE.address, "to": "0x" + TOKEN.hex(), "data": "0x1234"}
-LISTED = [{"address": CALL["to"], "storageKeys": ["0x" + "00" * 32]}]
+CALL = {"from": ALICE.address, "to": text(TOKEN), "data": "0x1234"}
 SIGNED = {
     "chainId": "0x0",
     "address": CALL["to"],
@@ -26,7 +27,7 @@ KINDS = [
     ({"type": "0x0"}, 0),
     ({"gasPrice": "0xffffffffff", "accessList": LISTED}, 1),
     ({}, 2),
-    ({"to": None, "accessList": LISTED}, 2),
+    ({"to": None, "data": "0x00", "accessList": LISTED}, 2),
     ({"authorizationList": [SIGNED]}, 4),
 ]
 
@@ -35,23 +36,25 @@ def fill(door: Door, **fields: object) -> dict[str, str]:
     return door.request("eth_fillTransaction", CALL | fields)["tx"]
 
 
-def test_what_is_missing_is_what_the_other_methods_quote(
-    door: Door, cluster: MemoryCluster
-) -> None:
-    door.request("eth_sendRawTransaction", "0x" + sign(nonce=6).hex())
-    filled, price = fill(door), int(door.request("eth_gasPrice"), 16)
-    assert filled["nonce"] == door.request("eth_getTransactionCount", ALICE.address, "pending")
-    assert (filled["gas"], filled["chainId"]) == ("0x5208", door.request("eth_chainId"))
+def test_what_is_missing_is_what_the_other_methods_quote(door: Door, chain: Chain) -> None:
+    chain.send(NEXT_PAYMENT)
+    estimates = chain.spy("estimate_gas")
+    filled, price = fill(door, to=text(BOB), data="0x"), int(door.request("eth_gasPrice"), 16)
+    assert (filled["nonce"], filled["gas"], filled["chainId"]) == (
+        "0x7",
+        hex(21_000),
+        hex(CHAIN_ID),
+    )
     assert int(filled["maxPriorityFeePerGas"], 16) == TIP_MIN
     assert int(filled["maxFeePerGas"], 16) == 2 * price - TIP_MIN
-    assert cluster.calls[-1][0].max_fee_per_gas == int(filled["maxFeePerGas"], 16)
+    assert estimates.call_args.args[0].max_fee_per_gas == int(filled["maxFeePerGas"], 16)
     assert int(fill(door, type="0x0")["gasPrice"], 16) == price
 
 
-def test_what_is_given_stays_and_needs_no_estimate(door: Door, cluster: MemoryCluster) -> None:
+def test_what_is_given_stays_and_needs_no_estimate(door: Door) -> None:
     given = {"nonce": "0x0", "gas": "0x9999", "maxFeePerGas": "0x7", "value": "0x3"}
-    assert fill(door, **given).items() >= {**given, "maxPriorityFeePerGas": "0x7"}.items()
-    assert not cluster.calls
+    filled = fill(door, to=text(REFUSER), **given)
+    assert filled.items() >= {**given, "maxPriorityFeePerGas": "0x7"}.items()
 
 
 @pytest.mark.parametrize(("fields", "kind"), KINDS[:-1])
@@ -86,9 +89,9 @@ def test_each_type_has_the_published_shape(door: Door, fields: dict, kind: int) 
     assert execution_apis.complaint("eth_fillTransaction", answer) is None
 
 
-def test_a_revert_is_told_as_by_an_estimate(door: Door, cluster: MemoryCluster) -> None:
-    cluster.outcome = ExecutionReverted(b"\x01")
-    assert door.refusal("eth_fillTransaction", CALL) == door.refusal("eth_estimateGas", CALL)
+def test_a_revert_is_told_as_by_an_estimate(door: Door) -> None:
+    error = {"code": 3, "message": "execution reverted", "data": CALL["data"]}
+    assert door.refusal("eth_fillTransaction", CALL | {"to": text(REFUSER)}) == error
 
 
 @pytest.mark.parametrize(

@@ -5,7 +5,9 @@ from __future__ import annotations
 import pytest
 
 from tests.jsonrpc import execution_apis
-from tests.jsonrpc.cluster import TOKEN, TRANSFER, Door, MemoryCluster
+from tests.jsonrpc.accounts import TOKEN, TRANSFER
+from tests.jsonrpc.chain import Chain
+from tests.jsonrpc.door import Door
 
 TOPIC = "0x" + TRANSFER.hex()
 NOBODY = "0x" + "00" * 32
@@ -33,9 +35,9 @@ def test_without_a_range_the_latest_block_is_searched(door: Door) -> None:
     ],
 )
 def test_a_range_is_searched_in_the_clusters_order(
-    door: Door, first: str, last: str, found: list[int]
+    any_door: Door, first: str, last: str, found: list[int]
 ) -> None:
-    assert amounts(door, fromBlock=first, toBlock=last) == found
+    assert amounts(any_door, fromBlock=first, toBlock=last) == found
 
 
 def test_one_block_is_searched_by_its_hash(door: Door) -> None:
@@ -74,9 +76,8 @@ def test_a_range_beyond_the_head_is_refused(door: Door, first: str, last: str) -
     assert door.refusal("eth_getLogs", {"fromBlock": first, "toBlock": last}) == error
 
 
-def test_a_range_may_have_any_width(door: Door, cluster: MemoryCluster) -> None:
-    cluster.roots += [cluster.roots[-1]] * 100_000
-    object.__setattr__(cluster.seal({}).header, "number", 100_003)
+def test_a_range_may_have_any_width(door: Door, chain: Chain) -> None:
+    chain.mine(count=100_000)
     assert amounts(door, fromBlock="0x0") == [1, 2, 3, 4, 5]
 
 

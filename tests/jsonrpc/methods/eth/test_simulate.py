@@ -1,68 +1,57 @@
-"""eth_simulateV1: what the node is asked, and how its answer looks."""
+"""eth_simulateV1: how its answer looks."""
 
 from __future__ import annotations
 
-from quarkparsec.chain.log import Log
-from quarkparsec.crypto.keccak import keccak
-from quarkparsec.jsonrpc.call_errors import SimulationRefused
-from quarkparsec.types import Gas, Hash32
-from quarkparsec.wire.simulation import SimulatedBlock, SimulatedCall
-from tests.jsonrpc.cluster import ALICE, CHAIN_ID, TOKEN, Door, MemoryCluster, sign
+from tests.jsonrpc.accounts import ALICE, BOB, CHAIN_ID, READ_GAS, REFUSER, TOKEN, text, words
+from tests.jsonrpc.chain import Chain
+from tests.jsonrpc.door import Door
+from tests.jsonrpc.headers import GWEI
 
-CALL = {"from": ALICE.address, "to": "0x" + TOKEN.hex()}
-PAYLOAD = {"blockStateCalls": [{"calls": [CALL, CALL]}], "traceTransfers": True}
+CALL = {"from": ALICE.address, "to": text(TOKEN)}
 
 
-def simulated(cluster: MemoryCluster, *errors: str) -> SimulatedBlock:
-    """A block in which each call has two logs."""
-    raw, log = sign(nonce=6), Log(TOKEN, (Hash32(b"\x07" * 32),), b"\x08")
-    calls = [
-        SimulatedCall(raw, TOKEN, b"\x09", Gas(21_000), Gas(22_000), error, (log, log))
-        for error in errors
-    ]
-    return SimulatedBlock(cluster.head().header.encode(), tuple(calls))
+def payload(*calls: dict[str, str], **options: bool) -> dict[str, object]:
+    return {"blockStateCalls": [{"calls": calls}], **options}
 
 
-def test_calls_have_results_beside_their_block(door: Door, cluster: MemoryCluster) -> None:
-    cluster.simulated = [simulated(cluster, "", "out of gas", "execution reverted")]
-    (block,) = door.request("eth_simulateV1", PAYLOAD, "0x1")
-    ((asked, epoch),) = cluster.simulations
-    assert (len(asked.blocks[0].calls), asked.traces_transfers, epoch) == (2, True, 1)
-    assert asked.client == door.network_address
-    assert block["hash"] == "0x" + cluster.head().hash.hex()
-    assert block["transactions"] == ["0x" + keccak(sign(nonce=6)).hex()] * 3
+def test_calls_have_results_beside_their_block(door: Door, chain: Chain) -> None:
+    simulations = chain.spy("simulate")
+    calls = CALL, CALL | {"gas": hex(22_000)}, CALL | {"to": text(REFUSER), "data": "0x09"}
+    (block,) = door.request("eth_simulateV1", payload(*calls), "0x1")
+    assert simulations.call_args.args[0].client == door.network_address
+    assert block["parentHash"] == door.request("eth_getBlockByNumber", "0x1", False)["hash"]
+    assert (block["number"], len(set(block["transactions"]))) == ("0x2", 3)
     done, failed, reverted = block["calls"]
-    assert (done["status"], done["returnData"], done["maxUsedGas"]) == ("0x1", "0x09", "0x55f0")
-    assert [log["logIndex"] for log in done["logs"] + failed["logs"]] == [
-        "0x0",
-        "0x1",
-        "0x2",
-        "0x3",
-    ]
+    assert (done["status"], done["returnData"]) == ("0x1", text(words(7)))
+    assert done["gasUsed"] == done["maxUsedGas"] == hex(READ_GAS)
     assert failed["error"] == {"code": -32015, "message": "vm execution error: out of gas"}
     assert reverted["error"] == {"code": 3, "message": "execution reverted", "data": "0x09"}
 
 
-def test_whole_transactions_have_the_sender_that_the_call_names(
-    door: Door, cluster: MemoryCluster
-) -> None:
-    cluster.simulated = [simulated(cluster, "")]
-    (block,) = door.request("eth_simulateV1", PAYLOAD | {"returnFullTransactions": True})
+def test_logs_are_counted_over_the_block_with_those_of_traced_transfers(door: Door) -> None:
+    calls = CALL | {"data": text(words(10, 11))}, CALL | {"to": text(BOB), "value": hex(12)}
+    (block,) = door.request("eth_simulateV1", payload(*calls, traceTransfers=True))
+    logs = [log for call in block["calls"] for log in call["logs"]]
+    assert [(log["logIndex"], log["data"]) for log in logs] == [
+        (hex(index), text(words(10 + index))) for index in range(3)
+    ]
+    assert logs[-1]["transactionHash"] == block["transactions"][1]
+
+
+def test_whole_transactions_have_the_sender_that_the_call_names(door: Door) -> None:
+    wanted = payload(CALL | {"from": text(BOB)}, returnFullTransactions=True)
+    (block,) = door.request("eth_simulateV1", wanted)
     (transaction,) = block["transactions"]
-    assert transaction["from"] == "0x" + TOKEN.hex()
-    assert transaction["blockHash"] == block["hash"]
+    assert (transaction["from"], transaction["blockHash"]) == (text(BOB), block["hash"])
 
 
-def test_a_refusal_keeps_its_code(door: Door, cluster: MemoryCluster) -> None:
-    async def refuse(*_: object) -> None:
-        raise SimulationRefused(-38010, "nonce too low")
-
-    cluster.simulate = refuse  # type: ignore[assignment,method-assign]
-    refusal = {"code": -38010, "message": "nonce too low"}
-    assert door.refusal("eth_simulateV1", PAYLOAD) == refusal
+def test_a_refusal_keeps_its_code(door: Door) -> None:
+    used = CALL | {"nonce": "0x5", "maxFeePerGas": hex(GWEI)}
+    error = door.refusal("eth_simulateV1", payload(used, validation=True))
+    assert error["code"] == -38010
+    assert "nonce too low" in error["message"]
 
 
 def test_a_call_for_another_chain_is_refused(door: Door) -> None:
-    elsewhere = {"blockStateCalls": [{"calls": [CALL | {"chainId": "0x1"}]}]}
-    words = f"chainId does not match node's (have=1, want={CHAIN_ID})"
-    assert door.refusal("eth_simulateV1", elsewhere)["message"] == words
+    error = door.refusal("eth_simulateV1", payload(CALL | {"chainId": "0x1"}))
+    assert error["message"] == f"chainId does not match node's (have=1, want={CHAIN_ID})"

@@ -6,16 +6,27 @@ from unittest.mock import AsyncMock
 
 import pytest
 
+from quarkparsec.chain.header import Header
 from quarkparsec.errors import PrunedHistory
-from tests.jsonrpc.cluster import ALICE, TOKEN, Door, MemoryCluster, sign
+from quarkparsec.shard.queries.shard import Shard
+from tests.jsonrpc.accounts import ALICE, BOB, CREATED, TOKEN, TOKEN_CODE, hash_of, text
+from tests.jsonrpc.door import Door
+from tests.jsonrpc.history import CREATED_CODE, NEXT_PAYMENT
 
-CONTRACT = "0x" + TOKEN.hex()
+CONTRACT = text(TOKEN)
 STRANGER = "0x" + "99" * 20
 
 
 @pytest.mark.parametrize("block", [(), ("latest",), ("pending",), (None,), ("0x2",)])
 def test_the_block_may_be_left_out(door: Door, block: tuple[object, ...]) -> None:
-    assert door.request("eth_getBalance", ALICE.address, *block) == hex(10**18)
+    assert door.request("eth_getBalance", text(BOB), *block) == "0x1"
+
+
+def test_an_earlier_block_has_the_state_of_its_time(door: Door) -> None:
+    assert door.request("eth_getBalance", ALICE.address, "0x0") == hex(10**18)
+    assert door.request("eth_getTransactionCount", ALICE.address, "0x1") == "0x3"
+    codes = [door.request("eth_getCode", text(CREATED), block) for block in ("0x0", "0x1")]
+    assert codes == ["0x", text(CREATED_CODE)]
 
 
 def test_who_does_not_exist_has_nothing(door: Door) -> None:
@@ -26,13 +37,13 @@ def test_who_does_not_exist_has_nothing(door: Door) -> None:
 
 
 def test_the_pending_nonce_counts_the_pool_at_once(door: Door) -> None:
-    door.request("eth_sendRawTransaction", "0x" + sign(nonce=6).hex())
+    door.request("eth_sendRawTransaction", text(NEXT_PAYMENT))
     assert door.request("eth_getTransactionCount", ALICE.address, "latest") == "0x6"
     assert door.request("eth_getTransactionCount", ALICE.address, "pending") == "0x7"
 
 
 def test_code_and_storage_of_a_contract(door: Door) -> None:
-    assert door.request("eth_getCode", CONTRACT, "latest") == "0x6000"
+    assert door.request("eth_getCode", CONTRACT, "latest") == text(TOKEN_CODE)
     word = "0x" + "00" * 31 + "07"
     assert door.request("eth_getStorageAt", CONTRACT, "0x2", "latest") == word
     assert door.request("eth_getStorageAt", CONTRACT, "0x" + "00" * 31 + "02") == word
@@ -47,28 +58,43 @@ def test_state_of_a_block_that_does_not_exist_is_an_error(door: Door, method: st
 def test_a_proof_names_the_slots_that_were_asked(door: Door) -> None:
     proof = door.request("eth_getProof", CONTRACT, ["0x2", "0x2"])
     assert [(slot["key"], slot["value"]) for slot in proof["storageProof"]] == [("0x2", "0x7")] * 2
-    assert proof["accountProof"] == ["0xc180"]
+    assert proof["codeHash"] == hash_of(TOKEN_CODE)
+    assert hash_of(bytes.fromhex(proof["storageProof"][0]["proof"][0][2:])) == proof["storageHash"]
+    state_root = door.request("eth_getBlockByNumber", "latest", False)["stateRoot"]
+    assert hash_of(bytes.fromhex(proof["shardProof"][0][2:])) == state_root
+    shard_header = Header.decode(bytes.fromhex(proof["shardHeader"][2:]))
+    assert hash_of(bytes.fromhex(proof["accountProof"][0][2:])) == text(shard_header.state_root)
 
 
-def test_proofs_exist_as_far_back_as_the_shard_can_go(door: Door, cluster: MemoryCluster) -> None:
+def keep_proofs_from(first: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Let shards prove only their latest state, and those from block `first` on."""
+    prove = Shard.prove
+
+    def prove_if_kept(shard, recipient, slots, epoch, *roots):
+        if epoch is not None and epoch < first:
+            raise PrunedHistory(f"the state of block {epoch} is no longer kept")
+        return prove(shard, recipient, slots, epoch, *roots)
+
+    monkeypatch.setattr(Shard, "prove", prove_if_kept)
+
+
+def test_proofs_exist_as_far_back_as_the_shard_can_go(door, monkeypatch) -> None:
     assert door.request("eth_getProof", CONTRACT, [], "0x1")["address"] == CONTRACT
-    cluster.oldest_state = 2
+    keep_proofs_from(2, monkeypatch)
     assert door.request("eth_getProof", CONTRACT, [], "0x2")["address"] == CONTRACT
     refusal = door.refusal("eth_getProof", CONTRACT, [], "0x1")
     assert refusal["code"] == 4444
     assert "--history.proofs" in refusal["message"]
 
 
-def test_a_proof_without_its_state_names_no_option(door, cluster, monkeypatch):
-    monkeypatch.setattr(cluster, "request", AsyncMock(side_effect=PrunedHistory("no state")))
+def test_a_proof_without_its_state_names_no_option(door, chain):
+    chain.node.request = AsyncMock(side_effect=PrunedHistory("no state"))
     refusal = door.refusal("eth_getProof", CONTRACT, [], "0x1")
     assert (refusal["code"], refusal["message"]) == (4444, "pruned history unavailable")
 
 
-def test_the_latest_state_is_proven_even_if_the_shard_is_ahead_for_good(
-    door: Door, cluster: MemoryCluster
-) -> None:
-    cluster.oldest_state = 3
+def test_the_latest_state_is_proven_even_if_the_shard_is_ahead_for_good(door, monkeypatch) -> None:
+    keep_proofs_from(3, monkeypatch)
     assert door.request("eth_getProof", CONTRACT, [], "latest")["address"] == CONTRACT
 
 

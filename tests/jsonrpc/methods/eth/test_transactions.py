@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+from unittest.mock import AsyncMock
+
 import pytest
 
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.jsonrpc.limits import RECEIPT_WAIT_MS, RPC_BATCH_PARALLEL_MAX
-from quarkparsec.jsonrpc.node import TransactionStatus
-from quarkparsec.types import Epoch, ShardId, Stage
-from tests.jsonrpc.cluster import ALICE, Did, Door, MemoryCluster, sign
+from tests.jsonrpc.accounts import ALICE, hash_of, sign, text
+from tests.jsonrpc.chain import Chain
+from tests.jsonrpc.door import Door
 from tests.jsonrpc.headers import GWEI
+from tests.jsonrpc.history import DIRECT, HASHES, NEXT_PAYMENT
+from tests.jsonrpc.stub import StubNode
 
 UNKNOWN = "0x" + "de" * 32
 
@@ -24,8 +28,9 @@ def send(door: Door, raw: bytes) -> str:
     "fields", [{}, {"gasPrice": GWEI}, {"gasPrice": GWEI, "type": 1, "accessList": []}]
 )
 def test_a_sent_transaction_is_answered_with_its_hash_and_waits(
-    door: Door, fields: dict[str, object]
+    door: Door, chain: Chain, fields: dict[str, object]
 ) -> None:
+    chain.node.committed = AsyncMock(return_value=None)
     raw = sign(nonce=6, **fields)
     assert send(door, raw) == "0x" + keccak(raw).hex()
     waiting = door.request("eth_getTransactionByHash", "0x" + keccak(raw).hex())
@@ -72,6 +77,8 @@ def test_what_is_no_transaction_is_refused(door: Door, raw: object, code: int, w
         ({"maxFeePerGas": 1}, "max priority fee per gas higher than max fee per gas"),
         ({"nonce": 2**64 - 1}, "nonce has max value"),
         ({"value": 2**256 - 1}, "insufficient funds"),
+        ({"nonce": 6, "value": 10**18}, "insufficient funds"),
+        ({"nonce": 5}, "nonce too low"),
     ],
 )
 def test_refused_transactions_are_refused_in_the_words_that_libraries_look_for(
@@ -90,14 +97,17 @@ def test_a_transaction_sent_twice_is_already_known(door: Door) -> None:
     assert error == {"code": -32000, "message": "already known"}
 
 
-def test_a_transaction_is_the_same_by_hash_by_place_and_in_its_block(door: Door) -> None:
+def test_a_transaction_is_the_same_by_hash_by_place_and_in_its_block(any_door: Door) -> None:
     for number in ("0x1", "0x2"):
-        block = door.request("eth_getBlockByNumber", number, True)
+        block = any_door.request("eth_getBlockByNumber", number, True)
+        assert [transaction["hash"] for transaction in block["transactions"]] == HASHES[number]
         for transaction in block["transactions"]:
             place = transaction["transactionIndex"]
-            by_number = door.request("eth_getTransactionByBlockNumberAndIndex", number, place)
-            by_hash = door.request("eth_getTransactionByBlockHashAndIndex", block["hash"], place)
-            assert door.request("eth_getTransactionByHash", transaction["hash"]) == transaction
+            by_number = any_door.request("eth_getTransactionByBlockNumberAndIndex", number, place)
+            by_hash = any_door.request(
+                "eth_getTransactionByBlockHashAndIndex", block["hash"], place
+            )
+            assert any_door.request("eth_getTransactionByHash", transaction["hash"]) == transaction
             assert by_number == by_hash == transaction
 
 
@@ -108,75 +118,69 @@ def test_a_place_beyond_the_last_transaction_is_empty(door: Door) -> None:
 
 
 def test_the_answer_about_a_waiting_transaction_comes_with_its_block(
-    door: Door, cluster: MemoryCluster
+    door: Door, chain: Chain
 ) -> None:
-    raw = sign(nonce=6)
-    wanted = send(door, raw)
-    cluster.on_wait = lambda: cluster.seal({2: [Did(raw)]})
+    wanted, waits = send(door, NEXT_PAYMENT), chain.mine_for_waiters()
     receipt = door.request("eth_getTransactionReceipt", wanted)
     assert (receipt["transactionHash"], receipt["blockNumber"]) == (wanted, "0x3")
-    assert cluster.waits == [(keccak(raw), door.network_address, RECEIPT_WAIT_MS)]
     assert door.request("eth_getTransactionReceipt", wanted) == receipt
-    assert len(cluster.waits) == 1
+    waits.assert_called_once_with(keccak(NEXT_PAYMENT), door.network_address, RECEIPT_WAIT_MS)
 
 
-def test_only_the_first_fields_of_a_batch_wait_for_a_block(
-    door: Door, cluster: MemoryCluster
-) -> None:
-    wanted = send(door, sign(nonce=6))
+def test_only_the_first_fields_of_a_batch_wait_for_a_block(door: Door, chain: Chain) -> None:
+    chain.node.committed = waits = AsyncMock(return_value=None)
+    wanted, count = send(door, NEXT_PAYMENT), RPC_BATCH_PARALLEL_MAX + 9
     asked = {"jsonrpc": "2.0", "method": "eth_getTransactionReceipt", "params": [wanted]}
-    answers = door.exchange([{**asked, "id": each} for each in range(RPC_BATCH_PARALLEL_MAX + 9)])
-    assert [answer["result"] for answer in answers] == [None] * (RPC_BATCH_PARALLEL_MAX + 9)
-    assert len(cluster.waits) == RPC_BATCH_PARALLEL_MAX
+    answers = door.exchange([{**asked, "id": number} for number in range(count)])
+    assert [answer["result"] for answer in answers] == [None] * count
+    assert waits.call_count == RPC_BATCH_PARALLEL_MAX
 
 
 @pytest.mark.parametrize(
     ("asked", "limit_ms"), [((), 2_000), (("0x64",), 100), ((100,), 100), ((10**9,), 20_000)]
 )
 def test_a_transaction_can_be_sent_and_answered_with_its_receipt(
-    door: Door, cluster: MemoryCluster, asked: tuple[object, ...], limit_ms: int
+    door: Door, chain: Chain, asked: tuple[object, ...], limit_ms: int
 ) -> None:
-    raw = sign(nonce=6)
-    cluster.on_wait = lambda: cluster.seal({2: [Did(raw)]})
-    receipt = door.request("eth_sendRawTransactionSync", "0x" + raw.hex(), *asked)
-    assert receipt == door.request("eth_getTransactionReceipt", receipt["transactionHash"])
-    assert cluster.waits == [(keccak(raw), door.network_address, limit_ms)]
+    waits = chain.mine_for_waiters()
+    receipt = door.request("eth_sendRawTransactionSync", text(NEXT_PAYMENT), *asked)
+    assert receipt == door.request("eth_getTransactionReceipt", hash_of(NEXT_PAYMENT))
+    waits.assert_called_once_with(keccak(NEXT_PAYMENT), door.network_address, limit_ms)
 
 
 @pytest.mark.parametrize(
-    ("stage", "is_queued", "error"),
+    ("nonce", "code", "message"),
     [
-        (Stage.ADMITTED, False, (4, "The transaction was added to the pool, but wasn't")),
-        (Stage.ADMITTED, True, (5, "The transaction is in the pool, but waits for")),
-        (Stage.REFUSED, False, (-32000, "insufficient funds")),
+        (6, 4, "The transaction was added to the pool, but wasn't processed in 1 ms"),
+        (7, 5, "The transaction is in the pool, but waits for an earlier nonce or for money"),
     ],
 )
-def test_a_transaction_without_a_receipt_is_answered_with_the_reason(
-    door: Door, cluster: MemoryCluster, stage: Stage, is_queued: bool, error: tuple[int, str]
-) -> None:
-    raw = sign(nonce=6)
-    status = TransactionStatus(
-        stage, ShardId(2), Epoch(3), None, 0, is_queued, "insufficient funds"
-    )
-    cluster.on_the_way[keccak(raw)] = status
-    answer = door.refusal("eth_sendRawTransactionSync", "0x" + raw.hex())
-    assert (answer["code"], answer["message"][: len(error[1])]) == error
-    assert answer.get("data") == (None if stage is Stage.REFUSED else "0x" + keccak(raw).hex())
+def test_a_transaction_without_a_receipt_is_answered_with_the_reason(door, nonce, code, message):
+    raw = sign(nonce=nonce)
+    error = {"code": code, "message": message, "data": hash_of(raw)}
+    assert door.refusal("eth_sendRawTransactionSync", text(raw), 1) == error
 
 
-def test_nothing_is_told_of_an_epoch_beyond_the_head(door: Door, cluster: MemoryCluster) -> None:
-    found = next(mined for mined in cluster.mined.values() if mined.block.epoch == 2)
-    wanted = keccak(found.entry.raw)
-    cluster.mined[wanted] = found._replace(block=found.block._replace(epoch=Epoch(3)))
-    assert door.request("eth_getTransactionByHash", "0x" + wanted.hex()) is None
-    assert door.request("eth_getTransactionReceipt", "0x" + wanted.hex()) is None
+def test_a_transaction_that_is_dropped_meanwhile_is_answered_with_the_reason(door, chain):
+    async def drop(transaction_hash, *_):
+        await chain.node.drop(transaction_hash)
+
+    chain.node.committed = drop
+    error = {"code": -32000, "message": "dropped by the chain's owner"}
+    assert door.refusal("eth_sendRawTransactionSync", text(NEXT_PAYMENT)) == error
 
 
-def test_a_raw_transaction_is_what_was_sent(door, cluster) -> None:
-    raw = sign(nonce=6)
+def test_nothing_is_told_of_an_epoch_beyond_the_head(stub_door: Door, stub: StubNode) -> None:
+    stub.roots.pop()
+    assert stub_door.request("eth_getTransactionByHash", hash_of(DIRECT)) is None
+    assert stub_door.request("eth_getTransactionReceipt", hash_of(DIRECT)) is None
+
+
+def test_a_raw_transaction_is_what_was_sent(door, chain) -> None:
+    raw = sign(nonce=7)
     sent, spelled = send(door, raw), "0x" + raw.hex()
     assert door.request("eth_getRawTransactionByHash", sent) == spelled
-    known = "0x" + cluster.seal({0: [Did(sign(nonce=7))], 2: [Did(raw)]}).hash.hex()
+    known = text(chain.mine(NEXT_PAYMENT).hash)
     assert door.request("eth_getRawTransactionByHash", sent) == spelled
     assert door.request("eth_getRawTransactionByBlockHashAndIndex", known, "0x1") == spelled
     assert door.request("eth_getRawTransactionByBlockNumberAndIndex", "0x3", "0x1") == spelled
@@ -187,8 +191,8 @@ def test_a_raw_transaction_is_what_was_sent(door, cluster) -> None:
 
 @pytest.mark.parametrize(("pace_ms", "longer_ms"), [(500, 500), (60_000, 0)])
 def test_the_wait_for_a_receipt_outlasts_the_time_between_two_blocks(
-    door: Door, cluster: MemoryCluster, pace_ms: int, longer_ms: int
+    door: Door, chain: Chain, pace_ms: int, longer_ms: int
 ) -> None:
-    cluster.min_epoch_ms = pace_ms
-    assert door.request("eth_getTransactionReceipt", send(door, sign(nonce=6))) is None
-    assert [limit_ms for _, _, limit_ms in cluster.waits] == [RECEIPT_WAIT_MS + longer_ms]
+    chain.node.min_epoch_ms, waits = pace_ms, chain.mine_for_waiters()
+    door.request("eth_getTransactionReceipt", send(door, NEXT_PAYMENT))
+    assert waits.call_args.args[-1] == RECEIPT_WAIT_MS + longer_ms

@@ -1,4 +1,4 @@
-"""What a MemoryCluster has for other clusters. Its signatures are placeholders, and its blocks have no bodies."""
+"""What a StubNode has for other clusters. Its signatures are placeholders, and its blocks have no bodies."""
 
 from types import SimpleNamespace
 
@@ -9,7 +9,7 @@ from quarkparsec.wire.queries import Encoded, Nothing
 SIGNATURE = b"signed"
 
 
-class MemoryNetwork:
+class StubNetwork:
     """A NetworkApi."""
 
     genesis = SimpleNamespace(hash=b"\x11" * 32)
@@ -44,5 +44,5 @@ class MemoryNetwork:
         return self.answers.get(type(query), Nothing())
 
     def _signed(self, first, count):
-        blocks = [each.encode() for each in self._roots[first : first + count]]
+        blocks = [block.encode() for block in self._roots[first : first + count]]
         return wire.SignedRoots(blocks, [[] for _ in blocks], SIGNATURE)
