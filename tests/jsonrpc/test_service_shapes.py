@@ -58,6 +58,25 @@ SHAPES: list[tuple[str, tuple[object, ...]]] = [
     ],
 ]
 
+ADDED = {
+    "eth_getProof": {
+        *("blockNumber", "blockHash", "shardCount", "shardCountProof"),
+        *("shardId", "shardProof", "shardHeader", "home"),
+    },
+    "eth_getTransactionReceipt": {"revertReason"},
+    "eth_getBlockReceipts": {"revertReason"},
+}
+"""The only fields that the schemas forbid, and the node adds on purpose: see proofs.md and calls.md in
+docs/reference."""
+
+
+def without_added(method: str, result: object) -> object:
+    if isinstance(result, list):
+        return [without_added(method, item) for item in result]
+    if isinstance(result, dict):
+        return {name: value for name, value in result.items() if name not in ADDED.get(method, ())}
+    return result
+
 
 @pytest.mark.slow
 @execution_apis.needed
@@ -65,7 +84,8 @@ SHAPES: list[tuple[str, tuple[object, ...]]] = [
 def test_results_have_the_published_shape(
     door: Door, method: str, params: tuple[object, ...]
 ) -> None:
-    assert execution_apis.complaint(method, door.request(method, *params)) is None
+    result = without_added(method, door.request(method, *params))
+    assert execution_apis.complaint(method, result) is None
 
 
 @execution_apis.needed
@@ -81,7 +101,7 @@ def test_what_is_found_by_hash_has_the_published_shape(door: Door) -> None:
             assert execution_apis.complaint(method, door.request(method, *params)) is None
         for transaction_hash in block["transactions"]:
             for method in ("eth_getTransactionByHash", "eth_getTransactionReceipt"):
-                result = door.request(method, transaction_hash)
+                result = without_added(method, door.request(method, transaction_hash))
                 assert result is not None
                 assert execution_apis.complaint(method, result) is None
 
