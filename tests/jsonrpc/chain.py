@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import AsyncExitStack, contextmanager
 from pathlib import Path
 from typing import Any
@@ -45,12 +45,15 @@ class Chain:
     It runs only during a call of a method, or a request at one of its doors.
     """
 
-    def __init__(self, **genesis_fields: Any) -> None:
+    def __init__(self, *blocks: Sequence[bytes], **genesis_fields: Any) -> None:
+        """`blocks` are the transactions of its first blocks."""
         self._identity = Identity(Path(), _CONFIG, _genesis(genesis_fields), b"")
         self._runner = asyncio.Runner(loop_factory=_SteadyLoop)
         self._gateway = AsyncExitStack()
         self.run = self._runner.run
         self.run(self._start())
+        for raws in blocks:
+            self.mine(*raws)
 
     def close(self) -> None:
         self.run(self._gateway.aclose())

@@ -15,9 +15,7 @@ from tests.jsonrpc.stub import Did, StubNode, transfer_log
 
 @pytest.fixture(scope="session")
 def shared_chain() -> Iterator[Chain]:
-    with closing(Chain()) as chain:
-        for raws in history.BLOCKS.values():
-            chain.mine(*raws)
+    with closing(Chain(*history.BLOCKS.values())) as chain:
         yield chain
 
 

@@ -83,10 +83,10 @@ class Did(NamedTuple):
     callees: tuple[Recipient, ...] = ()
 
 
-def transfer_log(amount: int = 7, token: Recipient = TOKEN) -> Log:
+def transfer_log(amount: int = 7) -> Log:
     """An ERC-20 transfer from nobody to Bob."""
     topics = (TRANSFER, Hash32(bytes(32)), Hash32(bytes(12) + BOB))
-    return Log(token, topics, amount.to_bytes(32, "big"))
+    return Log(TOKEN, topics, amount.to_bytes(32, "big"))
 
 
 class StubNode:

@@ -13,7 +13,6 @@ from quarkparsec.chain.log import LogFilter
 from quarkparsec.jsonrpc.pubsub.log_pages import find_pages
 from tests.jsonrpc.accounts import ALICE, TOKENS, hash_of, sign_call, text, words
 from tests.jsonrpc.chain import Chain
-from tests.jsonrpc.door import Door
 
 SHARDS = (3, 0, 3, 3, 1, 0, 3)
 LOG_COUNTS = (2, 1, 0, 1, 3, 1, 1)
@@ -38,13 +37,12 @@ INDEXES = list(map(hex, range(len(RAWS))))
 @pytest.fixture(scope="module")
 def shared_chain():
     """Block 1 has all transactions of the sender."""
-    with closing(Chain()) as chain:
-        chain.mine(*RAWS)
+    with closing(Chain(RAWS)) as chain:
         yield chain
 
 
 @pytest.fixture(params=[None, 7], ids=["cluster", "key"])
-def door(request, chain) -> Door:
+def door(request, chain):
     return chain.door(request.param)
 
 

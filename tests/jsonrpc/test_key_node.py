@@ -28,7 +28,6 @@ from tests.jsonrpc.accounts import (
     words,
 )
 from tests.jsonrpc.chain import Chain
-from tests.jsonrpc.door import Door
 from tests.jsonrpc.headers import GWEI
 from tests.jsonrpc.history import NEXT_PAYMENT
 
@@ -38,24 +37,22 @@ NETWORK = key_chain_id(CHAIN_ID, KEY)
 
 
 @pytest.fixture
-def door(chain: Chain) -> Door:
+def door(chain):
     return chain.door(KEY)
 
 
 @pytest.fixture
-def other(chain: Chain) -> Door:
+def other(chain):
     return chain.door(OTHER)
 
 
-def test_the_network_has_the_chain_id_of_its_key(door: Door) -> None:
+def test_the_network_has_the_chain_id_of_its_key(door) -> None:
     assert door.request("eth_chainId") == hex(NETWORK)
     assert door.request("net_version") == str(NETWORK)
     assert door.request("qp_getCluster")["chainId"] == hex(CHAIN_ID)
 
 
-def test_a_user_under_the_key_is_shown_and_one_under_another_is_without_money(
-    door: Door, other: Door
-) -> None:
+def test_a_user_under_the_key_is_shown_and_one_under_another_is_without_money(door, other) -> None:
     carol = CAROL.address
     for network, balance in ((door, 10**18), (other, 0)):
         assert network.request("eth_getBalance", carol) == hex(balance)
@@ -64,7 +61,7 @@ def test_a_user_under_the_key_is_shown_and_one_under_another_is_without_money(
     assert "nothing to prove under key" in other.refusal("eth_getProof", carol, [])["message"]
 
 
-def test_a_contract_is_the_same_under_every_key(door: Door, other: Door) -> None:
+def test_a_contract_is_the_same_under_every_key(door, other) -> None:
     token = text(PLACED)
     for network in (door, other):
         assert network.request("eth_getBalance", token) == "0x1"
@@ -79,12 +76,12 @@ def test_the_contract_rule_hides_the_code_from_other_keys() -> None:
     assert codes == [text(TOKEN_CODE), "0x600080fd"]
 
 
-def test_an_address_may_still_be_of_any_key(other: Door) -> None:
+def test_an_address_may_still_be_of_any_key(other) -> None:
     assert other.request("qp_getBalance", f"{CAROL.address}{KEY:08x}") == hex(10**18)
 
 
 @pytest.mark.parametrize("method", ["eth_call", "eth_estimateGas"])
-def test_calls_run_under_the_key(door: Door, other: Door, method: str) -> None:
+def test_calls_run_under_the_key(door, other, method: str) -> None:
     payment = {"from": CAROL.address, "to": text(BOB), "value": "0x1"}
     assert door.request(method, payment | {"chainId": hex(NETWORK)})
     assert "insufficient funds" in other.refusal(method, payment)["message"]
@@ -92,7 +89,7 @@ def test_calls_run_under_the_key(door: Door, other: Door, method: str) -> None:
     assert door.refusal(method, payment | {"chainId": hex(CHAIN_ID)})["message"] == message
 
 
-def test_a_transaction_of_the_network_is_taken(door: Door, chain: Chain) -> None:
+def test_a_transaction_of_the_network_is_taken(door, chain) -> None:
     raw = sign(CAROL, nonce=3, chainId=NETWORK, value=5)
     assert door.request("eth_sendRawTransaction", text(raw)) == hash_of(raw)
     chain.mine()
@@ -109,7 +106,7 @@ def test_a_transaction_of_the_network_is_taken(door: Door, chain: Chain) -> None
     ],
     ids=["cluster's", "another key's", "another cluster's", "native"],
 )
-def test_a_transaction_of_another_network_is_refused(door: Door, raw: bytes) -> None:
+def test_a_transaction_of_another_network_is_refused(door, raw: bytes) -> None:
     have = decode_transaction(raw).chain_id
     words = f"invalid chain id for signer: have {have} want {NETWORK}"
     for method in ("eth_sendRawTransaction", "qp_sendRawTransaction"):
@@ -118,7 +115,7 @@ def test_a_transaction_of_another_network_is_refused(door: Door, raw: bytes) -> 
     assert door.request("eth_getTransactionByHash", hash_of(raw)) is None
 
 
-def test_of_many_only_the_networks_own_are_taken_each_with_its_answer(door: Door) -> None:
+def test_of_many_only_the_networks_own_are_taken_each_with_its_answer(door) -> None:
     first, second = (sign(CAROL, chainId=NETWORK, nonce=nonce) for nonce in (3, 4))
     raws = [NEXT_PAYMENT, first, b"\x02\xc0", second]
     answers = door.exchange(
@@ -137,7 +134,7 @@ def test_of_many_only_the_networks_own_are_taken_each_with_its_answer(door: Door
     assert door.request("txpool_status") == {"pending": "0x2", "queued": "0x0"}
 
 
-def test_blocks_and_receipts_are_the_clusters(door: Door, chain: Chain) -> None:
+def test_blocks_and_receipts_are_the_clusters(door, chain) -> None:
     block = door.request("eth_getBlockByNumber", "0x1", False)
     assert block == chain.door().request("eth_getBlockByNumber", "0x1", False)
     assert door.request("eth_getBlockByHash", block["hash"], False) == block
@@ -166,7 +163,7 @@ def test_a_wallet_signs_for_the_network_and_its_signature_is_read(fees: dict[str
     assert Wallet.recover_transaction(signed.raw_transaction) == ALICE.address
 
 
-def test_no_storage_is_read_of_nobody(door: Door) -> None:
+def test_no_storage_is_read_of_nobody(door) -> None:
     nobody = "0x" + "99" * 20
     assert door.request("eth_getBalance", nobody) == "0x0"
     assert door.request("eth_getStorageAt", nobody, "0x0") == "0x" + bytes(Slot(bytes(32))).hex()

@@ -15,7 +15,6 @@ from quarkparsec.jsonrpc.searches import logs
 from quarkparsec.shard.queries.blocks import ReadBodySize
 from tests.jsonrpc.accounts import TOKEN, TOKENS, hash_of, sign_call, text, words
 from tests.jsonrpc.chain import Chain
-from tests.jsonrpc.door import Door
 from tests.jsonrpc.history import BLOCKS, busy_block
 
 REQUESTS = [
@@ -33,9 +32,7 @@ REQUESTS = [
 @pytest.fixture(scope="module")
 def shared_chain() -> Iterator[Chain]:
     """The history, and then the busy block."""
-    with closing(Chain()) as chain:
-        for raws in (*BLOCKS.values(), busy_block()):
-            chain.mine(*raws)
+    with closing(Chain(*BLOCKS.values(), busy_block())) as chain:
         yield chain
 
 
@@ -48,9 +45,7 @@ def stream_everything(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("asked", REQUESTS, ids=str)
-def test_a_stream_has_the_same_result(
-    door: Door, monkeypatch: pytest.MonkeyPatch, asked: Any
-) -> None:
+def test_a_stream_has_the_same_result(door, monkeypatch: pytest.MonkeyPatch, asked: Any) -> None:
     whole = door.request(*asked)
     assert whole
     assert not door.pieces
@@ -62,7 +57,7 @@ def test_a_stream_has_the_same_result(
 
 
 def test_a_filter_streams_the_logs_of_a_long_block(
-    chain: Chain, door: Door, monkeypatch: pytest.MonkeyPatch
+    chain, door, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     filter_id = door.request("eth_newFilter", {})
     chain.mine(sign_call(6 + len(busy_block()), TOKEN, words(*range(9))))
@@ -74,7 +69,7 @@ def test_a_filter_streams_the_logs_of_a_long_block(
 
 
 def test_a_batch_with_streams_is_in_order_and_needs_room_for_one(
-    door: Door, monkeypatch: pytest.MonkeyPatch
+    door, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     batch = [
         {"jsonrpc": "2.0", "id": number, "method": method, "params": params}
@@ -91,7 +86,7 @@ def test_a_batch_with_streams_is_in_order_and_needs_room_for_one(
 
 
 def test_a_block_that_only_its_gas_makes_seem_long_is_not_streamed(
-    chain: Chain, door: Door, monkeypatch: pytest.MonkeyPatch
+    chain, door, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(long_blocks, "RPC_RESPONSE_BYTES_MAX", 200_000)
     assert chain.node.head().header.gas_used // 4 > 200_000
@@ -100,7 +95,7 @@ def test_a_block_that_only_its_gas_makes_seem_long_is_not_streamed(
 
 
 def test_slaves_without_pages_still_give_a_whole_block(
-    door: Door, monkeypatch: pytest.MonkeyPatch
+    door, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def unknown(*_: object) -> int:
         raise InvalidInput("a malformed query")

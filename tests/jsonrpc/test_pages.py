@@ -9,7 +9,6 @@ from quarkparsec.jsonrpc.pages import page
 from quarkparsec.wire.health import ClusterHealth, ReplicaStage, ReplicaView, Starving
 from quarkparsec.wire.members import Certification
 from quarkparsec.wire.network import NetworkStatus
-from tests.jsonrpc.stub import StubNode
 
 HOST = "127.0.0.1:8545"
 STARVING_IN_SHARD_1 = ClusterHealth(
@@ -24,18 +23,18 @@ STARVING_IN_SHARD_1 = ClusterHealth(
 )
 
 
-def test_the_first_page_says_what_this_is_and_how_to_use_it(stub: StubNode) -> None:
+def test_the_first_page_says_what_this_is_and_how_to_use_it(stub) -> None:
     status, text = page(stub, "/", HOST)
     assert status == 200
     assert f"chain id is {stub.chain_id}" in text
     assert f"curl http://{HOST}/ " in text
 
 
-def test_there_are_no_other_pages(stub: StubNode) -> None:
+def test_there_are_no_other_pages(stub) -> None:
     assert page(stub, "/key/00000000", HOST).status == 404
 
 
-def test_a_cluster_is_healthy_until_something_is_in_trouble(stub: StubNode) -> None:
+def test_a_cluster_is_healthy_until_something_is_in_trouble(stub) -> None:
     assert page(stub, "/health", HOST) == (200, "ok\n")
     stub.shard_troubles[3] = "slave-1 can't be reached"
     assert page(stub, "/health", HOST) == (503, "shard 3: slave-1 can't be reached\n")
@@ -60,7 +59,7 @@ def test_a_producer_is_not_healthy_while_a_transaction_starves_without_blocks(st
 
 
 def test_what_is_left_in_the_pool_of_a_follower_does_not_starve(
-    stub: StubNode, monkeypatch: pytest.MonkeyPatch
+    stub, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     stub.cluster_health = STARVING_IN_SHARD_1
     view = stub.cluster_view()._replace(network=NetworkStatus(follows=True))
@@ -68,7 +67,7 @@ def test_what_is_left_in_the_pool_of_a_follower_does_not_starve(
     assert page(stub, "/health", HOST) == (200, "ok\n")
 
 
-def test_a_cluster_without_a_known_head_is_not_healthy(stub: StubNode) -> None:
+def test_a_cluster_without_a_known_head_is_not_healthy(stub) -> None:
     stub.fault = Unavailable("no master leads the chain")
     assert page(stub, "/health", HOST) == (503, "no master leads the chain\n")
 
@@ -77,9 +76,7 @@ def test_a_cluster_without_a_known_head_is_not_healthy(stub: StubNode) -> None:
     ("highest", "words"),
     [(9, "is catching up: block 2 of 9"), (2, "is at block 2, and its source is catching up")],
 )
-def test_a_follower_that_is_behind_is_not_healthy(
-    stub: StubNode, highest: int, words: str
-) -> None:
+def test_a_follower_that_is_behind_is_not_healthy(stub, highest: int, words: str) -> None:
     stub.network.status = NetworkStatus(follows=True, highest=highest, is_syncing=True)
     assert page(stub, "/health", HOST) == (503, f"this follower {words}\n")
 

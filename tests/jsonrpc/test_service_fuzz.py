@@ -59,14 +59,12 @@ messages = st.fixed_dictionaries(
 @pytest.fixture(scope="module")
 def busy() -> Iterator[Door]:
     """A chain with the history. It mines at once, so that no request waits for a block."""
-    with closing(Chain()) as chain:
-        for raws in BLOCKS.values():
-            chain.mine(*raws)
+    with closing(Chain(*BLOCKS.values())) as chain:
         chain.run(chain.node.order(SetMining(at_once=True)))
         yield chain.door()
 
 
-def check(door: Door, body: bytes) -> None:
+def check(door, body: bytes) -> None:
     """The answer is empty or well-formed, and no bug was reported."""
     answer = door.handle(body)
     assert not door.faults
@@ -78,23 +76,23 @@ def check(door: Door, body: bytes) -> None:
 
 
 @given(messages)
-def test_no_arguments_are_our_fault(busy: Door, message: dict[str, Any]) -> None:
+def test_no_arguments_are_our_fault(busy, message: dict[str, Any]) -> None:
     check(busy, orjson.dumps(message))
 
 
 @given(st.lists(messages | values, max_size=6))
-def test_no_batch_is_our_fault(busy: Door, batch: list[Any]) -> None:
+def test_no_batch_is_our_fault(busy, batch: list[Any]) -> None:
     check(busy, orjson.dumps(batch))
 
 
 @given(st.binary(max_size=64))
-def test_no_bytes_are_our_fault(busy: Door, body: bytes) -> None:
+def test_no_bytes_are_our_fault(busy, body: bytes) -> None:
     check(busy, body)
 
 
 @given(messages, st.data())
 def test_no_damage_to_a_request_is_our_fault(
-    busy: Door, message: dict[str, Any], data: st.DataObject
+    busy, message: dict[str, Any], data: st.DataObject
 ) -> None:
     body = orjson.dumps(message)
     start = data.draw(st.integers(0, len(body)))
@@ -109,9 +107,7 @@ def test_no_damage_to_a_request_is_our_fault(
 @pytest.mark.parametrize("name", METHODS)
 @settings(max_examples=settings().max_examples // 4)  # for each of a hundred methods
 @given(data=st.data())
-def test_no_argument_of_the_right_shape_is_our_fault(
-    busy: Door, name: str, data: st.DataObject
-) -> None:
+def test_no_argument_of_the_right_shape_is_our_fault(busy, name: str, data: st.DataObject) -> None:
     count = len(METHODS[name].arguments)
     params = data.draw(st.lists(values, min_size=count, max_size=count))
     check(busy, orjson.dumps({"jsonrpc": "2.0", "id": 1, "method": name, "params": params}))
@@ -135,5 +131,5 @@ def test_no_argument_of_the_right_shape_is_our_fault(
     ],
     ids=lambda body: ascii(body[:40]),
 )
-def test_no_bomb_is_our_fault(busy: Door, body: bytes) -> None:
+def test_no_bomb_is_our_fault(busy, body: bytes) -> None:
     check(busy, body)

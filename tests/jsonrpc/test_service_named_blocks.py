@@ -11,8 +11,6 @@ from quarkparsec.jsonrpc.methods import members, network
 from quarkparsec.jsonrpc.methods.table import METHODS
 from quarkparsec.network.sources import NEAR_BLOCKS_MAX
 from tests.jsonrpc.accounts import text
-from tests.jsonrpc.chain import Chain
-from tests.jsonrpc.door import Door
 from tests.jsonrpc.every_method import NOBODY, arguments_of, values_about
 
 HEAD = 2
@@ -39,15 +37,13 @@ def awaited(waits: AsyncMock) -> list[tuple[int, list[bytes]]]:
 
 
 @pytest.fixture
-def waits(chain: Chain) -> AsyncMock:
+def waits(chain) -> AsyncMock:
     return chain.spy("until_blocks")
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", [name for name in NAMING if name not in FOR_FOLLOWERS])
-def test_a_method_answers_about_a_block_that_arrives_while_it_waits(
-    chain: Chain, name: str
-) -> None:
+def test_a_method_answers_about_a_block_that_arrives_while_it_waits(chain, name: str) -> None:
     with chain.isolated():
         block = chain.mine()
         request = call(name, *arguments_of(METHODS[name], values_about(3, text(block.hash))))
@@ -90,13 +86,13 @@ def test_the_hash_of_a_tenure_names_no_block(stub_door, stub) -> None:
     ],
 )
 def test_requests_that_name_no_next_block_do_not_wait(
-    door: Door, waits: AsyncMock, request_: object
+    door, waits: AsyncMock, request_: object
 ) -> None:
     assert "result" in door.exchange(request_)
     assert awaited(waits) == []
 
 
-def test_the_forms_of_eip_1898_and_the_hash_in_a_filter_wait(door: Door, waits: AsyncMock) -> None:
+def test_the_forms_of_eip_1898_and_the_hash_in_a_filter_wait(door, waits: AsyncMock) -> None:
     unknown = b"\x11" * 32
     door.refusal("eth_getBalance", NOBODY, {"blockNumber": "0x5"})
     door.refusal("eth_getBalance", NOBODY, {"blockHash": "0x" + unknown.hex()})
@@ -105,7 +101,7 @@ def test_the_forms_of_eip_1898_and_the_hash_in_a_filter_wait(door: Door, waits: 
 
 
 def test_a_batch_waits_once_for_its_last_near_block_and_a_few_hashes(
-    door: Door, waits: AsyncMock
+    door, waits: AsyncMock
 ) -> None:
     hashes = [bytes([byte]) * 32 for byte in range(100)]
     door.exchange(

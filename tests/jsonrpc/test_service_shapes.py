@@ -6,7 +6,6 @@ import pytest
 
 from tests.jsonrpc import execution_apis
 from tests.jsonrpc.accounts import ALICE, TOKEN, TRANSFER, sign
-from tests.jsonrpc.door import Door
 
 ADDRESS = ALICE.address
 CALL = {"from": ADDRESS, "to": "0x" + TOKEN.hex(), "input": "0x70a08231"}
@@ -81,15 +80,13 @@ def without_added(method: str, result: object) -> object:
 @pytest.mark.slow
 @execution_apis.needed
 @pytest.mark.parametrize(("method", "params"), SHAPES)
-def test_results_have_the_published_shape(
-    door: Door, method: str, params: tuple[object, ...]
-) -> None:
+def test_results_have_the_published_shape(door, method: str, params: tuple[object, ...]) -> None:
     result = without_added(method, door.request(method, *params))
     assert execution_apis.complaint(method, result) is None
 
 
 @execution_apis.needed
-def test_what_is_found_by_hash_has_the_published_shape(door: Door) -> None:
+def test_what_is_found_by_hash_has_the_published_shape(door) -> None:
     for block_number in ("0x0", "0x1", "0x2"):
         block = door.request("eth_getBlockByNumber", block_number, False)
         by_hash = {
@@ -107,7 +104,7 @@ def test_what_is_found_by_hash_has_the_published_shape(door: Door) -> None:
 
 
 @execution_apis.needed
-def test_the_checker_sees_a_missing_field_and_one_too_many(door: Door) -> None:
+def test_the_checker_sees_a_missing_field_and_one_too_many(door) -> None:
     block = door.request("eth_getBlockByNumber", "0x1", False)
     receipt = door.request("eth_getTransactionReceipt", block["transactions"][0])
     check = execution_apis.complaint

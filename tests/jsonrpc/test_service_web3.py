@@ -23,8 +23,6 @@ from tests.jsonrpc.accounts import (
     sign,
     text,
 )
-from tests.jsonrpc.chain import Chain
-from tests.jsonrpc.door import Door
 
 CONTRACT = Web3.to_checksum_address("0x" + TOKEN.hex())
 
@@ -32,7 +30,7 @@ CONTRACT = Web3.to_checksum_address("0x" + TOKEN.hex())
 class DoorProvider(JSONBaseProvider):
     """Hands web3.py's own bytes to a door."""
 
-    def __init__(self, door: Door) -> None:
+    def __init__(self, door) -> None:
         super().__init__()
         self._door = door
 
@@ -42,7 +40,7 @@ class DoorProvider(JSONBaseProvider):
 
 
 @pytest.fixture
-def web3(door: Door) -> Any:
+def web3(door) -> Any:
     return Web3(DoorProvider(door))
 
 
@@ -62,7 +60,7 @@ def test_blocks_link_and_hash_as_headers_do(web3: Any) -> None:
         web3.eth.get_block(99)
 
 
-def test_a_transaction_is_sent_and_found(web3: Any, chain: Chain) -> None:
+def test_a_transaction_is_sent_and_found(web3: Any, chain) -> None:
     chain.node.committed = AsyncMock(return_value=None)
     sent = web3.eth.send_raw_transaction(sign(nonce=6))
     assert sent == keccak(sign(nonce=6))

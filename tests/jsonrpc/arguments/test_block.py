@@ -7,8 +7,6 @@ import pytest
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.arguments.block import Tag, parse_block, parse_height, resolve_epoch
 from quarkparsec.jsonrpc.rpc_error import RpcError
-from tests.jsonrpc.chain import Chain
-from tests.jsonrpc.door import Door
 
 HASH = "0x" + "ab" * 32
 
@@ -61,13 +59,13 @@ def test_wrong_objects_are_refused(value: object) -> None:
         parse_block(value)
 
 
-def test_every_way_to_name_the_head_resolves_to_it(chain: Chain) -> None:
+def test_every_way_to_name_the_head_resolves_to_it(chain) -> None:
     head = chain.node.head()
     for block in (Tag.LATEST, Tag.PENDING, head.number, head.hash):
         assert chain.run(resolve_epoch(chain.node, block)) == head.number
 
 
-def test_an_older_block_resolves_to_its_number(chain: Chain) -> None:
+def test_an_older_block_resolves_to_its_number(chain) -> None:
     for block in (1, chain.node.head().header.parent_hash):
         assert chain.run(resolve_epoch(chain.node, block)) == 1
 
@@ -75,13 +73,11 @@ def test_an_older_block_resolves_to_its_number(chain: Chain) -> None:
 @pytest.mark.parametrize(
     ("block", "words"), [(3, "header not found"), (bytes(32), "header for hash not found")]
 )
-def test_state_of_an_unknown_block_is_an_error(
-    chain: Chain, block: int | bytes, words: str
-) -> None:
+def test_state_of_an_unknown_block_is_an_error(chain, block: int | bytes, words: str) -> None:
     with pytest.raises(RpcError, match=f"^{words}$"):
         chain.run(resolve_epoch(chain.node, block))
 
 
-def test_an_unknown_block_itself_is_null(door: Door) -> None:
+def test_an_unknown_block_itself_is_null(door) -> None:
     assert door.request("eth_getBlockByNumber", "0x3", True) is None
     assert door.request("eth_getBlockByHash", HASH, True) is None

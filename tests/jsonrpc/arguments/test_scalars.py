@@ -21,7 +21,6 @@ from quarkparsec.jsonrpc.arguments.scalars import (
 )
 from quarkparsec.jsonrpc.rpc_error import RpcError
 from tests.jsonrpc import execution_apis
-from tests.jsonrpc.door import Door
 
 WRONG_QUANTITIES: list[object] = [
     *[
@@ -190,7 +189,7 @@ def test_a_wrong_storage_key_is_refused_with_a_short_answer(text: str) -> None:
 
 @execution_apis.needed
 @pytest.mark.parametrize("name", ["get-storage-invalid-key", "get-storage-invalid-key-too-large"])
-def test_storage_keys_are_refused_as_geth_has_recorded(door: Door, name: str) -> None:
+def test_storage_keys_are_refused_as_geth_has_recorded(door, name: str) -> None:
     request, answer = execution_apis.conversation("eth_getStorageAt", name)
     assert door.exchange(request) == answer
 

@@ -9,7 +9,6 @@ from quarkparsec.jsonrpc.arguments.block import Tag
 from quarkparsec.jsonrpc.arguments.traces import parse_trace_filter
 from quarkparsec.jsonrpc.limits import LOG_FILTER_ITEMS_MAX
 from quarkparsec.wire.traces import CallFilter
-from tests.jsonrpc.door import Door
 
 ANN, BEN = "0x" + "a1" * 20, "0x" + "b2" * 20
 
@@ -40,6 +39,6 @@ def test_accounts_are_named_alone_or_in_lists() -> None:
     assert wanted.calls == CallFilter(frozenset({b"\xa1" * 20}), frozenset({b"\xb2" * 20}), True)
 
 
-def test_a_block_that_does_not_exist_is_refused(door: Door) -> None:
+def test_a_block_that_does_not_exist_is_refused(door) -> None:
     too_late = {"fromBlock": "0x99"}
     assert door.refusal("trace_filter", too_late)["message"] == "header not found"

@@ -45,7 +45,7 @@ def cluster() -> OperatedCluster:
 
 
 @pytest.fixture
-def door(cluster: OperatedCluster) -> Door:
+def door(cluster: OperatedCluster):
     """The admin port's."""
     return Door(cluster, methods=ADMIN_METHODS)
 
@@ -54,7 +54,7 @@ def door(cluster: OperatedCluster) -> Door:
 
 
 def test_the_status_is_the_clusters_with_the_version_and_nothing_on_its_way(
-    door: Door, cluster: OperatedCluster
+    door, cluster: OperatedCluster
 ) -> None:
     status = door.request("admin_status")
     assert status == {
@@ -68,7 +68,7 @@ def test_the_status_is_the_clusters_with_the_version_and_nothing_on_its_way(
 
 
 def test_a_process_that_retires_while_the_master_is_asked_still_has_its_place(
-    door: Door, cluster: OperatedCluster, monkeypatch: pytest.MonkeyPatch
+    door, cluster: OperatedCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     operate = cluster.operate
 
@@ -84,9 +84,7 @@ def test_a_process_that_retires_while_the_master_is_asked_still_has_its_place(
     assert [each["name"] for each in status["processes"]] == [*status["places"]] == ["gateway-2"]
 
 
-def test_the_latest_blocks_are_listed_with_their_sizes(
-    door: Door, cluster: OperatedCluster
-) -> None:
+def test_the_latest_blocks_are_listed_with_their_sizes(door, cluster: OperatedCluster) -> None:
     cluster.seal({0: [Did(sign(), 30_000)], 2: [Did(sign(nonce=1))]})
     cluster.seal({0: []})
     blocks = door.request("admin_getBlocks", 0)
@@ -97,9 +95,7 @@ def test_the_latest_blocks_are_listed_with_their_sizes(
     assert door.request("admin_getBlocks", "0x9") == []
 
 
-def test_a_split_is_answered_with_the_block_that_does_it(
-    door: Door, cluster: OperatedCluster
-) -> None:
+def test_a_split_is_answered_with_the_block_that_does_it(door, cluster: OperatedCluster) -> None:
     cluster.seal({0: []})
     assert door.request("admin_reshard", 8) == {"epoch": "0x2", "shardCount": "0x8"}
     assert door.request("admin_reshard", "0x8") == {"epoch": "0x2", "shardCount": "0x8"}
@@ -168,7 +164,7 @@ def test_the_autopilot_gets_only_valid_settings_and_only_if_the_master_has_one(d
     assert cluster.asked == [SetAutopilot(None, 8, 300_000)]
 
 
-def test_a_move_is_answered_with_what_begins(door: Door, cluster: OperatedCluster) -> None:
+def test_a_move_is_answered_with_what_begins(door, cluster: OperatedCluster) -> None:
     begun = {
         "moves": [
             {
@@ -192,32 +188,28 @@ def test_a_move_is_answered_with_what_begins(door: Door, cluster: OperatedCluste
 
 @pytest.mark.parametrize("host", ["127.0.0.1", "::1", "fe80::1%eth0", "machine-7.example.org"])
 def test_a_slave_is_added_with_the_place_where_it_listens(
-    door: Door, cluster: OperatedCluster, host: str
+    door, cluster: OperatedCluster, host: str
 ) -> None:
     answer = door.request("admin_addSlave", "slave-2", host, "0xffff")
     assert answer == {"moves": [], "leaving": None}
     assert cluster.asked == [AddSlave("slave-2", host, 65_535)]
 
 
-def test_a_slave_is_removed_by_moving_its_first_shard(
-    door: Door, cluster: OperatedCluster
-) -> None:
+def test_a_slave_is_removed_by_moving_its_first_shard(door, cluster: OperatedCluster) -> None:
     answer = door.request("admin_removeSlave", "slave-1")
     assert answer["leaving"] == {"slave": "slave-1", "stage": "moving its shards"}
     assert [(move["shardId"], move["to"]) for move in answer["moves"]] == [("0x1", "slave-0")]
     assert cluster.asked == [RemoveSlave("slave-1")]
 
 
-def test_the_pools_are_cleared_of_one_sender_or_of_all(
-    door: Door, cluster: OperatedCluster
-) -> None:
+def test_the_pools_are_cleared_of_one_sender_or_of_all(door, cluster: OperatedCluster) -> None:
     assert door.request("admin_clearTxpool", "0x" + "ab" * 20) == "0x11"
     assert cluster.cleared == b"\xab" * 20
     assert door.request("admin_clearTxpool") == "0x11"
     assert cluster.cleared is None
 
 
-def test_the_load_is_told_shard_by_shard(door: Door) -> None:
+def test_the_load_is_told_shard_by_shard(door) -> None:
     loads = door.request("admin_getLoad")
     assert [load["shardId"] for load in loads] == ["0x0", "0x1", "0x2", "0x3"]
     assert loads[3] == {"shardId": "0x3", "transactions": "0x1e", "bytes": "0xbb8"}
@@ -226,9 +218,7 @@ def test_the_load_is_told_shard_by_shard(door: Door) -> None:
 # --- how moves and leaving slaves are told
 
 
-def test_a_move_tells_how_much_has_come_and_since_when(
-    door: Door, cluster: OperatedCluster
-) -> None:
+def test_a_move_tells_how_much_has_come_and_since_when(door, cluster: OperatedCluster) -> None:
     way = MoveView(ShardId(1), "a", "b", MoveStage.CATCHING_UP, "", 10, 300, 4_096, 5_000, 5_255)
     cluster.told = Moves([way], None)
     (told,) = door.request("admin_status")["moves"]
@@ -238,7 +228,7 @@ def test_a_move_tells_how_much_has_come_and_since_when(
     assert "error" not in told
 
 
-def test_what_failed_says_why(door: Door, cluster: OperatedCluster) -> None:
+def test_what_failed_says_why(door, cluster: OperatedCluster) -> None:
     failed = MoveView(ShardId(1), "a", "b", MoveStage.FAILED, "b is gone", 0, 0, 0, 0, 0)
     cluster.told = Moves([failed], DrainView("a", is_over=True, reason="b is gone"))
     status = door.request("admin_status")
@@ -246,7 +236,7 @@ def test_what_failed_says_why(door: Door, cluster: OperatedCluster) -> None:
     assert status["leaving"] == {"slave": "a", "stage": "failed", "error": "b is gone"}
 
 
-def test_a_slave_that_has_left_is_gone(door: Door, cluster: OperatedCluster) -> None:
+def test_a_slave_that_has_left_is_gone(door, cluster: OperatedCluster) -> None:
     cluster.told = Moves([], DrainView("a", is_over=True, reason=""))
     assert door.request("admin_status")["leaving"] == {"slave": "a", "stage": "gone"}
 
@@ -318,7 +308,7 @@ def check_refused(cluster: OperatedCluster, refusal: Any, code: int, words: str)
     ],
 )
 def test_what_is_malformed_reaches_nobody(
-    door: Door, cluster: OperatedCluster, method: str, arguments: list[Any], words: str
+    door, cluster: OperatedCluster, method: str, arguments: list[Any], words: str
 ) -> None:
     refusal = door.refusal(method, *arguments)
     check_refused(cluster, refusal, INVALID_PARAMS, words)
@@ -349,13 +339,13 @@ def test_what_is_malformed_reaches_nobody(
     ],
 )
 def test_what_makes_no_sense_is_refused_in_the_masters_words(
-    door: Door, cluster: OperatedCluster, method: str, arguments: list[Any], words: str
+    door, cluster: OperatedCluster, method: str, arguments: list[Any], words: str
 ) -> None:
     refusal = door.refusal(method, *arguments)
     check_refused(cluster, refusal, REFUSED, words)
 
 
-def test_one_shard_moves_at_a_time(door: Door) -> None:
+def test_one_shard_moves_at_a_time(door) -> None:
     door.request("admin_moveShard", 2, "slave-1")
     busy = {"code": REFUSED, "message": "shard 2 is moving to slave-1; wait until that is done"}
     assert door.refusal("admin_moveShard", 1, "slave-0") == busy

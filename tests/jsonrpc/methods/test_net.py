@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 from quarkparsec.wire.network import NetworkStatus, SourceStatus
-from tests.jsonrpc.door import Door
 
 
-def test_the_network_id_is_the_chain_id_in_decimal(door: Door) -> None:
+def test_the_network_id_is_the_chain_id_in_decimal(door) -> None:
     assert door.request("net_version") == "20803"
 
 
-def test_peers_are_the_followers_and_the_sources_that_answer(stub_door: Door, stub) -> None:
+def test_peers_are_the_followers_and_the_sources_that_answer(stub_door, stub) -> None:
     assert stub_door.request("net_peerCount") == "0x0"
     sources = tuple(
         SourceStatus("http://source", 2, 0, trouble, False) for trouble in ("", "gone")

@@ -13,9 +13,8 @@ from quarkparsec.jsonrpc.method import Cost
 from quarkparsec.jsonrpc.searches import history
 from quarkparsec.shard.queries.shard import Shard
 from tests.jsonrpc.accounts import ALICE, CREATED, TOKEN, hash_of, sign, text
-from tests.jsonrpc.door import Door
 from tests.jsonrpc.history import CREATION, REVERTED
-from tests.jsonrpc.stub import Did, StubNode
+from tests.jsonrpc.stub import Did
 
 BEFORE, AFTER = "ots_searchTransactionsBefore", "ots_searchTransactionsAfter"
 STRANGER = "0x" + "55" * 20
@@ -40,12 +39,12 @@ def outline(page: dict[str, Any]) -> tuple[list[int], bool, bool]:
     ],
 )
 def test_a_page_has_whole_blocks_and_the_newest_first(
-    door: Door, method: str, block: int, size: int, expected: object
+    door, method: str, block: int, size: int, expected: object
 ) -> None:
     assert outline(door.request(method, ALICE.address, block, size)) == expected
 
 
-def test_a_page_agrees_with_the_other_methods_but_has_less(door: Door) -> None:
+def test_a_page_agrees_with_the_other_methods_but_has_less(door) -> None:
     page = door.request(BEFORE, ALICE.address, 0, 25)
     for sent, receipt in zip(page["txs"], page["receipts"], strict=True):
         whole = door.request("eth_getTransactionByHash", sent["hash"])
@@ -119,19 +118,19 @@ def test_a_page_says_if_it_covers_a_block_that_was_not_traced(
     ]
 
 
-def test_a_page_is_shorter_when_the_time_is_over(stub_door: Door, stub: StubNode) -> None:
+def test_a_page_is_shorter_when_the_time_is_over(stub_door, stub) -> None:
     seal_calls(stub, 20)
     stub.search_ms = SEARCH_TIME_MS + 1
     assert outline(stub_door.request(BEFORE, STRANGER, 0, 25)) == ([25], True, False)
 
 
-def test_a_search_that_gives_up_says_where_to_continue(stub_door: Door, stub: StubNode) -> None:
+def test_a_search_that_gives_up_says_where_to_continue(stub_door, stub) -> None:
     stub.search_ms = SEARCH_TIME_MS + 1
     words = "no transaction found yet, continue from block 2"
     assert stub_door.refusal(BEFORE, STRANGER, 0, 25) == {"code": -32005, "message": words}
 
 
-def test_the_client_pays_for_each_block_and_trace(stub_door: Door, stub: StubNode) -> None:
+def test_the_client_pays_for_each_block_and_trace(stub_door, stub) -> None:
     seal_calls(stub, 2, is_old_release=True)
     stub.trace = True
     stub_door.budget = Cost.SEARCH + 2 * (Cost.BLOCK + Cost.TRACE) - 1
@@ -146,7 +145,7 @@ def test_a_nonce_is_unknown_if_it_is_unused_and_an_error_if_it_is_too_old(door, 
     assert "pruned history" in door.refusal(method, ALICE.address, 0)["message"]
 
 
-def test_only_a_contract_that_a_transaction_has_made_has_a_creator(door: Door) -> None:
+def test_only_a_contract_that_a_transaction_has_made_has_a_creator(door) -> None:
     creation = {"hash": hash_of(CREATION), "creator": ALICE.address.lower()}
     assert door.request("ots_getContractCreator", text(CREATED)) == creation
     assert door.request("ots_getContractCreator", ALICE.address) is None
@@ -155,7 +154,7 @@ def test_only_a_contract_that_a_transaction_has_made_has_a_creator(door: Door) -
 
 @pytest.mark.parametrize("method", [BEFORE, AFTER])
 def test_a_block_that_is_pruned_during_a_search_is_passed_over(
-    stub_door: Door, stub: StubNode, monkeypatch: pytest.MonkeyPatch, method: str
+    stub_door, stub, monkeypatch: pytest.MonkeyPatch, method: str
 ) -> None:
     read = stub.root_blocks
 

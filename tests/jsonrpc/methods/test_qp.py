@@ -22,13 +22,10 @@ from tests.jsonrpc.accounts import (
     sign,
     text,
 )
-from tests.jsonrpc.chain import Chain
-from tests.jsonrpc.door import Door
 from tests.jsonrpc.history import BLOCKS, NEXT_PAYMENT, PAYMENT, RELAYED, REVERTED
-from tests.jsonrpc.stub import StubNode
 
 
-def test_the_cluster_tells_its_shards_and_slaves(door: Door) -> None:
+def test_the_cluster_tells_its_shards_and_slaves(door) -> None:
     cluster = door.request("qp_getCluster")
     assert (cluster["shardCount"], cluster["epoch"]) == ("0x4", "0x2")
     assert [shard["shardId"] for shard in cluster["shards"]] == ["0x0", "0x1", "0x2", "0x3"]
@@ -38,16 +35,14 @@ def test_the_cluster_tells_its_shards_and_slaves(door: Door) -> None:
     assert int(cluster["supply"], 16) == 2 * 10**18 + 1 - burnt
 
 
-def test_the_cluster_tells_of_a_slave_that_is_away(stub_door: Door) -> None:
+def test_the_cluster_tells_of_a_slave_that_is_away(stub_door) -> None:
     assert stub_door.request("qp_getCluster")["slaves"][1] == {
         "name": "slave-1",
         "connected": False,
     }
 
 
-def test_a_shard_block_tells_which_keys_its_transactions_ran_under(
-    door: Door, chain: Chain
-) -> None:
+def test_a_shard_block_tells_which_keys_its_transactions_ran_under(door, chain) -> None:
     block = door.request("qp_getShardBlock", 3, "0x2")
     assert block["shardId"] == "0x3"
     assert block["hash"] == text(chain.node.head().summaries[3].block_hash)
@@ -55,19 +50,19 @@ def test_a_shard_block_tells_which_keys_its_transactions_ran_under(
     assert (relayed["hash"], int(relayed["toShardKey"], 16)) == (hash_of(RELAYED), home_key(RELAY))
 
 
-def test_the_epoch_is_the_latest_if_none_is_named(door: Door) -> None:
+def test_the_epoch_is_the_latest_if_none_is_named(door) -> None:
     assert door.request("qp_getShardBlock", "0x3") == door.request(
         "qp_getShardBlock", "0x3", "0x2"
     )
 
 
-def test_a_shard_that_was_carried_over_has_no_block(door: Door, chain: Chain) -> None:
+def test_a_shard_that_was_carried_over_has_no_block(door, chain) -> None:
     chain.mine()
     assert door.request("qp_getShardBlock", "0x3", "0x3") is None
     assert door.request("qp_getShardBlock", "0x3", "0x7f") is None
 
 
-def test_a_shard_that_does_not_exist_is_an_error(door: Door) -> None:
+def test_a_shard_that_does_not_exist_is_an_error(door) -> None:
     error = {"code": -32602, "message": "no such shard: there are 4"}
     assert door.refusal("qp_getShardBlock", "0x4", "latest") == error
 
@@ -75,7 +70,7 @@ def test_a_shard_that_does_not_exist_is_an_error(door: Door) -> None:
 # --- the load
 
 
-def test_the_load_names_contracts_slots_and_holders(stub_door: Door, stub: StubNode) -> None:
+def test_the_load_names_contracts_slots_and_holders(stub_door, stub) -> None:
     token, bob = "0x" + TOKEN.hex(), "0x" + BOB.hex()
     rows = (
         BusyContract(TOKEN, 30, 750, (0, 3), BusySlot(TOKEN + b"\xee" * 32, BOB, 500)),
@@ -103,9 +98,7 @@ def test_the_load_names_contracts_slots_and_holders(stub_door: Door, stub: StubN
     assert (others["address"], others["slot"]["key"], others["slot"]["holder"]) == (None,) * 3
 
 
-def test_a_node_that_measures_no_load_says_why(
-    door: Door, stub_door: Door, stub: StubNode
-) -> None:
+def test_a_node_that_measures_no_load_says_why(door, stub_door, stub) -> None:
     stub.network.status = NetworkStatus(follows=True)
     of_follower, of_development = stub_door.request("qp_getLoad"), door.request("qp_getLoad")
     assert of_follower["limit"] == of_development["limit"] == "unknown"
@@ -120,13 +113,13 @@ def address(recipient: str, key: int) -> str:
     return f"{recipient}{key:08x}"
 
 
-def test_an_address_has_the_money_of_its_key_only(door: Door) -> None:
+def test_an_address_has_the_money_of_its_key_only(door) -> None:
     assert door.request("qp_getBalance", address(CAROL.address, KEY), "latest") == hex(10**18)
     assert door.request("qp_getBalance", address(CAROL.address, KEY + 4)) == "0x0"
     assert door.request("qp_getBalance", address(text(BOB), KEY)) == "0x0"
 
 
-def test_the_nonce_is_the_entrys_and_pending_counts_the_pool(door: Door, chain: Chain) -> None:
+def test_the_nonce_is_the_entrys_and_pending_counts_the_pool(door, chain) -> None:
     chain.send(sign(CAROL, nonce=3, chainId=key_chain_id(CHAIN_ID, KEY)))
     for key in (KEY, KEY + 4):
         asked = "qp_getTransactionCount", address(CAROL.address, key)
@@ -134,14 +127,14 @@ def test_the_nonce_is_the_entrys_and_pending_counts_the_pool(door: Door, chain: 
     assert door.request("qp_getTransactionCount", address(text(BOB), KEY)) == "0x0"
 
 
-def test_an_address_has_24_bytes(door: Door) -> None:
+def test_an_address_has_24_bytes(door) -> None:
     words = "invalid argument 0: hex string has length 40, want 48"
     for method in ("qp_getBalance", "qp_getTransactionCount"):
         error = door.refusal(method, "0x" + BOB.hex())
         assert error == {"code": -32602, "message": words}
 
 
-def test_a_recipient_is_found_under_its_key_and_in_its_shard(door: Door) -> None:
+def test_a_recipient_is_found_under_its_key_and_in_its_shard(door) -> None:
     assert door.request("qp_getAddress", text(PLACED)) == {
         "address": address(text(PLACED), KEY),
         "shardKey": "0xa0b0c0d",
@@ -150,17 +143,17 @@ def test_a_recipient_is_found_under_its_key_and_in_its_shard(door: Door) -> None
     assert door.request("qp_getAddress", text(BOB))["address"] == address(text(BOB), 0xB0B0B0B0)
 
 
-def test_a_random_key_is_what_the_machine_draws(door: Door, chain: Chain) -> None:
+def test_a_random_key_is_what_the_machine_draws(door, chain) -> None:
     chain.node.entropy = lambda: bytes(range(3, 35))
     assert door.request("qp_chooseKey", "random") == {"shardKey": "0x3040506", "shardId": "0x2"}
 
 
-def test_a_recipients_key_is_its_home_key(door: Door) -> None:
+def test_a_recipients_key_is_its_home_key(door) -> None:
     chosen = door.request("qp_chooseKey", "recipient", "0x" + BOB.hex())
     assert chosen == {"shardKey": hex(home_key(BOB)), "shardId": hex(home_key(BOB) % 4)}
 
 
-def test_a_networks_key_is_that_of_the_caller(door: Door) -> None:
+def test_a_networks_key_is_that_of_the_caller(door) -> None:
     door.network_address = "203.0.113.1"
     assert door.request("qp_chooseKey", "network") == {"shardKey": "0x17100cb", "shardId": "0x3"}
 
@@ -177,7 +170,7 @@ def test_a_networks_key_is_that_of_the_caller(door: Door) -> None:
     ],
 )
 def test_a_key_is_not_chosen_by_what_is_no_choice(
-    door: Door, arguments: tuple[object, ...], code: int, words: str
+    door, arguments: tuple[object, ...], code: int, words: str
 ) -> None:
     door.network_address = ""
     error = door.refusal("qp_chooseKey", *arguments)
@@ -188,24 +181,24 @@ def test_a_key_is_not_chosen_by_what_is_no_choice(
 # --- tickets
 
 
-def test_a_transaction_shows_its_ticket_and_its_place_in_the_serial_order(door: Door) -> None:
+def test_a_transaction_shows_its_ticket_and_its_place_in_the_serial_order(door) -> None:
     shown = door.request("qp_getTicket", hash_of(REVERTED))
     assert (shown["status"], shown["shardId"], shown["ticket"]) == ("committed", "0x2", "0x2")
     assert (shown["fingerprint"]["epoch"], shown["fingerprint"]["lane"]) == ("0x2", "0x2")
 
 
-def test_a_transaction_of_the_first_lane_has_no_ticket(stub_door: Door) -> None:
+def test_a_transaction_of_the_first_lane_has_no_ticket(stub_door) -> None:
     shown = stub_door.request("qp_getTicket", hash_of(PAYMENT))
     assert (shown["status"], shown["ticket"]) == ("committed", None)
     assert shown["fingerprint"] == {"epoch": "0x1", "lane": "0x1", "n": "0x0"}
 
 
-def test_a_transaction_that_waits_has_no_ticket_yet(door: Door, chain: Chain) -> None:
+def test_a_transaction_that_waits_has_no_ticket_yet(door, chain) -> None:
     chain.send(NEXT_PAYMENT)
     assert door.request("qp_getTicket", hash_of(NEXT_PAYMENT))["status"] == "pending"
 
 
-def test_an_unknown_transaction_has_no_ticket(door: Door) -> None:
+def test_an_unknown_transaction_has_no_ticket(door) -> None:
     assert door.request("qp_getTicket", "0x" + bytes(32).hex()) is None
 
 
@@ -251,7 +244,7 @@ def test_each_block_has_its_rules_and_the_changes_to_come(stub_door, stub) -> No
 
 
 @pytest.mark.parametrize("choice", ["random", "network"])
-def test_a_recipient_is_refused_where_it_would_not_count(door: Door, choice: str) -> None:
+def test_a_recipient_is_refused_where_it_would_not_count(door, choice: str) -> None:
     error = door.refusal("qp_chooseKey", choice, "0x" + BOB.hex())
     assert error["message"] == f'invalid argument 1: "{choice}" takes no recipient'
 

@@ -14,7 +14,6 @@ from quarkparsec.types import Epoch, Fingerprint, ShardId, Stage
 from tests.chain.signed import WALLET, sign_native
 from tests.jsonrpc.accounts import ALICE, hash_of, sign, text
 from tests.jsonrpc.chain import Chain
-from tests.jsonrpc.door import Door
 from tests.jsonrpc.history import NEXT_PAYMENT
 
 UNKNOWN = "0x" + bytes(32).hex()
@@ -23,7 +22,7 @@ UNKNOWN = "0x" + bytes(32).hex()
 # --- sending
 
 
-def test_whoever_sends_learns_the_first_epoch_that_the_transaction_can_be_in(door: Door) -> None:
+def test_whoever_sends_learns_the_first_epoch_that_the_transaction_can_be_in(door) -> None:
     before_s = int(time.time())
     sent = door.request("qp_sendRawTransaction", text(NEXT_PAYMENT))
     assert before_s <= int(sent.pop("epochStart"), 16) <= time.time()
@@ -46,7 +45,7 @@ def test_a_native_transaction_goes_to_the_pool_as_any_other() -> None:
 
 
 def test_neighbours_in_a_batch_are_handed_in_together_and_each_gets_its_answer(
-    door: Door, chain: Chain
+    door, chain
 ) -> None:
     raws, submissions = [sign(nonce=nonce) for nonce in (6, 7)], chain.spy("submit")
     texts = [text(raws[0]), "0x00", text(raws[1]), text(raws[0])]
@@ -65,12 +64,12 @@ def test_neighbours_in_a_batch_are_handed_in_together_and_each_gets_its_answer(
 # --- status
 
 
-def test_an_unknown_transaction_has_no_status(door: Door) -> None:
+def test_an_unknown_transaction_has_no_status(door) -> None:
     assert door.request("qp_getTransactionStatus", UNKNOWN) is None
 
 
 @pytest.mark.parametrize(("nonce", "pool"), [(6, "pending"), (7, "queued")])
-def test_what_waits_is_admitted_and_has_no_place_yet(door: Door, nonce: int, pool: str) -> None:
+def test_what_waits_is_admitted_and_has_no_place_yet(door, nonce: int, pool: str) -> None:
     sent = door.request("qp_sendRawTransaction", text(sign(nonce=nonce)))
     assert door.request("qp_getTransactionStatus", sent["transactionHash"]) == {
         "stage": "admitted",
@@ -84,7 +83,7 @@ def test_what_waits_is_admitted_and_has_no_place_yet(door: Door, nonce: int, poo
     }
 
 
-def test_who_sends_again_is_told_so_and_the_status_is_the_first_ones(door: Door) -> None:
+def test_who_sends_again_is_told_so_and_the_status_is_the_first_ones(door) -> None:
     raw = text(sign(nonce=9))
     sent = door.request("eth_sendRawTransaction", raw)
     before = door.request("qp_getTransactionStatus", sent)
@@ -108,7 +107,7 @@ def test_on_its_way_a_transaction_has_a_place_in_the_order_but_in_no_block(
     assert (answer["blockHash"], answer["transactionIndex"]) == (None, None)
 
 
-def test_a_refused_transaction_has_a_reason_and_no_place(door: Door, chain: Chain) -> None:
+def test_a_refused_transaction_has_a_reason_and_no_place(door, chain) -> None:
     chain.send(NEXT_PAYMENT)
     chain.run(chain.node.drop(keccak(NEXT_PAYMENT)))
     answer = door.request("qp_getTransactionStatus", hash_of(NEXT_PAYMENT))
@@ -116,7 +115,7 @@ def test_a_refused_transaction_has_a_reason_and_no_place(door: Door, chain: Chai
     assert (answer["epoch"], answer["pool"], answer["fingerprint"]) == ("0x3", None, None)
 
 
-def test_a_committed_transactions_place_is_that_of_the_clusters_view(door: Door) -> None:
+def test_a_committed_transactions_place_is_that_of_the_clusters_view(door) -> None:
     for number in ("0x1", "0x2"):
         for receipt in door.request("eth_getBlockReceipts", number):
             answer = door.request("qp_getTransactionStatus", receipt["transactionHash"])
@@ -130,7 +129,7 @@ def test_a_committed_transactions_place_is_that_of_the_clusters_view(door: Door)
 # --- logs
 
 
-def test_every_transaction_is_found_by_its_shard_and_its_fingerprint(door: Door) -> None:
+def test_every_transaction_is_found_by_its_shard_and_its_fingerprint(door) -> None:
     for number in ("0x1", "0x2"):
         for receipt in door.request("eth_getBlockReceipts", number):
             status = door.request("qp_getTransactionStatus", receipt["transactionHash"])
@@ -151,7 +150,7 @@ def test_every_transaction_is_found_by_its_shard_and_its_fingerprint(door: Door)
             }
 
 
-def test_the_same_fingerprint_in_another_shard_is_another_transaction(stub_door: Door) -> None:
+def test_the_same_fingerprint_in_another_shard_is_another_transaction(stub_door) -> None:
     first = {"epoch": 2, "lane": 1, "n": 0}
     here, there = (stub_door.request("qp_getLogsByFingerprint", first, shard) for shard in (0, 3))
     assert here["fingerprint"] == there["fingerprint"]
@@ -163,9 +162,7 @@ def test_the_same_fingerprint_in_another_shard_is_another_transaction(stub_door:
     [(2, 1, 2, 3), (2, 2, 0, 3), (2, 3, 0, 3), (2, 1, 0, 1), (0, 1, 0, 0), (3, 1, 0, 0)],
     ids=["beyond the last", "lane 2", "lane 3", "absent shard", "genesis", "future"],
 )
-def test_what_nobody_has_is_null(
-    stub_door: Door, epoch: int, lane: int, n: int, shard_id: int
-) -> None:
+def test_what_nobody_has_is_null(stub_door, epoch: int, lane: int, n: int, shard_id: int) -> None:
     fingerprint = {"epoch": hex(epoch), "lane": hex(lane), "n": hex(n)}
     assert stub_door.request("qp_getLogsByFingerprint", fingerprint, shard_id) is None
 
@@ -190,7 +187,7 @@ def test_what_nobody_has_is_null(
     ],
 )
 def test_a_malformed_query_for_logs_is_refused_with_the_reason(
-    door: Door, arguments: tuple[object, ...], words: str
+    door, arguments: tuple[object, ...], words: str
 ) -> None:
     assert door.refusal("qp_getLogsByFingerprint", *arguments) == {
         "code": -32602,
@@ -207,7 +204,7 @@ def test_a_malformed_query_for_logs_is_refused_with_the_reason(
     ],
 )
 def test_a_malformed_query_for_a_status_is_refused_with_the_reason(
-    door: Door, arguments: tuple[object, ...], words: str
+    door, arguments: tuple[object, ...], words: str
 ) -> None:
     assert door.refusal("qp_getTransactionStatus", *arguments) == {
         "code": -32602,

@@ -7,13 +7,12 @@ import pytest
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
 from tests.jsonrpc.accounts import hash_of, sign
-from tests.jsonrpc.door import Door
 from tests.jsonrpc.history import BLOCKS
 
 UNKNOWN = "0x" + "de" * 32
 
 
-def raw(door: Door, method: str, *params: object) -> bytes:
+def raw(door, method: str, *params: object) -> bytes:
     """The bytes that a method answers."""
     answer: str = door.request(method, *params)
     return bytes.fromhex(answer[2:])
@@ -21,7 +20,7 @@ def raw(door: Door, method: str, *params: object) -> bytes:
 
 @pytest.mark.parametrize("number", ["0x0", "0x1", "0x2"])
 def test_a_raw_block_has_the_header_and_the_transactions_of_the_block(
-    any_door: Door, number: str
+    any_door, number: str
 ) -> None:
     block = any_door.request("eth_getBlockByNumber", number, False)
     header = raw(any_door, "debug_getRawHeader", number)
@@ -36,7 +35,7 @@ def test_a_raw_block_has_the_header_and_the_transactions_of_the_block(
 
 
 @pytest.mark.parametrize("number", ["0x0", "0x1", "0x2"])
-def test_raw_receipts_agree_with_those_in_json(any_door: Door, number: str) -> None:
+def test_raw_receipts_agree_with_those_in_json(any_door, number: str) -> None:
     receipts = any_door.request("eth_getBlockReceipts", number)
     encoded = [
         bytes.fromhex(shown[2:]) for shown in any_door.request("debug_getRawReceipts", number)
@@ -51,14 +50,14 @@ def test_raw_receipts_agree_with_those_in_json(any_door: Door, number: str) -> N
         assert len(logs) == len(receipt["logs"])
 
 
-def test_a_waiting_transaction_is_there_and_an_unknown_one_is_empty(door: Door) -> None:
+def test_a_waiting_transaction_is_there_and_an_unknown_one_is_empty(door) -> None:
     sent = sign(nonce=6)
     door.request("eth_sendRawTransaction", "0x" + sent.hex())
     assert raw(door, "debug_getRawTransaction", "0x" + keccak(sent).hex()) == sent
     assert raw(door, "debug_getRawTransaction", UNKNOWN) == b""
 
 
-def test_a_missing_block_is_an_error(door: Door) -> None:
+def test_a_missing_block_is_an_error(door) -> None:
     for method in ("debug_getRawHeader", "debug_getRawBlock", "debug_getRawReceipts"):
         assert door.refusal(method, "0x7f") == {"code": -32000, "message": "block not found"}
         assert door.refusal(method, "2") == {

@@ -10,17 +10,15 @@ from quarkparsec.jsonrpc.methods.rpc import with_description
 from quarkparsec.jsonrpc.methods.table import METHODS
 from quarkparsec.jsonrpc.schemas.arguments import ARGUMENTS
 from quarkparsec.jsonrpc.schemas.results import RESULTS
-from tests.jsonrpc.chain import Chain
-from tests.jsonrpc.door import Door
 
 
-def test_the_modules_are_the_namespaces_of_the_methods(door: Door) -> None:
+def test_the_modules_are_the_namespaces_of_the_methods(door) -> None:
     modules = door.request("rpc_modules")
     assert set(modules) == {name.replace(".", "_").split("_")[0] for name in METHODS}
     assert set(modules.values()) == {"1.0"}
 
 
-def test_the_document_lists_the_methods_that_are_served(chain: Chain) -> None:
+def test_the_document_lists_the_methods_that_are_served(chain) -> None:
     async def greet(_node: object) -> None:
         """Greet.
 
@@ -33,7 +31,7 @@ def test_the_document_lists_the_methods_that_are_served(chain: Chain) -> None:
     assert document["methods"][0]["summary"] == "Greet."
 
 
-def test_an_argument_is_described_by_its_name_and_its_parser(door: Door) -> None:
+def test_an_argument_is_described_by_its_name_and_its_parser(door) -> None:
     entries: dict[str, Any] = {
         entry["name"]: entry for entry in door.request("rpc.discover")["methods"]
     }

@@ -16,7 +16,6 @@ from quarkparsec.jsonrpc.pubsub.kinds import (
 )
 from quarkparsec.types import Hash32
 from tests.jsonrpc.accounts import TOKEN
-from tests.jsonrpc.door import Door
 
 HASH = "0x" + "11" * 32
 
@@ -35,7 +34,7 @@ class Connection:
 
 
 @pytest.fixture
-def connection(door: Door) -> Connection:
+def connection(door) -> Connection:
     door.subscriber = connection = Connection()
     return connection
 
@@ -59,7 +58,7 @@ def connection(door: Door) -> Connection:
     ],
 )
 def test_a_client_subscribes_until_it_unsubscribes(
-    door: Door,
+    door,
     connection: Connection,
     method: str,
     arguments: list[object],
@@ -109,7 +108,7 @@ def test_a_client_subscribes_until_it_unsubscribes(
     ],
 )
 def test_what_is_no_kind_is_refused(
-    door: Door,
+    door,
     connection: Connection,
     method: str,
     arguments: list[object],
@@ -120,7 +119,7 @@ def test_what_is_no_kind_is_refused(
     assert connection.kinds == {}
 
 
-def test_there_are_no_subscriptions_over_http(door: Door) -> None:
+def test_there_are_no_subscriptions_over_http(door) -> None:
     error = {"code": -32601, "message": "notifications not supported"}
     assert door.refusal("eth_subscribe", "newHeads") == error
     assert door.refusal("eth_unsubscribe", "0x1") == error

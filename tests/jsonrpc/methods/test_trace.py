@@ -19,10 +19,8 @@ from tests.jsonrpc.accounts import (
     text,
     words,
 )
-from tests.jsonrpc.chain import Chain
-from tests.jsonrpc.door import Door
 from tests.jsonrpc.history import BLOCKS, DIRECT, HASHES, PAYMENT, RELAYED
-from tests.jsonrpc.stub import Did, StubNode
+from tests.jsonrpc.stub import Did
 
 ANN, SENDER = "0x" + "a1" * 20, ALICE.address.lower()
 FIRST = [(SENDER, text(BOB)), (SENDER, None), (SENDER, text(TOKEN))]
@@ -38,7 +36,7 @@ CALLS = [{"action": {"to": ANN}}] * 2
 
 
 @pytest.fixture
-def stub(stub: StubNode) -> StubNode:
+def stub(stub):
     stub.trace = CALLS
     return stub
 
@@ -47,12 +45,12 @@ def parties(calls: list[dict]) -> list[tuple[str, str | None]]:
     return [(call["action"]["from"], call["action"].get("to")) for call in calls]
 
 
-def test_the_calls_of_a_transaction_are_a_list(door: Door) -> None:
+def test_the_calls_of_a_transaction_are_a_list(door) -> None:
     assert parties(door.request("trace_transaction", hash_of(RELAYED))) == SECOND[:2]
     assert door.request("trace_transaction", "0x" + "00" * 32) is None
 
 
-def test_the_calls_of_a_block_are_one_list(door: Door) -> None:
+def test_the_calls_of_a_block_are_one_list(door) -> None:
     assert parties(door.request("trace_block", "0x2")) == SECOND
     assert door.request("trace_block", "0x0") == []
     assert door.request("trace_block", "0x99") is None
@@ -63,40 +61,40 @@ def test_transactions_without_calls_leave_no_gaps_in_the_list(stub_door, stub) -
     assert stub_door.request("trace_block", "0x1") == []
 
 
-def test_the_shards_choose_the_calls_and_the_gateway_counts_them(door: Door) -> None:
+def test_the_shards_choose_the_calls_and_the_gateway_counts_them(door) -> None:
     whole = door.request("trace_filter", {"fromBlock": "0x1", "toBlock": "0x2"})
     assert parties(whole) == FIRST + SECOND
     some = door.request("trace_filter", {"toAddress": [text(TOKEN)], "after": 1, "count": 2})
     assert some == [whole[4], whole[6]]
 
 
-def test_a_search_ends_as_soon_as_its_client_has_no_room(door: Door, chain: Chain) -> None:
+def test_a_search_ends_as_soon_as_its_client_has_no_room(door, chain) -> None:
     door.room_bytes, traces = 100, chain.spy("chosen_traces")
     with pytest.raises(Unavailable):
         door.request("trace_filter", {})
     assert traces.call_count == 1
 
 
-def test_the_traces_of_all_blocks_count_together(door: Door, chain: Chain) -> None:
+def test_the_traces_of_all_blocks_count_together(door, chain) -> None:
     chain.limit(trace_bytes=len(orjson.dumps(door.request("trace_block", "0x2"))) + 100)
     assert [len(door.request("trace_block", number)) for number in BLOCKS] == [3, 4]
     assert door.refusal("trace_filter", {})["message"].startswith("the traces are larger than")
 
 
-def test_a_search_ends_when_enough_is_found(door: Door, chain: Chain) -> None:
+def test_a_search_ends_when_enough_is_found(door, chain) -> None:
     traces = chain.spy("chosen_traces")
     assert parties(door.request("trace_filter", {"count": 2})) == FIRST[:2]
     assert traces.call_count == 1
 
 
-def test_a_search_pays_for_each_block_and_names_those_that_its_budget_covers(door: Door) -> None:
+def test_a_search_pays_for_each_block_and_names_those_that_its_budget_covers(door) -> None:
     door.budget = 1_200
     assert door.refusal("trace_filter", {})["message"] == (
         "too many requests. Try with this block range [0x0, 0x1]."
     )
 
 
-def test_a_search_may_cover_any_number_of_blocks(stub_door: Door, stub: StubNode) -> None:
+def test_a_search_may_cover_any_number_of_blocks(stub_door, stub) -> None:
     for _ in range(200):
         stub.seal({0: [Did(PAYMENT)]})
     assert stub_door.request("trace_filter", {}) == 206 * CALLS
@@ -169,6 +167,6 @@ def test_a_replay_refuses_other_parts(door, parts) -> None:
     assert "some of trace, stateDiff, vmTrace" in refusal["message"]
 
 
-def test_a_call_is_replayed_with_the_parts_that_are_asked_for(door: Door) -> None:
+def test_a_call_is_replayed_with_the_parts_that_are_asked_for(door) -> None:
     replay = door.request("trace_call", computing("NUMBER"), ["vmTrace"], "0x1")
     assert (replay["output"], parts_in(replay)) == (text(words(1)), {"vmTrace"})

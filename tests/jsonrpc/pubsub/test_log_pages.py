@@ -9,8 +9,6 @@ import orjson
 from quarkparsec.chain.log import LogFilter
 from quarkparsec.jsonrpc.pubsub.log_pages import find_pages
 from tests.jsonrpc.accounts import TOKEN, TOKENS, TRANSFER, sign_call, text, words
-from tests.jsonrpc.chain import Chain
-from tests.jsonrpc.door import Door
 from tests.jsonrpc.history import NEXT_PAYMENT
 
 OTHER = TOKENS[2]
@@ -19,7 +17,7 @@ OF_TOKEN = LogFilter(frozenset({TOKEN, OTHER}), (frozenset({TRANSFER}),))
 OF_OTHER = LogFilter(frozenset({OTHER}), ())
 
 
-def test_the_logs_of_a_block_are_those_that_a_search_finds(door: Door, chain: Chain) -> None:
+def test_the_logs_of_a_block_are_those_that_a_search_finds(door, chain) -> None:
     calls = (TOKENS[1], words(6)), (OTHER, words(7, 8)), (TOKEN, words(9))
     chain.mine(NEXT_PAYMENT, *(sign_call(nonce, *call) for nonce, call in enumerate(calls, 7)))
     filters = [EVERYTHING, OF_TOKEN, OF_OTHER]
@@ -38,7 +36,7 @@ def test_the_logs_of_a_block_are_those_that_a_search_finds(door: Door, chain: Ch
     assert [found[wanted][1] for wanted in filters] == [4, 3, 2]
 
 
-def test_nobody_is_asked_for_a_block_without_logs(chain: Chain) -> None:
+def test_nobody_is_asked_for_a_block_without_logs(chain) -> None:
     block = chain.mine(NEXT_PAYMENT)
     chain.node.request_all = None
     assert chain.run(find_pages(chain.node, block, [EVERYTHING])) == {}

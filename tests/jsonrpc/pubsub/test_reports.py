@@ -14,22 +14,18 @@ from quarkparsec.types import Hash32
 from quarkparsec.wire.network import NetworkStatus, SourceStatus
 from tests.cluster.steady_loop import run_steadily
 from tests.jsonrpc.accounts import sign, text
-from tests.jsonrpc.chain import Chain
-from tests.jsonrpc.door import Door
 from tests.jsonrpc.history import NEXT_PAYMENT
-from tests.jsonrpc.stub import Did, StubNode
+from tests.jsonrpc.stub import Did
 
 
-def test_a_head_is_the_header_of_its_block(door: Door, chain: Chain) -> None:
+def test_a_head_is_the_header_of_its_block(door, chain) -> None:
     head = orjson.loads(head_report(chain.node.head()))
     block = door.request("eth_getBlockByNumber", "latest", False)
     assert head.items() <= block.items()
     assert set(block) - set(head) == {"size", "transactions", "uncles", "withdrawals"}
 
 
-def test_a_course_ends_when_the_transaction_is_committed_or_refused(
-    door: Door, chain: Chain
-) -> None:
+def test_a_course_ends_when_the_transaction_is_committed_or_refused(door, chain) -> None:
     sent = door.request("eth_sendRawTransaction", text(NEXT_PAYMENT))
     transaction_hash = Hash32(bytes.fromhex(sent[2:]))
     before = chain.run(progress_report(chain.node, transaction_hash))
@@ -40,11 +36,11 @@ def test_a_course_ends_when_the_transaction_is_committed_or_refused(
     assert orjson.loads(after.encoded) == door.request("qp_getTransactionStatus", sent)
 
 
-def test_an_unknown_transaction_may_still_arrive(chain: Chain) -> None:
+def test_an_unknown_transaction_may_still_arrive(chain) -> None:
     assert chain.run(progress_report(chain.node, Hash32(bytes(32)))) == (b"null", False)
 
 
-def test_a_new_block_is_no_notifications_about_the_cluster(chain: Chain) -> None:
+def test_a_new_block_is_no_notifications_about_the_cluster(chain) -> None:
     before = chain.run(cluster_report(chain.node))
     chain.mine(NEXT_PAYMENT)
     assert chain.run(cluster_report(chain.node)) == before
@@ -52,7 +48,7 @@ def test_a_new_block_is_no_notifications_about_the_cluster(chain: Chain) -> None
 
 
 def test_a_follower_reports_trouble_but_not_its_progress(
-    stub: StubNode, monkeypatch: pytest.MonkeyPatch
+    stub, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     view = stub.cluster_view()
 

@@ -6,28 +6,25 @@ import pytest
 
 from quarkparsec.wire.network import NetworkStatus
 from tests.jsonrpc.accounts import CHAIN_ID
-from tests.jsonrpc.chain import Chain
-from tests.jsonrpc.door import Door
 from tests.jsonrpc.headers import COINBASE
-from tests.jsonrpc.stub import StubNode
 
 
-def test_the_chain_id_is_the_clusters(door: Door) -> None:
+def test_the_chain_id_is_the_clusters(door) -> None:
     assert int(door.request("eth_chainId"), 16) == CHAIN_ID
 
 
-def test_the_block_number_follows_the_head(door: Door, chain: Chain) -> None:
+def test_the_block_number_follows_the_head(door, chain) -> None:
     assert door.request("eth_blockNumber") == "0x2"
     chain.mine()
     assert door.request("eth_blockNumber") == "0x3"
 
 
-def test_a_producer_never_syncs_and_owns_no_accounts(door: Door) -> None:
+def test_a_producer_never_syncs_and_owns_no_accounts(door) -> None:
     assert door.request("eth_syncing") is False
     assert door.request("eth_accounts") == []
 
 
-def test_the_coinbase_is_that_of_the_head(door: Door) -> None:
+def test_the_coinbase_is_that_of_the_head(door) -> None:
     assert door.request("eth_coinbase") == "0x" + COINBASE.hex()
 
 
@@ -42,7 +39,7 @@ def test_the_coinbase_is_that_of_the_head(door: Door) -> None:
     ],
 )
 def test_a_follower_is_syncing_unless_it_keeps_up_with_the_chain(
-    stub_door: Door, stub: StubNode, status: NetworkStatus, trouble: str, highest: str | None
+    stub_door, stub, status: NetworkStatus, trouble: str, highest: str | None
 ) -> None:
     stub.network.status, stub.trouble = status, trouble
     progress = {"startingBlock": "0x0", "currentBlock": "0x2", "highestBlock": highest}

@@ -9,8 +9,6 @@ from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.jsonrpc.fees import TIP_MIN
 from tests.jsonrpc import execution_apis
 from tests.jsonrpc.accounts import ALICE, BOB, CHAIN_ID, REFUSER, TOKEN, text
-from tests.jsonrpc.chain import Chain
-from tests.jsonrpc.door import Door
 from tests.jsonrpc.history import LISTED, NEXT_PAYMENT
 
 CALL = {"from": ALICE.address, "to": text(TOKEN), "data": "0x1234"}
@@ -32,11 +30,11 @@ KINDS = [
 ]
 
 
-def fill(door: Door, **fields: object) -> dict[str, str]:
+def fill(door, **fields: object) -> dict[str, str]:
     return door.request("eth_fillTransaction", CALL | fields)["tx"]
 
 
-def test_what_is_missing_is_what_the_other_methods_quote(door: Door, chain: Chain) -> None:
+def test_what_is_missing_is_what_the_other_methods_quote(door, chain) -> None:
     chain.send(NEXT_PAYMENT)
     estimates = chain.spy("estimate_gas")
     filled, price = fill(door, to=text(BOB), data="0x"), int(door.request("eth_gasPrice"), 16)
@@ -51,14 +49,14 @@ def test_what_is_missing_is_what_the_other_methods_quote(door: Door, chain: Chai
     assert int(fill(door, type="0x0")["gasPrice"], 16) == price
 
 
-def test_what_is_given_stays_and_needs_no_estimate(door: Door) -> None:
+def test_what_is_given_stays_and_needs_no_estimate(door) -> None:
     given = {"nonce": "0x0", "gas": "0x9999", "maxFeePerGas": "0x7", "value": "0x3"}
     filled = fill(door, to=text(REFUSER), **given)
     assert filled.items() >= {**given, "maxPriorityFeePerGas": "0x7"}.items()
 
 
 @pytest.mark.parametrize(("fields", "kind"), KINDS[:-1])
-def test_a_wallet_signs_what_raw_encodes(door: Door, fields: dict, kind: int) -> None:
+def test_a_wallet_signs_what_raw_encodes(door, fields: dict, kind: int) -> None:
     answer = door.request("eth_fillTransaction", CALL | fields)
     wanted = {
         name: value
@@ -83,13 +81,13 @@ def test_a_wallet_signs_what_raw_encodes(door: Door, fields: dict, kind: int) ->
 @pytest.mark.slow
 @execution_apis.needed
 @pytest.mark.parametrize(("fields", "kind"), KINDS)
-def test_each_type_has_the_published_shape(door: Door, fields: dict, kind: int) -> None:
+def test_each_type_has_the_published_shape(door, fields: dict, kind: int) -> None:
     answer = door.request("eth_fillTransaction", CALL | fields)
     assert answer["tx"]["type"] == hex(kind)
     assert execution_apis.complaint("eth_fillTransaction", answer) is None
 
 
-def test_a_revert_is_told_as_by_an_estimate(door: Door) -> None:
+def test_a_revert_is_told_as_by_an_estimate(door) -> None:
     error = {"code": 3, "message": "execution reverted", "data": CALL["data"]}
     assert door.refusal("eth_fillTransaction", CALL | {"to": text(REFUSER)}) == error
 
@@ -115,5 +113,5 @@ def test_a_revert_is_told_as_by_an_estimate(door: Door) -> None:
         ({"type": "0x3"}, "type not supported"),
     ],
 )
-def test_what_nobody_could_send_is_refused(door: Door, fields: dict, words: str) -> None:
+def test_what_nobody_could_send_is_refused(door, fields: dict, words: str) -> None:
     assert words in door.refusal("eth_fillTransaction", CALL | fields)["message"]

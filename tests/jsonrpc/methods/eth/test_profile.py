@@ -5,11 +5,9 @@ from __future__ import annotations
 import zlib
 
 from quarkparsec.chain.rules import RuleChange
-from tests.jsonrpc.door import Door
-from tests.jsonrpc.stub import StubNode
 
 
-def test_the_only_fork_has_always_been_there(stub_door: Door, stub: StubNode) -> None:
+def test_the_only_fork_has_always_been_there(stub_door, stub) -> None:
     config = stub_door.request("eth_config")
     assert (config["next"], config["last"]) == (None, None)
     current = config["current"]
@@ -58,7 +56,7 @@ def test_forks_move_from_the_schedule_into_the_history(stub_door, stub) -> None:
     assert seen == [first, in_prague, in_prague, in_osaka, in_osaka]
 
 
-def test_old_states_may_be_gone_but_blocks_stay(stub_door: Door, stub: StubNode) -> None:
+def test_old_states_may_be_gone_but_blocks_stay(stub_door, stub) -> None:
     found = stub_door.request("eth_capabilities")
     everything = {"disabled": False, "oldestBlock": "0x0"}
     assert found["head"]["hash"] == "0x" + stub.head().hash.hex()

@@ -9,16 +9,13 @@ import pytest
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.jsonrpc.limits import RECEIPT_WAIT_MS, RPC_BATCH_PARALLEL_MAX
 from tests.jsonrpc.accounts import ALICE, hash_of, sign, text
-from tests.jsonrpc.chain import Chain
-from tests.jsonrpc.door import Door
 from tests.jsonrpc.headers import GWEI
 from tests.jsonrpc.history import DIRECT, HASHES, NEXT_PAYMENT
-from tests.jsonrpc.stub import StubNode
 
 UNKNOWN = "0x" + "de" * 32
 
 
-def send(door: Door, raw: bytes) -> str:
+def send(door, raw: bytes) -> str:
     """The hash that the node answers."""
     answer: str = door.request("eth_sendRawTransaction", "0x" + raw.hex())
     return answer
@@ -28,7 +25,7 @@ def send(door: Door, raw: bytes) -> str:
     "fields", [{}, {"gasPrice": GWEI}, {"gasPrice": GWEI, "type": 1, "accessList": []}]
 )
 def test_a_sent_transaction_is_answered_with_its_hash_and_waits(
-    door: Door, chain: Chain, fields: dict[str, object]
+    door, chain, fields: dict[str, object]
 ) -> None:
     chain.node.committed = AsyncMock(return_value=None)
     raw = sign(nonce=6, **fields)
@@ -39,7 +36,7 @@ def test_a_sent_transaction_is_answered_with_its_hash_and_waits(
     assert door.request("eth_getTransactionReceipt", "0x" + keccak(raw).hex()) is None
 
 
-def test_what_is_unknown_is_null(door: Door) -> None:
+def test_what_is_unknown_is_null(door) -> None:
     assert door.request("eth_getTransactionByHash", UNKNOWN) is None
     assert door.request("eth_getTransactionReceipt", UNKNOWN) is None
 
@@ -64,7 +61,7 @@ def test_what_is_unknown_is_null(door: Door) -> None:
         (None, -32602, "missing value for required argument 0"),
     ],
 )
-def test_what_is_no_transaction_is_refused(door: Door, raw: object, code: int, words: str) -> None:
+def test_what_is_no_transaction_is_refused(door, raw: object, code: int, words: str) -> None:
     error = door.refusal("eth_sendRawTransaction", raw)
     assert error["code"] == code
     assert error["message"].startswith(words)
@@ -82,7 +79,7 @@ def test_what_is_no_transaction_is_refused(door: Door, raw: object, code: int, w
     ],
 )
 def test_refused_transactions_are_refused_in_the_words_that_libraries_look_for(
-    door: Door, fields: dict[str, object], words: str
+    door, fields: dict[str, object], words: str
 ) -> None:
     raw = sign(**fields)
     error = door.refusal("eth_sendRawTransaction", "0x" + raw.hex())
@@ -90,14 +87,14 @@ def test_refused_transactions_are_refused_in_the_words_that_libraries_look_for(
     assert error["message"].startswith(words)
 
 
-def test_a_transaction_sent_twice_is_already_known(door: Door) -> None:
+def test_a_transaction_sent_twice_is_already_known(door) -> None:
     raw = sign(nonce=6)
     send(door, raw)
     error = door.refusal("eth_sendRawTransaction", "0x" + raw.hex())
     assert error == {"code": -32000, "message": "already known"}
 
 
-def test_a_transaction_is_the_same_by_hash_by_place_and_in_its_block(any_door: Door) -> None:
+def test_a_transaction_is_the_same_by_hash_by_place_and_in_its_block(any_door) -> None:
     for number in ("0x1", "0x2"):
         block = any_door.request("eth_getBlockByNumber", number, True)
         assert [transaction["hash"] for transaction in block["transactions"]] == HASHES[number]
@@ -111,15 +108,13 @@ def test_a_transaction_is_the_same_by_hash_by_place_and_in_its_block(any_door: D
             assert by_number == by_hash == transaction
 
 
-def test_a_place_beyond_the_last_transaction_is_empty(door: Door) -> None:
+def test_a_place_beyond_the_last_transaction_is_empty(door) -> None:
     assert door.request("eth_getTransactionByBlockNumberAndIndex", "0x2", "0x3") is None
     assert door.request("eth_getTransactionByBlockNumberAndIndex", "0x7f", "0x0") is None
     assert door.request("eth_getTransactionByBlockHashAndIndex", UNKNOWN, "0x0") is None
 
 
-def test_the_answer_about_a_waiting_transaction_comes_with_its_block(
-    door: Door, chain: Chain
-) -> None:
+def test_the_answer_about_a_waiting_transaction_comes_with_its_block(door, chain) -> None:
     wanted, waits = send(door, NEXT_PAYMENT), chain.mine_for_waiters()
     receipt = door.request("eth_getTransactionReceipt", wanted)
     assert (receipt["transactionHash"], receipt["blockNumber"]) == (wanted, "0x3")
@@ -127,7 +122,7 @@ def test_the_answer_about_a_waiting_transaction_comes_with_its_block(
     waits.assert_called_once_with(keccak(NEXT_PAYMENT), door.network_address, RECEIPT_WAIT_MS)
 
 
-def test_only_the_first_fields_of_a_batch_wait_for_a_block(door: Door, chain: Chain) -> None:
+def test_only_the_first_fields_of_a_batch_wait_for_a_block(door, chain) -> None:
     chain.node.committed = waits = AsyncMock(return_value=None)
     wanted, count = send(door, NEXT_PAYMENT), RPC_BATCH_PARALLEL_MAX + 9
     asked = {"jsonrpc": "2.0", "method": "eth_getTransactionReceipt", "params": [wanted]}
@@ -140,7 +135,7 @@ def test_only_the_first_fields_of_a_batch_wait_for_a_block(door: Door, chain: Ch
     ("asked", "limit_ms"), [((), 2_000), (("0x64",), 100), ((100,), 100), ((10**9,), 20_000)]
 )
 def test_a_transaction_can_be_sent_and_answered_with_its_receipt(
-    door: Door, chain: Chain, asked: tuple[object, ...], limit_ms: int
+    door, chain, asked: tuple[object, ...], limit_ms: int
 ) -> None:
     waits = chain.mine_for_waiters()
     receipt = door.request("eth_sendRawTransactionSync", text(NEXT_PAYMENT), *asked)
@@ -170,7 +165,7 @@ def test_a_transaction_that_is_dropped_meanwhile_is_answered_with_the_reason(doo
     assert door.refusal("eth_sendRawTransactionSync", text(NEXT_PAYMENT)) == error
 
 
-def test_nothing_is_told_of_an_epoch_beyond_the_head(stub_door: Door, stub: StubNode) -> None:
+def test_nothing_is_told_of_an_epoch_beyond_the_head(stub_door, stub) -> None:
     stub.roots.pop()
     assert stub_door.request("eth_getTransactionByHash", hash_of(DIRECT)) is None
     assert stub_door.request("eth_getTransactionReceipt", hash_of(DIRECT)) is None
@@ -191,7 +186,7 @@ def test_a_raw_transaction_is_what_was_sent(door, chain) -> None:
 
 @pytest.mark.parametrize(("pace_ms", "longer_ms"), [(500, 500), (60_000, 0)])
 def test_the_wait_for_a_receipt_outlasts_the_time_between_two_blocks(
-    door: Door, chain: Chain, pace_ms: int, longer_ms: int
+    door, chain, pace_ms: int, longer_ms: int
 ) -> None:
     chain.node.min_epoch_ms, waits = pace_ms, chain.mine_for_waiters()
     door.request("eth_getTransactionReceipt", send(door, NEXT_PAYMENT))
