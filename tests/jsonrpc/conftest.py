@@ -33,7 +33,7 @@ def door(chain: Chain) -> Door:
 
 @pytest.fixture
 def stub() -> StubNode:
-    """Its blocks have the format of early releases, which list the transactions shard by shard."""
+    """A stub with blocks in the format of early releases, which list the transactions shard by shard."""
     stub, logs = StubNode(), tuple(map(transfer_log, range(1, 6)))
     stub.seal(
         {
