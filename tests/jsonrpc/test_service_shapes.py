@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.jsonrpc import execution_apis
-from tests.jsonrpc.cluster import ALICE, TOKEN, TRANSFER, Door, sign
+from tests.jsonrpc.accounts import ALICE, TOKEN, TRANSFER, sign
 
 ADDRESS = ALICE.address
 CALL = {"from": ADDRESS, "to": "0x" + TOKEN.hex(), "input": "0x70a08231"}
@@ -57,18 +57,36 @@ SHAPES: list[tuple[str, tuple[object, ...]]] = [
     ],
 ]
 
+ADDED = {
+    "eth_getProof": {
+        *("blockNumber", "blockHash", "shardCount", "shardCountProof"),
+        *("shardId", "shardProof", "shardHeader", "home"),
+    },
+    "eth_getTransactionReceipt": {"revertReason"},
+    "eth_getBlockReceipts": {"revertReason"},
+}
+"""The only fields that the schemas forbid, and the node adds on purpose: see proofs.md and calls.md in
+docs/reference."""
+
+
+def without_added(method: str, result: object) -> object:
+    if isinstance(result, list):
+        return [without_added(method, item) for item in result]
+    if isinstance(result, dict):
+        return {name: value for name, value in result.items() if name not in ADDED.get(method, ())}
+    return result
+
 
 @pytest.mark.slow
 @execution_apis.needed
 @pytest.mark.parametrize(("method", "params"), SHAPES)
-def test_results_have_the_published_shape(
-    door: Door, method: str, params: tuple[object, ...]
-) -> None:
-    assert execution_apis.complaint(method, door.request(method, *params)) is None
+def test_results_have_the_published_shape(door, method: str, params: tuple[object, ...]) -> None:
+    result = without_added(method, door.request(method, *params))
+    assert execution_apis.complaint(method, result) is None
 
 
 @execution_apis.needed
-def test_what_is_found_by_hash_has_the_published_shape(door: Door) -> None:
+def test_what_is_found_by_hash_has_the_published_shape(door) -> None:
     for block_number in ("0x0", "0x1", "0x2"):
         block = door.request("eth_getBlockByNumber", block_number, False)
         by_hash = {
@@ -80,13 +98,13 @@ def test_what_is_found_by_hash_has_the_published_shape(door: Door) -> None:
             assert execution_apis.complaint(method, door.request(method, *params)) is None
         for transaction_hash in block["transactions"]:
             for method in ("eth_getTransactionByHash", "eth_getTransactionReceipt"):
-                result = door.request(method, transaction_hash)
+                result = without_added(method, door.request(method, transaction_hash))
                 assert result is not None
                 assert execution_apis.complaint(method, result) is None
 
 
 @execution_apis.needed
-def test_the_checker_sees_a_missing_field_and_one_too_many(door: Door) -> None:
+def test_the_checker_sees_a_missing_field_and_one_too_many(door) -> None:
     block = door.request("eth_getBlockByNumber", "0x1", False)
     receipt = door.request("eth_getTransactionReceipt", block["transactions"][0])
     check = execution_apis.complaint
