@@ -28,7 +28,7 @@ class _Selector(selectors.DefaultSelector):
         return events
 
 
-class _SteadyLoop(asyncio.SelectorEventLoop):
+class SteadyLoop(asyncio.SelectorEventLoop):
     def __init__(self) -> None:
         self._waits: Final = _Selector()
         super().__init__(self._waits)
@@ -39,5 +39,5 @@ class _SteadyLoop(asyncio.SelectorEventLoop):
 
 def run_steadily(work: Coroutine[Any, Any, Result]) -> Result:
     """Run a scene like `asyncio.run`, on a loop whose clock ignores the pauses of this process."""
-    with asyncio.Runner(loop_factory=_SteadyLoop) as runner:
+    with asyncio.Runner(loop_factory=SteadyLoop) as runner:
         return runner.run(work)

@@ -28,7 +28,7 @@ from quarkparsec.operator_limits import Limits
 from quarkparsec.types import ShardKey
 from quarkparsec.wire import development as wire
 from quarkparsec.wire.session import Role
-from tests.cluster.steady_loop import _SteadyLoop
+from tests.cluster.steady_loop import SteadyLoop
 from tests.jsonrpc import accounts
 from tests.jsonrpc.accounts import text
 from tests.jsonrpc.door import Door
@@ -48,7 +48,7 @@ class Chain:
     def __init__(self, *blocks: Sequence[bytes], **genesis_fields: Any) -> None:
         """`blocks` are the transactions of its first blocks."""
         self._identity = Identity(Path(), _CONFIG, _genesis(genesis_fields), b"")
-        self._runner = asyncio.Runner(loop_factory=_SteadyLoop)
+        self._runner = asyncio.Runner(loop_factory=SteadyLoop)
         self._gateway = AsyncExitStack()
         self.run = self._runner.run
         self.run(self._start())
