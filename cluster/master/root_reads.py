@@ -7,6 +7,7 @@ from quarkparsec.errors import InvalidInput, PrunedHistory
 from quarkparsec.limits import BLOCK_HASH_WINDOW, HISTORY_WINDOW
 from quarkparsec.primitives.store import Store
 from quarkparsec.root.directory import Directory
+from quarkparsec.root.live_spreading import read_exempt
 from quarkparsec.root.log_replayer import chain_after
 from quarkparsec.root.signers.role import StoredRole
 from quarkparsec.root.store import RootStore
@@ -31,7 +32,9 @@ def read_root(store: Store, chain: RootStore, directory: Directory, query: Messa
             return chain_after(store.snapshot(), query.epoch, COPIED_BLOCKS_BYTES_MAX)
         case ReadChainEnds():
             follows, topology = bool(StoredRole.read(store).follows), chain.topology().encode()
-            return ChainEnds(chain.oldest(), chain.head_number(), follows, topology)
+            return ChainEnds(
+                chain.oldest(), chain.head_number(), follows, topology, read_exempt(store)
+            )
         case ReadRootBlock():
             return _read_block(chain, query)
         case ReadRootHashes():

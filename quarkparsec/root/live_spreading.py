@@ -5,7 +5,7 @@ A request lives in memory until a block has taken its first step. From then on, 
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import Any, Final
 
 from quarkparsec.chain.block import RootBlock
@@ -14,7 +14,7 @@ from quarkparsec.chain.live_spreading import QUOTA_MAX, Spreading
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected
 from quarkparsec.primitives.effects import Effects
-from quarkparsec.primitives.store import Reader
+from quarkparsec.primitives.store import Reader, WriteBatch
 from quarkparsec.root.shard_tracker import ShardTracker
 from quarkparsec.root.store import EXEMPT_ROW
 from quarkparsec.types import RECIPIENT_BYTES, Address, Recipient, ShardId
@@ -42,6 +42,18 @@ EXEMPT_MAX: Final = 256
 """The contracts that an operator can exempt. Every report of the cluster's health lists them."""
 
 
+def read_exempt(reader: Reader) -> tuple[Recipient, ...]:
+    """Return the contracts that the operator has exempted from spreading."""
+    row = reader.get(EXEMPT_ROW) or b""
+    starts = range(0, len(row), RECIPIENT_BYTES)
+    return tuple([Recipient(row[start : start + RECIPIENT_BYTES]) for start in starts])
+
+
+def exempt_batch(contracts: Iterable[bytes]) -> WriteBatch:
+    """Return the write that makes `contracts` the only ones that are exempt from spreading."""
+    return {EXEMPT_ROW: b"".join(contracts)}
+
+
 class Spreader:
     """Decides in a producer when an existing contract's storage is spread over all shards, and how many slots each
     block moves."""
@@ -49,9 +61,7 @@ class Spreader:
     def __init__(self, genesis: Genesis, reader: Reader, effects: Effects[Any]) -> None:
         self._genesis: Final = genesis
         self._effects: Final = effects
-        row = reader.get(EXEMPT_ROW) or b""
-        starts = range(0, len(row), RECIPIENT_BYTES)
-        self.exempt = tuple([Recipient(row[start : start + RECIPIENT_BYTES]) for start in starts])
+        self.exempt = read_exempt(reader)
         self._writing: Final[set[int]] = set()
         self.wanted: Spreading | None = None
         """A requested spreading that no block has begun yet. It begins with the next epoch in which all shards are
@@ -92,7 +102,7 @@ class Spreader:
                 "`quarkparsec change-rules --no-live-spreading` keeps all as they are"
             )
         self.exempt = tuple(sorted(exempt))
-        self._writing.add(self._effects.persist({EXEMPT_ROW: b"".join(self.exempt)}, sync=True))
+        self._writing.add(self._effects.persist(exempt_batch(self.exempt), sync=True))
 
     def why_forbidden(self, head: RootBlock) -> str | None:
         """Return why the block after `head` may not begin to spread a contract, or None if it may."""

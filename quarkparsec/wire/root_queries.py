@@ -144,6 +144,8 @@ class ChainEnds(BusMessage, frozen=True):
     follows: bool
     """Whether the cluster has imported its last block."""
     topology: bytes
+    exempt: tuple[bytes, ...] = ()
+    """The contracts that the operator has exempted from spreading."""
 
 
 class ReadRootChain(BusMessage, frozen=True):

@@ -122,7 +122,8 @@ class BlockWriter:
             head = self._store_blocks(timeline, before, kept, certificates)
         later = [found for found in certificates if found.number > head.certified]
         for_head = tuple(certificate.encode().hex() for certificate in later or certificates[-1:])
-        head = replace(head, cluster=marks[0], certificates=for_head)
+        exempt = tuple(contract.hex() for contract in kept.exempt)
+        head = replace(head, cluster=marks[0], certificates=for_head, exempt=exempt)
         if head != before:
             head = replace(head, written_s=now_s)
             self._repository.write_head(timeline, head)

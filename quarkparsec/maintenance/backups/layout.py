@@ -20,6 +20,7 @@ from typing import Annotated, Final, NamedTuple
 from msgspec import Meta, Struct
 
 from quarkparsec.chain.block import RootBlock
+from quarkparsec.root.live_spreading import EXEMPT_MAX
 
 REPOSITORY_FORMAT: Final = 1
 
@@ -45,6 +46,7 @@ _FULL_FILE: Final = re.compile(r"[0-9]{12,19}-([0-9]{1,19})-[0-9a-f]{32}(?=\.)")
 
 _Number = Annotated[int, Meta(ge=0, lt=2**62)]
 _Time = Annotated[int, Meta(ge=0, lt=2**37)]
+_Address = Annotated[str, Meta(pattern=r"^[0-9a-f]{40}\Z")]
 _Hex = Annotated[str, Meta(pattern=r"^([0-9a-f]{2})*\Z")]
 
 
@@ -105,6 +107,8 @@ class TimelineHead(Struct, frozen=True):
     """Whether the file with the last block lacks that block's signature."""
     signature: _Hex = ""
     """The producer's signature of an unsigned last block, once it is available."""
+    exempt: Annotated[tuple[_Address, ...], Meta(max_length=EXEMPT_MAX)] | None = None
+    """The contracts that the cluster has exempted from spreading; None until the timeline's first round has ended."""
 
 
 class Manifest(Struct, frozen=True):

@@ -27,6 +27,7 @@ from quarkparsec.maintenance.backups.restore_plan import (
     utc_text,
 )
 from quarkparsec.primitives.progress import Track
+from quarkparsec.root.live_spreading import exempt_batch
 from quarkparsec.root.signers.role import StoredRole
 from quarkparsec.root.store import signature_batch
 
@@ -77,6 +78,8 @@ class RollForward:
             )
         if self._follows is not None:
             chain.root.write(StoredRole(follows=self._follows or None).batch(), sync=False)
+        if head and head.exempt is not None:
+            chain.root.write(exempt_batch(map(bytes.fromhex, head.exempt)), sync=False)
         notes = [*self._store_head_certificates(), *self._check_signatures()]
         chain.finish()
         time_s = chain.head.header.timestamp

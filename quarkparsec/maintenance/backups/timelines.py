@@ -38,6 +38,8 @@ class KeptBlocks(NamedTuple):
     head: int
     follows: bool = False
     """Whether the cluster is a follower."""
+    exempt: tuple[bytes, ...] = ()
+    """The contracts that the cluster never spreads. No block records them."""
 
 
 class RootBlocks(Protocol):

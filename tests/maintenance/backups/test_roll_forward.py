@@ -5,6 +5,7 @@ import pytest
 from quarkparsec.errors import Corrupt, Incompatible, Rejected
 from quarkparsec.maintenance.backups import layout
 from quarkparsec.maintenance.backups.block_file import BlockFile
+from quarkparsec.root.live_spreading import read_exempt
 from quarkparsec.root.members import certificates
 from quarkparsec.root.members.certificates import Certificates
 from quarkparsec.root.signers.role import StoredRole
@@ -236,3 +237,12 @@ def test_other_members_are_restored_with_their_boundary_and_bind_an_earlier_end(
     stored = stored_in(restore(files, chain))
     assert (stored.certified, stored.of_boundary(4)) == (6, chain.certificates[0])
     assert stored_in(restore(files, chain, block=2, before_certified=True)).missed.number == 4
+
+
+@pytest.mark.parametrize("target", [{}, {"block": 1}])
+def test_a_restore_has_the_latest_exemptions_from_spreading(target):
+    chain = empty_chain()
+    files, writer = backed_up(chain, 2)
+    for chain.exempt in ((b"a" * 20, b"b" * 20), (b"b" * 20,), ()):
+        store_all(writer)
+        assert read_exempt(restore(files, chain, **target).root) == chain.exempt

@@ -92,10 +92,10 @@ class ListedChain:
         self.blocks = [SignedBlock(genesis_root_block(genesis), ()), *blocks]
         self.head, self.oldest, self.range_blocks, self.follows = 0, 0, 3, False
         self.keys = {address_of(name): key_of(name) for name in signers}
-        self.certificates = []
+        self.certificates, self.exempt = [], ()
 
     def kept(self):
-        return KeptBlocks(self.oldest, self.head, self.follows)
+        return KeptBlocks(self.oldest, self.head, self.follows, self.exempt)
 
     def block(self, number):
         if number < self.oldest:

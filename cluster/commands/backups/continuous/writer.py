@@ -77,7 +77,9 @@ class ChainReader:
 
     def kept(self) -> KeptBlocks:
         ends = self._client.request_master(self._master, ReadChainEnds(), ChainEnds)
-        return KeptBlocks(max(ends.oldest, self._genesis.first_block), ends.head, ends.follows)
+        return KeptBlocks(
+            max(ends.oldest, self._genesis.first_block), ends.head, ends.follows, ends.exempt
+        )
 
     def block(self, number: int) -> RootBlock:
         found = self._client.request_master(self._master, ReadRootBlock(number, b""), Encoded)
