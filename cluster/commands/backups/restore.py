@@ -280,7 +280,10 @@ def _missing_settings(directory: DataDirectory, genesis: Genesis) -> Iterator[st
     if config.retention is None:
         yield "a backup doesn't have --keep-blocks, so nothing is pruned until you set it again"
     if not config.backup and not genesis.development:
-        yield "a backup doesn't have --backup-to, so there is no continuous backup until you set that"
+        yield (
+            "a backup doesn't have --backup-to, so there is no continuous backup until you set that, "
+            "and none is encrypted without --backup-recipients"
+        )
     if not config.limits:
         yield "a backup doesn't have limits such as --cache.size, so they are the defaults until you set them again"
     if not (directory.path / FAUCET_FILE).exists():

@@ -49,12 +49,17 @@ def check_backup_settings(config: ClusterConfig, data_dir: Path) -> None:
 
 
 def check_can_back_up(
-    config: ClusterConfig, genesis: Genesis, data_dir: Path, *, before: ClusterConfig
+    config: ClusterConfig,
+    genesis: Genesis,
+    data_dir: Path,
+    *,
+    before: ClusterConfig,
+    names_recipients: bool = False,
 ) -> None:
     """Raise InvalidInput or Rejected unless the cluster can have its backup.
 
     Only a destination that differs from `before` is contacted. A configured one may be unreachable, and must not keep
-    the chain from starting.
+    the chain from starting. `names_recipients`: whether this start has --backup-recipients, even an empty one.
     """
     if not config.backup:
         return
@@ -66,7 +71,13 @@ def check_can_back_up(
     if not before.backup or before.backup.to != config.backup.to:
         _check_is_outside(config.backup.to, data_dir.resolve(), os.path.realpath)
         try:
-            Repository(open_place(config.backup.to, data_dir)).check_chain(genesis)
+            repository = Repository(open_place(config.backup.to, data_dir))
+            repository.check_chain(genesis)
+            if not (config.backup.recipients or names_recipients) and repository.is_encrypted():
+                raise InvalidInput(
+                    f"the backups in {repository} are encrypted; name the public keys with --backup-recipients, "
+                    "or pass --backup-recipients '' to store the chain there without encryption"
+                )
         except Unavailable as error:
             warn(f"{error}; the cluster starts, and keeps trying to store its backup there")
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from itertools import islice
 from typing import Final, Protocol, TypeVar
 
 import msgspec
@@ -84,6 +85,11 @@ class Repository:
                 f"{self} has the backups of another chain, with the chain id {mark.chain_id} and the genesis hash "
                 f"{mark.genesis_hash[:66]}; give each chain a place of its own"
             )
+
+    def is_encrypted(self) -> bool:
+        """Return whether the last full backup of the latest timeline that has one is encrypted."""
+        found = filter(None, map(self.full_backups, reversed(self.timelines())))
+        return any(manifests[-1].recipients for manifests in islice(found, 1))
 
     def claim_for(self, genesis: Genesis) -> None:
         """Mark an empty repository as that of the chain of `genesis`.

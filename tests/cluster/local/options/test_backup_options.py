@@ -1,5 +1,8 @@
 """What a start remembers of the backup's flags, and which it refuses."""
 
+from contextlib import nullcontext
+from functools import partial
+
 import pytest
 from click.testing import CliRunner
 from msgspec import UNSET
@@ -11,7 +14,8 @@ from cluster.configuration.genesis_file import DEVNET
 from cluster.local.launcher import main as launcher
 from cluster.local.options.backup_options import check_can_back_up, with_backup
 from quarkparsec.chain.genesis import parse_genesis
-from quarkparsec.errors import Rejected
+from quarkparsec.errors import InvalidInput, Rejected
+from tests.maintenance.backups.worlds import add_full, backed_up, empty_chain
 
 WITHOUT = ClusterConfig("", "", "", [], [], [])
 
@@ -81,3 +85,18 @@ def test_a_place_that_has_been_set_may_be_away(tmp_path):
     check_can_back_up(config, genesis, tmp_path / "data", before=config)
     with pytest.raises(Rejected, match="there is no folder"):
         check_can_back_up(config, genesis, tmp_path / "data", before=WITHOUT)
+
+
+@pytest.mark.parametrize("recipients", [(), ("age1key",)])
+def test_an_encrypted_place_gets_plain_files_only_on_request(recipients, tmp_path):
+    files, _ = backed_up(chain := empty_chain(), 1)
+    add_full(files, 1, chain, recipients=recipients)
+    for path, contents in files.contents.items():
+        (file := tmp_path / "place" / path).parent.mkdir(parents=True, exist_ok=True)
+        file.write_bytes(contents)
+    config = replace(WITHOUT, backup=Backup(str(tmp_path / "place")))
+    start = partial(check_can_back_up, config, chain.genesis, tmp_path / "data")
+    start(before=config)
+    start(before=WITHOUT, names_recipients=True)
+    with pytest.raises(InvalidInput, match="are encrypted") if recipients else nullcontext():
+        start(before=WITHOUT)
