@@ -67,7 +67,11 @@ _IF_UNAUTHORIZED: Final = "Select the cluster with --data-dir, or put a token wi
     help="JSON-RPC URL of a gateway.",
     show_default="those in the data directory",
 )
-@click.option("--watch", is_flag=True, help="Show it again every second until Ctrl-C.")
+@click.option(
+    "--watch",
+    is_flag=True,
+    help="Show it again every second until Ctrl-C. With --json, one line each time.",
+)
 @click.option("--json", "is_json", is_flag=True, help="Print it as JSON.")
 def main(data_dir: Path, url: str | None, watch: bool, is_json: bool) -> None:
     """Show the state of a running cluster, and what to do if something is wrong.
@@ -84,14 +88,13 @@ def main(data_dir: Path, url: str | None, watch: bool, is_json: bool) -> None:
     urls, directory = ([url], None) if url else (_gateways(data_dir), data_dir)
     if watch:
         with contextlib.suppress(KeyboardInterrupt):
-            asyncio.run(_watch(urls, directory))
+            asyncio.run(_watch(urls, directory, is_json=is_json))
         return
     view = asyncio.run(_read_once(urls, directory))
     findings, now_s = Findings.read(view), time.time()
     problems = diagnose(findings, now_s)
     if is_json:
-        found = {"problems": problems, "warnings": warnings(findings, now_s)}
-        click.echo(orjson.dumps(view | found, option=orjson.OPT_INDENT_2))
+        click.echo(orjson.dumps(_with_diagnosis(view), option=orjson.OPT_INDENT_2))
     else:
         Console(highlight=False).print(overview(findings, problems, now_s))
         if note := _data_dir_note(_texts_with_commands(findings, problems, now_s), directory):
@@ -113,14 +116,39 @@ async def _read_once(urls: Sequence[str], data_dir: Path | None) -> dict[str, An
         return await _read(session, urls, data_dir)
 
 
-async def _watch(urls: Sequence[str], data_dir: Path | None) -> None:
+def _with_diagnosis(view: dict[str, Any]) -> dict[str, Any]:
+    """Return the JSON `view` of the cluster with its problems and warnings, as `--json` prints it."""
+    findings, now_s = Findings.read(view), time.time()
+    return view | {"problems": diagnose(findings, now_s), "warnings": warnings(findings, now_s)}
+
+
+async def _watch(urls: Sequence[str], data_dir: Path | None, *, is_json: bool) -> None:
+    """Report every second: on one screen of a terminal, and otherwise one report after the other."""
+    console = Console(highlight=False)
+    live = Live(console=console, screen=True, auto_refresh=False)
     async with aiohttp.ClientSession() as session:
-        with Live(console=Console(highlight=False), screen=True, auto_refresh=False) as live:
+        with live if console.is_terminal and not is_json else contextlib.nullcontext():
             while True:
-                live.update(await _draw(session, urls, data_dir), refresh=True)
+                if is_json:
+                    click.echo(orjson.dumps(await _json_report(session, urls, data_dir)))
+                elif live.is_started:
+                    live.update(await _draw(session, urls, data_dir), refresh=True)
+                else:
+                    console.print(await _draw(session, urls, data_dir))
                 await asyncio.sleep(REFRESH_S)
                 with contextlib.suppress(QuarkparsecError):  # their tokens would expire
                     urls = _gateways(data_dir) if data_dir else urls
+
+
+async def _json_report(
+    session: aiohttp.ClientSession, urls: Sequence[str], data_dir: Path | None
+) -> dict[str, Any]:
+    """Query the gateways at `urls`, and return one line's JSON for `--watch`. If none answers, that is the
+    problem."""
+    try:
+        return _with_diagnosis(await _read(session, urls, data_dir))
+    except Unavailable as error:
+        return {"problems": [str(error)], "warnings": []}
 
 
 async def _draw(

@@ -117,3 +117,28 @@ def test_watching_names_the_data_directory_too(is_reached, monkeypatch):
     with console.capture() as shown:
         console.print(asyncio.run(status._draw(None, ["http://127.0.0.1:1"], Path("my [b]chain"))))
     assert " ".join(shown.get().split()).endswith("this cluster need --data-dir 'my [b]chain'")
+
+
+@pytest.mark.parametrize("flags", [(), ("--json",)])
+def test_watching_in_a_pipe_prints_one_report_after_the_other(flags, monkeypatch):
+    views = [
+        KeyboardInterrupt(),
+        Unavailable("it is gone"),
+        Door(StubNode()).request("qp_getCluster"),
+    ]
+
+    async def read(*_):
+        if isinstance(view := views.pop(), BaseException):
+            raise view
+        return view | {"cutOff": [], "index": None, "load": None}
+
+    monkeypatch.setattr(status, "_read", read)
+    monkeypatch.setattr(status, "REFRESH_S", 0)
+    monkeypatch.setattr(status, "diagnose", lambda *_: ["A disk is full."])
+    shown = (
+        CliRunner().invoke(status.main, ["--url", "http://127.0.0.1:1", "--watch", *flags]).output
+    )
+    assert re.findall("A disk is full|it is gone", shown) == ["A disk is full", "it is gone"]
+    if flags:
+        problems = [json.loads(line)["problems"] for line in shown.splitlines()]
+        assert problems == [["A disk is full."], ["it is gone"]]
