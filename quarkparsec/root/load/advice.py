@@ -40,6 +40,9 @@ STARVED_CORES: Final = 0.1
 IDLE_CORES_MIN: Final = 0.25
 """With fewer idle cores than this, processes wait for each other."""
 
+PAYMENTS_PER_S_MIN: Final = 20
+"""Fewer payments don't keep a slave busy. If the cores are busy anyway, something else uses them."""
+
 NEARLY_ALL: Final = 0.8
 """If this share of a slave's work can't leave it, moving the rest gains less than borrowing costs."""
 
@@ -131,7 +134,8 @@ class _Analysis:
         if self._busy.payments <= self._busy.calls:
             percent = max(1, round(100 * self._share(self._peak_us)))
             return Limit.NOTHING, f"{_WONT}: calls take at most {percent} % of any slave's time"
-        if not self._is_pressed:
+        is_trickle = self._busy.payments * 1_000 < PAYMENTS_PER_S_MIN * self._busy.span_ms
+        if is_trickle or not self._is_pressed:
             return Limit.NOTHING, f"{_WONT}: the load is mostly payments, and there is time for it"
         return self._more("the load is mostly payments, and those of different senders divide")
 

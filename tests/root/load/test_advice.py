@@ -75,6 +75,12 @@ def test_payments_are_judged_by_the_cores_that_they_take(tallies, own, idle, lim
     says(scene.run(10, tallies, payments=500), limit, beginning)
 
 
+def test_a_few_payments_need_nothing_on_a_machine_that_is_busy_with_other_work():
+    scene = Scene(slaves=2, shards=4)
+    scene.use_cores(0.45, 0)
+    says(scene.run(1, {}, payments=1), Limit.NOTHING, WONT, "mostly payments")
+
+
 def test_blocks_that_are_full_of_payments_need_more_gas():
     scene = Scene(slaves=2).run(10, {}, payments=50, fill=0.95)
     says(scene, Limit.GAS, "More slaves wouldn't help, but more gas would", "the blocks are full")
