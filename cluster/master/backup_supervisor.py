@@ -95,9 +95,9 @@ class BackupSupervisor:
         # Every client of JSON-RPC may read this. The log has the names.
         folder, place = self._identity.folder, self._settings.to
         fault = status.fault.replace(
-            str(parse_bucket_url(place) or folder / place), "(the backup's place)"
+            str(parse_bucket_url(place) or folder / place), "<--backup-to>"
         )
-        return replace(status, fault=fault.replace(str(folder), "(the data directory)"))
+        return replace(status, fault=fault.replace(str(folder), "<--data-dir>"))
 
     @asynccontextmanager
     async def running(self) -> AsyncIterator[None]:

@@ -361,7 +361,7 @@ class SourcePoller:
             )
         elif status.trouble != before.trouble and status.trouble and not status.follows:
             log.warning(
-                "nobody can follow the new blocks: %s; see docs/concepts/network.md",
+                "nobody can follow the new blocks: %s; see docs/how-to/handover.md",
                 status.trouble,
             )
 

@@ -32,7 +32,8 @@ NO_AUTOPILOT: Final = (
 
 
 NO_SPREADING: Final = (
-    "no existing contract is spread on a development chain, or until the masters are upgraded"
+    "an existing contract can't be spread until the masters are upgraded, "
+    "and never on a development chain"
 )
 
 

@@ -226,6 +226,7 @@ def choose_fees(base_fee: int, gas: int, budget: int) -> Fees:
     cap = min(max(CAP_OVER_BASE_FEE * base_fee, 2 * TIP), affordable)
     if cap < CAP_OVER_BASE_FEE_MIN * base_fee or cap == 0:
         raise Rejected(
-            f"{budget} wei are too little to pay for {gas} gas at a base fee of {base_fee} wei"
+            f"a paying account can spend {budget} wei, too little to pay for {gas} gas at a base fee of {base_fee} "
+            "wei; name a funded account with --key-file or --private-key"
         )
     return Fees(min(TIP, cap - base_fee), cap)

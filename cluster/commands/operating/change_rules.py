@@ -48,7 +48,7 @@ from cluster.local.directory.rollback import Rollback
 from cluster.network.keys import KEY_FILE, add_key, read_keys
 from quarkparsec.chain.genesis.values import read_checked_address
 from quarkparsec.chain.revisions import LATEST_REVISION
-from quarkparsec.chain.rule_values import REFILL_BITS
+from quarkparsec.chain.rule_values import REFILL_BITS, TRANSACTION_GAS_MIN
 from quarkparsec.codec.quantities import data
 from quarkparsec.codec.times import time_text
 from quarkparsec.crypto.checksum import with_checksum
@@ -451,6 +451,8 @@ def _preview(
         )
     except Rejected as error:
         if "transaction_gas_limit must be" in str(error) and not change["transactionGasLimit"]:
+            if (change["gasLimit"] or TRANSACTION_GAS_MIN) < TRANSACTION_GAS_MIN:
+                raise Rejected(f"--gas-limit must be at least {TRANSACTION_GAS_MIN}") from error
             raise Rejected(f"{error}; lower that too, with --transaction-gas-limit") from error
         if "unknown field" not in str(error):
             raise

@@ -259,7 +259,9 @@ def _follower_problems(view: Findings) -> Iterator[str]:
     if network.role != "follower":
         return
     if network.trouble:
-        yield f"This follower has stalled: {network.trouble}"
+        has_no_source = network.sources and all(source.trouble for source in network.sources)
+        advice = ". Check its sources, or add another with --follow" if has_no_source else ""
+        yield f"This follower has stalled: {network.trouble}{advice}"
     elif network.syncing:
         yield f"This follower is catching up, and is {network.lag:,} blocks behind. There is nothing to do."
 

@@ -135,21 +135,22 @@ def _shard_table(view: Findings, now_s: float) -> Table:
             f"{shard.shard_id}",
             f"{shard.epoch:,}",
             f"{shard.term}",
-            Text(shard.slave) if leader is None else _render_replica(leader, now_s),
+            Text(shard.slave) if leader is None else _render_replica(leader, now_s, leads=True),
             Text(", ").join(_render_replica(replica, now_s) for replica in by_name.values()),
             style="red" if shard.trouble else None,
         )
     return table
 
 
-def _render_replica(replica: Replica, now_s: float) -> Text:
+def _render_replica(replica: Replica, now_s: float, *, leads: bool = False) -> Text:
     """Render the name of the slave with `replica`, and the replica's state or lag if it is unusual."""
     state, name = replica.state, Text(replica.name)
     if state == "away":
         return name.append(f" (down {format_age(replica.since, now_s)})", "red")
     if state not in ("leading", "following", None):
         return name.append(f" ({state})", "yellow")
-    return name + _render_lag(replica)
+    # Just after a failover, a leader's last report is still that of a secondary.
+    return name if leads else name + _render_lag(replica)
 
 
 def _process_table(view: Findings, now_s: float) -> LabelledRows:
@@ -241,7 +242,7 @@ def _network_rows(view: Findings) -> Iterator[tuple[str, str]]:
     is_not_signing = network.role == "producer" and network.trouble
     yield "network", f"{role}; {network.trouble}" if is_not_signing else role
     if (tenure := network.tenure) and tenure.number != "0.0":
-        yield "tenure", f"{tenure.number}, from block {tenure.since:,} on"
+        yield "tenure", f"{tenure.number}: this producer makes the blocks from {tenure.since:,} on"
     for source in network.sources:
         state = source.trouble or f"block {source.block:,}{', current' * source.current}"
         is_empty = not (source.trouble or source.block) and view.epoch
@@ -342,8 +343,9 @@ def render_load(load: Load | None) -> list[RenderableType]:
     heading = _load_line("busiest addresses of the last minute", "time", "calls", "ran in shards")
     lines: list[RenderableType] = [Text(heading, "dim")]
     rows = sorted(load.contracts, key=lambda contract: -contract.microseconds)
+    rest = "other addresses" if any(row.address for row in rows) else "all addresses"
     for row in rows[:ROWS_MAX]:
-        name, calls = row.address or "other addresses", f"{row.calls:,}"
+        name, calls = row.address or rest, f"{row.calls:,}"
         lines.append(Text(_load_line(name, _percent(row), calls, _format_ranges(row.shards))))
         if slot := row.slot:
             words = f"{_percent(slot)} in calls that wait for {slot.name}"

@@ -39,7 +39,7 @@ def main(shards: int, data_dir: Path) -> None:
 
     After each doubling, every shard deletes the entries that now belong to its other half, a few with each block.
     Meanwhile the cluster works as usual, but the next doubling has to wait. At the end, slaves without shards get
-    some. Ctrl-C stops this command but not the cluster; you can run the command again.
+    some. Ctrl-C stops this command but not the cluster; you can run the command again. A split can't be undone.
     """
     asyncio.run(_reshard(shards, data_dir, Console()))
 

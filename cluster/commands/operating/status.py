@@ -225,6 +225,8 @@ async def _read(
             advice = _IF_UNAUTHORIZED if reason.startswith("Unauthorized") else _IF_REFUSED
         except QuarkparsecError as error:
             reason = str(error)
+            if "refuses the login" in reason:
+                advice = _IF_UNAUTHORIZED + ". The admin port has no status"
         else:
             if not states[url].trouble and not deadline.expired():
                 soon_s = asyncio.get_running_loop().time() + OTHERS_TIMEOUT_S

@@ -154,7 +154,7 @@ class LightClient:
         )
         if place is None:
             raise Unavailable(
-                "the node has no receipt for this transaction, which can't be proved"
+                "the node has no receipt for this transaction, so there is nothing to verify"
             )
         proof, (block, *_) = await self._prover.prove(self._client, int(place.block_number, 16))
         if not block.is_true:

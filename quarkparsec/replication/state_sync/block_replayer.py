@@ -136,5 +136,5 @@ class BlockReplayer:
 def _last_root(blocks: BlockStore) -> RootPlace:
     last = blocks.last_root()
     if last is None and not blocks.born:
-        raise Outdated("the shard has never been on the root chain")
+        raise Outdated("its database is new, and has no blocks yet")
     return BEFORE_ALL if last is None else RootPlace(*last)

@@ -98,10 +98,12 @@ def _model_check(page: str) -> str:
     if not checks:
         return "The model is unconfirmed."
     real, model = (" and ".join(f"{row[side]} ×" for row in checks) for side in ("real", "model"))
-    slaves = " and ".join(dict.fromkeys(row["slaves"] for row in checks))
+    slaves, loads = (
+        " and ".join(dict.fromkeys(row[name] for row in checks)) for name in ("slaves", "load")
+    )
     return (
         f"The model is unconfirmed: {slaves} real slaves, which share their cores with the other processes, "
-        f"reach {real} where it predicts {model}."
+        f"reach {real} where it predicts {model}, for {loads}."
     )
 
 

@@ -36,3 +36,12 @@ def test_a_mistake_is_named(line, words, tmp_path, monkeypatch):
     result = CliRunner().invoke(main, line.split())
     assert (result.exit_code, words in result.output) == (2, True), result.output
     assert not list(tmp_path.rglob("*.json"))
+
+
+@pytest.mark.parametrize(
+    ("line", "same"),
+    [("help", "--help"), ("help status", "status --help"), ("version", "--version")],
+)
+def test_help_and_version_also_work_as_commands(line, same):
+    result, expected = (CliRunner().invoke(main, words.split()) for words in (line, same))
+    assert (result.exit_code, result.output) == (0, expected.output)

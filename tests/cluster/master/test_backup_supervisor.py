@@ -67,7 +67,7 @@ def test_a_failure_keeps_the_last_block_and_names_no_path(supervising):
 
     status = asyncio.run(scene())
     assert (status.block, status.lag_s, supervising.window.needed_from) == (7, 104, 8)
-    assert status.fault == "(the backup's place)/head.json: full"
+    assert status.fault == "<--backup-to>/head.json: full"
 
 
 @pytest.mark.parametrize(

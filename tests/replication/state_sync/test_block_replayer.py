@@ -122,7 +122,7 @@ def test_a_copy_does_not_follow_a_shard_that_was_split_meanwhile(shard: DrivenSh
 
 
 def test_a_database_that_never_followed_the_root_chain_is_refused() -> None:
-    with pytest.raises(Corrupt, match="never been on the root chain"):
+    with pytest.raises(Corrupt, match="has no blocks yet"):
         BlockReplayer(GENESIS, ShardId(0), MemoryStore())
 
 

@@ -135,7 +135,7 @@ def test_the_summary_and_the_readme_call_the_model_unconfirmed_and_show_its_chec
     for derived in page["summary"], readme[""]:
         assert "| coin | 1.9 × | 3.0 × | 9.0 × |" in derived
         assert re.search(
-            r"unconfirmed: 2 real slaves.* 1.10 × where it predicts 1.90 ×\.", derived
+            r"unconfirmed: 2 real slaves.* 1.10 × where it predicts 1.90 ×, for \w", derived
         )
 
 

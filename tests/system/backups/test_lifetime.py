@@ -106,7 +106,7 @@ def test_pruning_waits_for_a_folder_that_is_away_and_then_gives_up(place, tmp_pa
         until_stored(cluster)
         place.rename(away)
         stuck = until_backup(cluster, lambda backup: backup["trouble"], "no trouble is shown")
-        assert "there is no folder (the backup's place);" in stuck["trouble"]
+        assert "there is no folder <--backup-to>;" in stuck["trouble"]
         wait_for(
             lambda: f"there is no folder {place};" in log_of(cluster), "the log doesn't say why"
         )

@@ -35,6 +35,7 @@ def cluster(tmp_path_factory):
         (("--coinbase", PAYEE.replace("aA", "AA")), 2, "wrong checksum"),
         (("--fork", "Prague"), 1, "can't go back from osaka to prague"),
         (("--gas-limit", "0x5208"), 1, "transaction_gas_limit must be between"),
+        (("--gas-limit", "5"), 1, "--gas-limit must be at least 21000"),
         (("--gas-limit", "10,000,000"), 1, "lower that too, with --transaction-gas-limit"),
         (
             ("--allow-sender", BOB.address, "--allow-deployer", PAYEE, "--dry-run"),
