@@ -124,7 +124,7 @@ def unsigned_after(chain, *counts):
 def test_unsigned_blocks_count_once_the_producer_signs_them_or_a_later_one(later_blocks):
     chain = empty_chain()
     files, writer, keys = unsigned_after(chain, 3)
-    with pytest.raises(Rejected, match=r"blocks after 3\\. .* last good block is 3; .*--force"):
+    with pytest.raises(Rejected, match=r"blocks after 3\. .* last good block is 3; .*--force"):
         restore(files, chain)
     assert "Warning: no signature" in restore(files, chain, unsigned=True).notes[0]
     chain.keys = keys
@@ -147,7 +147,7 @@ def test_a_new_producer_vouches_for_nothing_unless_the_old_one_has_signed_the_ha
     if is_signed:
         assert restore(files, chain).head.producer == address_of("heir")
     else:
-        with pytest.raises(Rejected, match="blocks after 3\\."):
+        with pytest.raises(Rejected, match=r"blocks after 3\."):
             restore(files, chain)
 
 
