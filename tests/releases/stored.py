@@ -71,6 +71,15 @@ The archives, each with its data format and its contents:
     c169fb8-backup   12   a backup of that chain
     c169fb8-dev      12   like `c927833-dev`, with revision 6 of the rules
     c169fb8-members  12   like `c927833-members`, with revision 6 of the rules
+    02827e8          12   release 0.11.0: like `c169fb8`
+    02827e8-backup   12   a backup of that chain
+    02827e8-pruned   12   like `6902e15-pruned`
+    02827e8-dev      12   like `c169fb8-dev`
+    02827e8-members  12   like `c169fb8-members`
+    02827e8-spreading         one token has been spread, and the slots of another are being copied, through a split
+                              and busy blocks. With an exemption, and a continuous backup that is encrypted from the
+                              middle on
+    02827e8-spreading-backup  a backup of that chain, while the second token's old storage is being cleared
 """
 
 import json
