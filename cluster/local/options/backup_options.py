@@ -75,7 +75,7 @@ def check_can_back_up(
             repository.check_chain(genesis)
             if not (config.backup.recipients or names_recipients) and repository.is_encrypted():
                 raise InvalidInput(
-                    f"the backups in {repository} are encrypted; name the public keys with --backup-recipients, "
+                    f"{repository} has backups that are encrypted; name the public keys with --backup-recipients, "
                     "or pass --backup-recipients '' to store the chain there without encryption"
                 )
         except Unavailable as error:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from itertools import islice
+from itertools import chain
 from typing import Final, Protocol, TypeVar
 
 import msgspec
@@ -87,9 +87,9 @@ class Repository:
             )
 
     def is_encrypted(self) -> bool:
-        """Return whether the last full backup of the latest timeline that has one is encrypted."""
-        found = filter(None, map(self.full_backups, reversed(self.timelines())))
-        return any(manifests[-1].recipients for manifests in islice(found, 1))
+        """Return whether any timeline has an encrypted full backup."""
+        manifests = chain.from_iterable(map(self.full_backups, self.timelines()))
+        return any(manifest.recipients for manifest in manifests)
 
     def claim_for(self, genesis: Genesis) -> None:
         """Mark an empty repository as that of the chain of `genesis`.

@@ -91,6 +91,8 @@ def test_a_place_that_has_been_set_may_be_away(tmp_path):
 def test_an_encrypted_place_gets_plain_files_only_on_request(recipients, tmp_path):
     files, _ = backed_up(chain := empty_chain(), 1)
     add_full(files, 1, chain, recipients=recipients)
+    fork = chain.copy(0, "second")
+    add_full(files, fork.writer(files).store_next(0).timeline, fork)
     for path, contents in files.contents.items():
         (file := tmp_path / "place" / path).parent.mkdir(parents=True, exist_ok=True)
         file.write_bytes(contents)
