@@ -137,7 +137,7 @@ class _Subcommands(Group):
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         if args[:1] in (["help"], ["version"]):  # as with geth and git
-            args = [*args[1:2], f"--{args[0]}"]
+            args = [*filter(SUBCOMMANDS.__contains__, args[1:2]), f"--{args[0]}"]
         own = {name for option in self.get_params(ctx) for name in option.opts}
         is_bare = not args or (args[0].startswith("-") and args[0] not in own)
         is_completing = ctx.resilient_parsing and not args  # a shell asks for the subcommands

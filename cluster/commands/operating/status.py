@@ -25,10 +25,12 @@ from cluster.command_line.options import DATA_DIR, Url, data_dir_option
 from cluster.commands.operating.diagnosis import Findings, choose_best_view, diagnose, warnings
 from cluster.commands.operating.overview import overview
 from cluster.configuration.cluster_file import load_config
+from cluster.disk.data_lock import is_in_use
 from cluster.disk.faults import find_read_only_error, shortage
 from cluster.limits import MASTER_RESTART_MS
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.own_urls import public_url
+from cluster.local.directory.shape import LOOPBACK
 from cluster.runtime import exit_status
 from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
 from quarkparsec.jsonrpc.answers.cluster import ClusterState
@@ -55,6 +57,7 @@ _IF_REMOTE: Final = (
     "or with quarkparsec run-host on each of several hosts"
 )
 _IF_HANGING: Final = "If it runs, check whether the disk of its data directory hangs"
+_IF_LOGIN_REFUSED: Final = "If that is the admin port, name the JSON-RPC port instead"
 _IF_REFUSED: Final = "If the cluster runs with --http.api, qp must be among its namespaces"
 _IF_UNAUTHORIZED: Final = "Select the cluster with --data-dir, or put a token with qp:* into --url"
 
@@ -111,6 +114,15 @@ def _gateways(data_dir: Path) -> list[str]:
     return [public_url(directory.path, config, gateway) for gateway in config.gateways]
 
 
+def _is_stopped(data_dir: Path) -> bool:
+    """Return whether `data_dir` has a whole cluster on one machine, and neither its launcher nor its master runs."""
+    directory = DataDirectory(data_dir)
+    with contextlib.suppress(OSError, QuarkparsecError):
+        hosts = {master.host for master in load_config(directory.config).masters}
+        return hosts == {LOOPBACK} and bool(directory.chains) and not is_in_use(data_dir)
+    return False
+
+
 async def _read_once(urls: Sequence[str], data_dir: Path | None) -> dict[str, Any]:
     async with aiohttp.ClientSession() as session:
         return await _read(session, urls, data_dir)
@@ -134,7 +146,7 @@ async def _watch(urls: Sequence[str], data_dir: Path | None, *, is_json: bool) -
                 elif live.is_started:
                     live.update(await _draw(session, urls, data_dir), refresh=True)
                 else:
-                    console.print(await _draw(session, urls, data_dir))
+                    console.print(await _draw(session, urls, data_dir), "")
                 await asyncio.sleep(REFRESH_S)
                 with contextlib.suppress(QuarkparsecError):  # their tokens would expire
                     urls = _gateways(data_dir) if data_dir else urls
@@ -226,7 +238,7 @@ async def _read(
         except QuarkparsecError as error:
             reason = str(error)
             if "refuses the login" in reason:
-                advice = _IF_UNAUTHORIZED + ". The admin port has no status"
+                advice = _IF_LOGIN_REFUSED
         else:
             if not states[url].trouble and not deadline.expired():
                 soon_s = asyncio.get_running_loop().time() + OTHERS_TIMEOUT_S
@@ -240,6 +252,10 @@ async def _read(
         advice += f". {note}" if (note := _data_dir_note([advice], data_dir)) else ""
         raise Unavailable(
             f"no gateway answers at {', '.join(map(shown_url, urls))}: {reason}. {advice}"
+        )
+    if data_dir and _is_stopped(data_dir):
+        raise Unavailable(
+            f"the cluster in {data_dir} isn't running, and another one answers at its port"
         )
     url, cut_off = choose_best_view({url: states[url] for url in urls if url in states})
     gateway = RpcClient(session, url)

@@ -3,6 +3,7 @@
 import asyncio
 import json
 import re
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -11,6 +12,12 @@ from rich.console import Console
 
 from cluster.access.rpc_client import RpcClient
 from cluster.commands.operating import status
+from cluster.configuration.cluster_file import save_config
+from cluster.configuration.genesis_file import DEVNET
+from cluster.disk.data_lock import DataLock
+from cluster.local.directory.ports import PortReservations
+from cluster.local.directory.shape import RpcPorts, new_config
+from quarkparsec.chain.genesis import parse_genesis
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.jsonrpc.views.load import load_view
 from tests.jsonrpc.door import Door
@@ -142,3 +149,23 @@ def test_watching_in_a_pipe_prints_one_report_after_the_other(flags, monkeypatch
     if flags:
         problems = [json.loads(line)["problems"] for line in shown.splitlines()]
         assert problems == [["A disk is full."], ["it is gone"]]
+
+
+def test_another_cluster_at_the_port_of_a_stopped_one_is_not_shown(tmp_path, monkeypatch):
+    view = Door(StubNode()).request("qp_getCluster")
+
+    async def answer(_, method):
+        return view if method == "qp_getCluster" else None
+
+    monkeypatch.setattr(RpcClient, "call", answer)
+    monkeypatch.setattr(status, "diagnose", lambda *_: [])
+    with PortReservations() as ports:
+        config = new_config(parse_genesis(DEVNET.read_bytes()), 1, 1, RpcPorts(1, 2), ports)
+    save_config(tmp_path / "cluster.json", config)
+    (tmp_path / "master-0").mkdir()
+    run = partial(CliRunner().invoke, status.main, ["--data-dir", str(tmp_path)])
+    stopped = run()
+    assert (stopped.exit_code, "another one answers" in stopped.output) == (2, True)
+    with DataLock(tmp_path) as lock:
+        lock.share()
+        assert run().exit_code == 0
