@@ -371,9 +371,15 @@ class RootTracker:
     async def _follow(self, master: Connection) -> None:
         """Subscribe to the notices of `master`, and then keep renewing the lease. So the head is known before a lease
         holds.
+
+        A master refuses requests while etcd is late in renewing its own lease, and may then go on leading. Without
+        the subscription, this gateway would call an old block the latest for good.
         """
-        with contextlib.suppress(Unavailable):
-            await master.request(Follow())
+        while not master.lost.is_set():
+            with contextlib.suppress(Unavailable):
+                await master.request(Follow())
+                break
+            await asyncio.sleep(SUCCESSOR_POLL_MS / 1000)
         await self._lease.poll_lease(master)
 
     def _new_head(self, encoded: bytes) -> RootBlock:

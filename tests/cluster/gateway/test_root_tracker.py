@@ -14,7 +14,7 @@ from cluster.gateway import root_tracker
 from cluster.gateway.port.scoreboard import Scoreboard, scoreboard_bytes
 from cluster.gateway.root_tracker import RootNotices, RootTracker
 from quarkparsec.errors import Unavailable
-from quarkparsec.wire.root_queries import RootCommitted
+from quarkparsec.wire.root_queries import Follow, ReadLease, RootCommitted
 from quarkparsec.wire.session import Peer, Role
 from tests.chain.blocks import root_block, summary
 from tests.cluster.bus.peers import credentials
@@ -258,4 +258,23 @@ def test_a_pause_does_not_use_up_the_wait_of_a_request(following, monkeypatch) -
             await request
             assert (is_led(tracker), tracker.head().number) == (True, 9)
 
+    run_steadily(scene())
+
+
+def test_no_lease_holds_until_the_master_has_accepted_the_subscription(following, monkeypatch):
+    """A master refuses all requests while it waits for a slow etcd, and may then go on leading."""
+    handle, requests = Master.handle, []
+
+    async def refuse_at_first(master, connection, message):
+        requests.append(type(message))
+        if len(requests) <= 2:
+            raise Unavailable("this master doesn't lead any more")
+        return await handle(master, connection, message)
+
+    async def scene() -> None:
+        async with following(masters=2) as (_, tracker):
+            assert requests[:4] == [Follow, Follow, Follow, ReadLease]
+            assert is_led(tracker)
+
+    monkeypatch.setattr(Master, "handle", refuse_at_first)
     run_steadily(scene())
