@@ -25,14 +25,15 @@ ONLY_LINUX: Final = re.compile(
 
 
 def test_only_modules_with_another_way_have_a_call_of_linux() -> None:
-    """The other ways of the lifeline and of huge pages are tested beside their modules, and the rest below."""
+    """The other ways of ending with the parent and of huge pages are tested beside their modules, and the rest
+    below."""
     found = {
         (path.name, call[0])
         for path in (ROOT / "cluster").rglob("*.py")
         for call in ONLY_LINUX.finditer(path.read_text())
     }
     assert found == {
-        ("lifeline.py", "prctl"),
+        ("signals.py", "prctl"),
         ("cores.py", "sched_getaffinity"),
         ("cores.py", '"/proc/'),
         ("faults.py", '"/proc/'),
