@@ -159,7 +159,7 @@ def test_the_autopilot_gets_only_valid_settings_and_only_if_the_master_has_one(d
     view = cluster.cluster_view()._replace(cluster_health=status)
     cluster.cluster_view = lambda: view
     assert "power of two" in str(door.refusal("admin_setAutopilot", True, 6))
-    assert "after 5s to" in str(door.refusal("admin_setAutopilot", None, None, 0))
+    assert "between 5s and" in str(door.refusal("admin_setAutopilot", None, None, 0))
     assert door.request("admin_setAutopilot", None, 8, 300)["maxShards"] == "0x8"
     assert cluster.asked == [SetAutopilot(None, 8, 300_000)]
 
