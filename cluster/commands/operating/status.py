@@ -94,11 +94,13 @@ def main(data_dir: Path, url: str | None, watch: bool, is_json: bool) -> None:
             asyncio.run(_watch(urls, directory, is_json=is_json))
         return
     view = asyncio.run(_read_once(urls, directory))
-    findings, now_s = Findings.read(view), time.time()
-    problems = diagnose(findings, now_s)
     if is_json:
-        click.echo(orjson.dumps(_with_diagnosis(view), option=orjson.OPT_INDENT_2))
+        report = _with_diagnosis(view)
+        problems = report["problems"]
+        click.echo(orjson.dumps(report, option=orjson.OPT_INDENT_2))
     else:
+        findings, now_s = Findings.read(view), time.time()
+        problems = diagnose(findings, now_s)
         Console(highlight=False).print(overview(findings, problems, now_s))
         if note := _data_dir_note(_texts_with_commands(findings, problems, now_s), directory):
             click.echo(note)
