@@ -105,13 +105,19 @@ def live(cluster):
     return upcoming
 
 
-def questions(rpc):
-    """Return requests whose answers must never change. Fails unless some transactions share a leg."""
+def questions(rpc, *, is_interleaved):
+    """Return requests whose answers must never change. Fails unless some transactions share a leg.
+
+    `is_interleaved`: whether a block must list the transactions of several shards in turn.
+    """
     head = rpc.request("eth_blockNumber")
     blocks = [Shown.read(rpc, number) for number in range(int(head, 16) + 1)]
+    assert not is_interleaved or any(shown.is_interleaved for shown in blocks)
     hashes = [sent["hash"] for shown in blocks for sent in shown.transactions]
     tickets = Counter(rpc.request("qp_getTicket", sent)["ticket"] for sent in hashes)
-    assert any(ticket and count > 1 for ticket, count in tickets.items())
+    assert any(ticket and count > 1 for ticket, count in tickets.items()), (
+        "no transactions share a leg"
+    )
     asked = [("eth_chainId", []), ("eth_getLogs", [{"fromBlock": "0x0", "toBlock": head}])]
     accounts = {"0x" + HISTORY.hex()}
     for shown in blocks:
@@ -133,9 +139,9 @@ def questions(rpc):
     return asked
 
 
-def answers(cluster, commit, more_questions=()):
+def answers(cluster, commit, more_questions=(), *, is_interleaved=True):
     rpc = JsonRpc(cluster.url)
-    asked = [*questions(rpc), *more_questions]
+    asked = [*questions(rpc, is_interleaved=is_interleaved), *more_questions]
     return {
         "commit": commit,
         "client": rpc.request("web3_clientVersion"),
@@ -253,7 +259,7 @@ def spreading_answers(cluster, commit, tokens):
     asked = [("eth_getProof", [token.address, SLOTS, head]) for token in tokens]
     stage = cluster.rpc("qp_getCluster")["spreading"]["current"]["stage"]
     spreading = {"stage": stage, "contract": tokens[-1].address, "exempt": HOLDERS[1].address}
-    return answers(cluster, commit, asked) | {"spreading": spreading}
+    return answers(cluster, commit, asked, is_interleaved=False) | {"spreading": spreading}
 
 
 def write_spreading(stem, commit, folder):
