@@ -243,14 +243,25 @@ class Backup(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     to: str
     """The path of a folder outside the data directory, or `s3://BUCKET/PREFIX`."""
-    recipients: tuple[str, ...] = ()
-    """The public keys of `age` or SSH to which the files are encrypted."""
+    recipients: tuple[str, ...] | None = None
+    """The public keys of `age` or SSH to which the files are encrypted. Without keys, a place with encrypted backups
+    is refused, unless this is `[]`."""
     every: str = "1d"
     """The time between two full backups."""
     keep: int = 3
     """How many full backups stay, with all blocks since the oldest of them."""
     wait: str = "1d"
     """Pruning keeps a block that isn't backed up yet until the block is this old."""
+
+    @property
+    def public_keys(self) -> tuple[str, ...]:
+        """The recipients; empty if the files aren't encrypted."""
+        return self.recipients or ()
+
+    @property
+    def is_plain_on_purpose(self) -> bool:
+        """Whether the operator has asked for no encryption, instead of saying nothing about it."""
+        return self.recipients == ()
 
 
 class ClusterConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -469,7 +480,7 @@ def check_config(config: ClusterConfig, *, has_begun: bool = False) -> None:
     check_max_shards(config.max_shards or 0)
     _check_following(config)
     if backup := config.backup:
-        check_backup(backup.to, backup.recipients, backup.keep, (backup.every, backup.wait))
+        check_backup(backup.to, backup.public_keys, backup.keep, (backup.every, backup.wait))
     read_limits(config.limits or {})
     _check_ports(config)
 

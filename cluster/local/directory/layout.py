@@ -271,13 +271,7 @@ class DataDirectory:
             plan = plan._replace(override=Override(options.min_epoch_ms, config.min_epoch_ms))
             config = replace(config, min_epoch_ms=options.min_epoch_ms)
         check_config(config, has_begun=plan.source is None and bool(self.chains))
-        check_can_back_up(
-            config,
-            plan.genesis,
-            self.path,
-            before=plan.config,
-            names_recipients="backup.recipients" in options.changes,
-        )
+        check_can_back_up(config, plan.genesis, self.path, before=plan.config)
         return plan._replace(config=config)
 
     def write(self, plan: Plan, joining: Joining, rollback: Rollback) -> None:

@@ -31,7 +31,10 @@ def with_backup(config: ClusterConfig, fields: dict[str, Any]) -> ClusterConfig:
         fields = fields | {"to": os.path.abspath(os.path.expanduser(place))}
     if not fields:
         return config
-    return replace(config, backup=replace(config.backup or Backup(""), **fields))
+    before = config.backup or Backup("")
+    if before.is_plain_on_purpose and fields.get("to", before.to) != before.to:
+        before = replace(before, recipients=None)  # that choice was made for the former place
+    return replace(config, backup=replace(before, **fields))
 
 
 def check_recipients(config: ClusterConfig) -> None:
@@ -49,17 +52,12 @@ def check_backup_settings(config: ClusterConfig, data_dir: Path) -> None:
 
 
 def check_can_back_up(
-    config: ClusterConfig,
-    genesis: Genesis,
-    data_dir: Path,
-    *,
-    before: ClusterConfig,
-    names_recipients: bool = False,
+    config: ClusterConfig, genesis: Genesis, data_dir: Path, *, before: ClusterConfig
 ) -> None:
     """Raise InvalidInput or Rejected unless the cluster can have its backup.
 
     Only a destination that differs from `before` is contacted. A configured one may be unreachable, and must not keep
-    the chain from starting. `names_recipients`: whether this start has --backup-recipients, even an empty one.
+    the chain from starting.
     """
     if not config.backup:
         return
@@ -73,11 +71,8 @@ def check_can_back_up(
         try:
             repository = Repository(open_place(config.backup.to, data_dir))
             repository.check_chain(genesis)
-            if not (config.backup.recipients or names_recipients) and repository.is_encrypted():
-                raise InvalidInput(
-                    f"{repository} has backups that are encrypted; name the public keys with --backup-recipients, "
-                    "or pass --backup-recipients '' to store the chain there without encryption"
-                )
+            if config.backup.recipients is None:
+                repository.check_is_unencrypted()
         except Unavailable as error:
             warn(f"{error}; the cluster starts, and keeps trying to store its backup there")
 

@@ -127,7 +127,7 @@ def _effective(config: ClusterConfig, genesis: Genesis, gateway: GatewayConfig) 
         "slaves": len(config.slaves),
         "keep_blocks": config.keep_blocks or "all",
         **{f"backup.{name}": value for name, value in to_builtins(backup).items()},
-        "backup.recipients": list(backup.recipients),
+        "backup.recipients": list(backup.public_keys),
         "max_shards": config.max_shards or 0,
         "follow": [shown_url(url) for url in dict.fromkeys(config.follow or ())],
         "authentication": bool(config.authentication),

@@ -86,11 +86,14 @@ class BlockWriter:
         encrypt: Encrypt | None = None,
         *,
         has_begun: bool = False,
+        is_plain_on_purpose: bool = False,
     ) -> None:
         """Prepare to back up `chain` to `repository`. `has_begun` is whether the cluster has written there before.
 
         `marks` returns the cluster's identifiers: first that of its current secret, then those of its other secrets.
+        Without `encrypt`, a repository with encrypted files is refused, unless `is_plain_on_purpose`.
         """
+        self._is_plain_by_default: Final = encrypt is None and not is_plain_on_purpose
         self._has_begun: Final = has_begun
         self._genesis: Final = genesis
         self._repository: Final = repository
@@ -150,6 +153,8 @@ class BlockWriter:
                 return self._timeline, head
         self._timeline = None
         repository.claim_for(self._genesis)
+        if self._is_plain_by_default:
+            repository.check_is_unencrypted()
         timeline = find_own_timeline(repository, chain, marks)
         timeline = timeline or begin_timeline(repository, chain, marks[0], now_s)
         head = repository.head(timeline)

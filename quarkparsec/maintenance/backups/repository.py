@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from itertools import chain
 from typing import Final, Protocol, TypeVar
 
 import msgspec
@@ -86,10 +85,24 @@ class Repository:
                 f"{mark.genesis_hash[:66]}; give each chain a place of its own"
             )
 
-    def is_encrypted(self) -> bool:
-        """Return whether any timeline has an encrypted full backup."""
-        manifests = chain.from_iterable(map(self.full_backups, self.timelines()))
-        return any(manifest.recipients for manifest in manifests)
+    def check_is_unencrypted(self) -> None:
+        """Raise InvalidInput if any timeline is encrypted. Plain files beside it would expose the same chain."""
+        if any(map(self._is_encrypted, self.timelines())):
+            raise InvalidInput(
+                f"{self} has backups that are encrypted; name the public keys with --backup-recipients, "
+                "or on several hosts as backup.recipients in each cluster.json. "
+                "To store the chain there without encryption, give '' to the flag, or [] to the field"
+            )
+
+    def _is_encrypted(self, timeline: int) -> bool:
+        """Return whether `timeline` has an encrypted full backup, or none yet and encrypted blocks."""
+        if fulls := self.full_backups(timeline):
+            return any(full.recipients for full in fulls)
+        return any(
+            name.is_encrypted
+            for group in self.groups(timeline)[-1:]
+            for name in self.block_files(timeline, group)
+        )
 
     def claim_for(self, genesis: Genesis) -> None:
         """Mark an empty repository as that of the chain of `genesis`.

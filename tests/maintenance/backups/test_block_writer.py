@@ -66,7 +66,7 @@ def test_an_idle_chain_writes_nothing_and_a_restart_lists_no_block_files():
     before, files.listed = dict(files.contents), []
     assert store_all(chain.writer(files), now_s=99).head.last.number == 8
     assert files.contents == before
-    assert files.listed == ["timelines"]
+    assert files.listed == ["timelines", "timelines/1/full", "timelines"]
 
 
 @pytest.mark.parametrize("limit", ["FILE_BLOCKS", "FILE_BYTES"])
@@ -174,3 +174,27 @@ def test_the_repository_of_another_chain_is_left_alone():
     with pytest.raises(Rejected, match="another chain"):
         empty_chain(has_members=True).writer(files).store_next(0)
     assert files.contents == before
+
+
+@pytest.mark.parametrize("encrypted", ["full backup", "blocks"])
+@pytest.mark.parametrize("is_restored", [False, True])
+def test_a_writer_without_keys_adds_to_an_encrypted_place_only_on_purpose(encrypted, is_restored):
+    chain, files = empty_chain(), MemoryFiles()
+    first = chain.writer(files, encrypt=lambda plain: plain[::-1])
+    first.store_next(0)
+    if encrypted == "blocks":
+        chain.grow()
+        store_all(first)
+    else:
+        add_full(files, 1, chain, recipients=("age1key",))
+    later, before = (
+        chain.copy(chain.head, "second") if is_restored else chain,
+        dict(files.contents),
+    )
+    later.grow()
+    without_keys = later.writer(files)
+    for _ in range(2):
+        with pytest.raises(InvalidInput, match="has backups that are encrypted"):
+            without_keys.store_next(0)
+    assert files.contents == before
+    assert store_all(later.writer(files, is_plain_on_purpose=True)).head.last.number == later.head

@@ -1,5 +1,6 @@
 """A cluster under load is destroyed, and one command brings its receipts back from an encrypted bucket."""
 
+import json
 import shutil
 import subprocess
 
@@ -78,6 +79,34 @@ def test_all_stored_receipts_outlive_the_data_directory(server, tmp_path):
         assert (view["shardCount"], view["rules"]["gasLimit"]) == ("0x4", hex(20_000_000))
         pay_at(cluster)
     check_age_decrypts(server, "disaster/chain/", key, tmp_path)
+
+
+def test_a_place_from_cluster_json_gets_plain_files_beside_encrypted_ones_only_on_request(
+    tmp_path,
+):
+    (place := tmp_path / "place").mkdir()
+    key = tmp_path / "key.txt"
+    flags = "--backup-to", str(place), "--backup-recipients", new_key(key)
+    with cluster_in(tmp_path, "lost", *devnet_with(tmp_path), *flags) as lost:
+        until_stored(lost)
+    files = set(place.rglob("*"))
+    cluster, _ = restored(place, tmp_path / "restored", "--identity", key)
+
+    def configure(**fields):
+        path = cluster.data_dir / "cluster.json"
+        path.write_text(json.dumps(json.loads(path.read_text()) | {"backup": fields}))
+
+    configure(to=str(place))
+    with cluster:
+        pay_at(cluster)
+        until_backup(
+            cluster, lambda backup: "are encrypted" in str(backup["trouble"]), "no refusal"
+        )
+        assert "backup.recipients" in succeeds(cluster, "status")
+    assert set(place.rglob("*")) == files
+    configure(to=str(place), recipients=[])
+    with cluster:
+        assert until_stored(cluster)["timeline"] == 2
 
 
 def check_age_decrypts(server, prefix, key, folder):

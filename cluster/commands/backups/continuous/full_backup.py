@@ -47,7 +47,7 @@ def make_full_backup(identity: Identity, settings: Backup, master: str, timeline
         # The notes for a terminal would look like errors in a log.
         with redirect_stderr(io.StringIO()):
             header = write_verified_backup(identity, draft)
-        manifest = _upload(place, timeline, draft, header, settings.recipients)
+        manifest = _upload(place, timeline, draft, header, settings.public_keys)
     finally:
         delete_draft(identity.folder, master)
     repository.write_manifest(timeline, manifest)

@@ -162,7 +162,7 @@ class FullBackups:
             and self._process is None
             and self._retries.allows(time.monotonic())
             and is_full_due(
-                self.manifests, end.head, settings.recipients, every_s, int(time.time())
+                self.manifests, end.head, settings.public_keys, every_s, int(time.time())
             )
         ):
             self._process = subprocess.Popen(
@@ -210,6 +210,7 @@ def run_writer(
             partial(_cluster_marks, identity),
             encrypt,
             has_begun=has_begun,
+            is_plain_on_purpose=settings.is_plain_on_purpose,
         )
         failures, is_last = 0, False
         while True:

@@ -92,13 +92,23 @@ def test_an_encrypted_place_gets_plain_files_only_on_request(recipients, tmp_pat
     files, _ = backed_up(chain := empty_chain(), 1)
     add_full(files, 1, chain, recipients=recipients)
     fork = chain.copy(0, "second")
-    add_full(files, fork.writer(files).store_next(0).timeline, fork)
+    add_full(files, fork.writer(files, is_plain_on_purpose=True).store_next(0).timeline, fork)
     for path, contents in files.contents.items():
         (file := tmp_path / "place" / path).parent.mkdir(parents=True, exist_ok=True)
         file.write_bytes(contents)
     config = replace(WITHOUT, backup=Backup(str(tmp_path / "place")))
     start = partial(check_can_back_up, config, chain.genesis, tmp_path / "data")
     start(before=config)
-    start(before=WITHOUT, names_recipients=True)
+    plain = with_backup(config, {"recipients": ()})
+    check_can_back_up(plain, chain.genesis, tmp_path / "data", before=WITHOUT)
     with pytest.raises(InvalidInput, match="are encrypted") if recipients else nullcontext():
         start(before=WITHOUT)
+
+
+def test_keys_move_to_another_place_but_the_request_for_plain_files_does_not():
+    plain = with_backup(WITHOUT, {"to": "/first", "recipients": ()})
+    assert with_backup(plain, {"to": "/first", "keep": 2}).backup.is_plain_on_purpose
+    assert with_backup(plain, {"to": "/second", "recipients": ()}).backup.is_plain_on_purpose
+    assert not with_backup(plain, {"to": "/second"}).backup.is_plain_on_purpose
+    encrypted = with_backup(plain, {"recipients": ("age1key",)})
+    assert with_backup(encrypted, {"to": "/second"}).backup.recipients == ("age1key",)
