@@ -88,7 +88,10 @@ class BackupSupervisor:
         if not self._settings:
             return None
         status = replace(
-            self._status, lag_s=self._lag_s(), place=self._place if self._has_begun else ""
+            self._status,
+            lag_s=self._lag_s(),
+            place=self._place if self._has_begun else "",
+            is_encrypted=bool(self._settings.recipients),
         )
         if not status.fault and now_ms() - self._reported_ms > SILENCE_MS:
             return replace(status, fault="its folder or bucket is slow, or hangs")

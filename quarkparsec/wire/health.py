@@ -136,6 +136,8 @@ class BackupStatus(Struct, frozen=True):
     """Why the last attempt to store blocks, or to make a full backup, has failed."""
     place: str = ""
     """A hash of the place's name, once the cluster has written there. The next leading master expects it."""
+    is_encrypted: bool = False
+    """Whether new files are encrypted."""
 
 
 class Upkeep(Struct, frozen=True, tag=True):

@@ -16,7 +16,7 @@ def backup_rows(backup: Backup | None) -> Iterator[tuple[str, str]]:
     if backup is None:
         return
     if backup.timeline is None:
-        yield "backup", "not connected to its folder or bucket yet"
+        yield "backup", "not writing to its folder or bucket yet"
         return
     progress = (
         f"block {backup.block:,}, {backup.lag_seconds:,} s behind, timeline {backup.timeline}"
@@ -26,7 +26,7 @@ def backup_rows(backup: Backup | None) -> Iterator[tuple[str, str]]:
         if backup.full_block is None
         else f"full backup of block {backup.full_block:,}"
     )
-    yield "backup", f"{progress}; {full}"
+    yield "backup", f"{progress}; {full}; {'encrypted' if backup.encrypted else 'not encrypted'}"
 
 
 def backup_warnings(backup: Backup | None) -> Iterator[str]:

@@ -150,6 +150,8 @@ class Backup(Answer):
     full_block: int | None
     gap_end: int | None
     """The last block that was pruned before it could be backed up."""
+    encrypted: bool
+    """Whether new files are encrypted."""
     trouble: str | None
 
 

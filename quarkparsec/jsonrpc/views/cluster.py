@@ -140,6 +140,7 @@ def _backup(backup: BackupStatus) -> answers.Backup:
         lag_seconds=backup.lag_s,
         full_block=backup.full_block,
         gap_end=backup.gap_end or None,
+        encrypted=backup.is_encrypted,
         trouble=backup.fault or None,
     )
 

@@ -88,7 +88,7 @@ def test_a_place_from_cluster_json_gets_plain_files_beside_encrypted_ones_only_o
     key = tmp_path / "key.txt"
     flags = "--backup-to", str(place), "--backup-recipients", new_key(key)
     with cluster_in(tmp_path, "lost", *devnet_with(tmp_path), *flags) as lost:
-        until_stored(lost)
+        assert until_stored(lost)["encrypted"]
     files = set(place.rglob("*"))
     cluster, _ = restored(place, tmp_path / "restored", "--identity", key)
 
@@ -106,7 +106,8 @@ def test_a_place_from_cluster_json_gets_plain_files_beside_encrypted_ones_only_o
     assert set(place.rglob("*")) == files
     configure(to=str(place), recipients=[])
     with cluster:
-        assert until_stored(cluster)["timeline"] == 2
+        stored = until_stored(cluster)
+    assert (stored["timeline"], stored["encrypted"]) == (2, False)
 
 
 def check_age_decrypts(server, prefix, key, folder):

@@ -11,6 +11,7 @@ WELL = {
     "lagSeconds": "0xa",
     "fullBlock": "0x0",
     "gapEnd": None,
+    "encrypted": False,
     "trouble": None,
 }
 
@@ -18,9 +19,12 @@ WELL = {
 @pytest.mark.parametrize(
     ("changes", "row"),
     [
-        ({}, "block 1,234, 10 s behind, timeline 2; full backup of block 0"),
-        ({"fullBlock": None}, "block 1,234, 10 s behind, timeline 2; no full backup yet"),
-        ({"timeline": None, "block": None}, "not connected to its folder or bucket yet"),
+        ({}, "block 1,234, 10 s behind, timeline 2; full backup of block 0; not encrypted"),
+        (
+            {"fullBlock": None, "encrypted": True},
+            "block 1,234, 10 s behind, timeline 2; no full backup yet; encrypted",
+        ),
+        ({"timeline": None, "block": None}, "not writing to its folder or bucket yet"),
     ],
 )
 def test_the_row_has_the_lag_and_the_full_backup(changes, row):
