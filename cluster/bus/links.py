@@ -144,7 +144,7 @@ class SlaveLinks:
     def detect_lossy_links(self) -> tuple[str, ...]:
         """Sample the packet counters, and return the slaves with lossy links. Call this about once a second."""
         for name, entry in self._entries.items():
-            self._loss.hear(now_ms(), name, entry.link.take_packets())
+            self._loss.add_sample(now_ms(), name, entry.link.take_packets())
         return tuple(name for name in self._entries if name in self._loss.lossy)
 
     def is_connected(self, name: str) -> bool:

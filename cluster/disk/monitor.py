@@ -85,7 +85,7 @@ class DiskMonitor:
             before = self.state.fault
             oldest_ms = min(self._writes_began_ms.copy().values(), default=None)
             with self._lock:
-                self.state = watch.look(_now_ms(), oldest_ms)
+                self.state = watch.poll(_now_ms(), oldest_ms)
             if self.state.fault and not before:
                 log.error("%s; check the disk that holds %s", self.state.fault, folder)
                 _start_thread("disk-fault", on_fault)

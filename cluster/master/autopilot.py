@@ -69,7 +69,7 @@ class MasterAutopilot:
         """
         defaults, before = identity.config.autopilot_defaults, health.latest.autopilot
         self._autopilot: Final = Autopilot(now_ms(), defaults, machine.minute, before)
-        self.hear: Final = self._autopilot.hear
+        self.record_report: Final = self._autopilot.record_report
         self.lacking_room: Final = self._autopilot.lacking_room
         self._genesis: Final = identity.genesis
         self._machine: Final = machine
@@ -117,7 +117,7 @@ class MasterAutopilot:
             allows_sums(machine.head.revision, any_key=self._genesis.contract_calls == "any_key"),
             () if movers.is_draining else [move.change for move in movers.moves.values()],
         )
-        if step := self._autopilot.look(now_ms(), int(time.time()), situation):
+        if step := self._autopilot.poll(now_ms(), int(time.time()), situation):
             log.info("the autopilot will %s, because %s", step.action, step.reason)
             self._start(step, self._carry_out(step))
         self._keep_reconciling()
@@ -247,7 +247,7 @@ class MasterAutopilot:
                     topology=self._machine.topology
                 )
                 if situation and (
-                    due := self._autopilot.look_at_control_plane(now_ms(), situation, control)
+                    due := self._autopilot.poll_control_plane(now_ms(), situation, control)
                 ):
                     await self._change_control_plane(*due)
                     pause_ms, logged_error = CHANGE_PAUSE_MS, ""

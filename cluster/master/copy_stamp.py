@@ -29,7 +29,7 @@ from quarkparsec.root.store import ATTESTED_ROW, STAMP_ROW, RootStore
 RENEW_MS: Final = 10_000
 """How often a stamp is replaced at most. That takes four syncs."""
 
-_LOOK_S: Final = 1.0
+_POLL_S: Final = 1.0
 _PREFIX: Final = "stamp-"
 
 # Python's `stat` has no birth time on Linux. See statx(2).
@@ -86,7 +86,7 @@ class CopyStamp:
         try:
             while True:
                 if not self._is_due:
-                    await asyncio.sleep(_LOOK_S)
+                    await asyncio.sleep(_POLL_S)
                     continue
                 renewal = asyncio.create_task(asyncio.to_thread(self.renew))
                 try:

@@ -100,7 +100,7 @@ class HealthMonitor:
         """The status as of the last `tick`."""
         return self._tracker.latest
 
-    def hear(
+    def record_report(
         self, connection: Connection, message: Message, head: Epoch, time_ms: int = 0
     ) -> None:
         """Record a report of a slave or a standby, or a gateway's `Follow`. `head` is the last root block.
@@ -116,7 +116,7 @@ class HealthMonitor:
         elif isinstance(message, StandbyReport) and role is Role.MASTER:
             process = ProcessId("master", name)
             lag = max(0, head - message.epoch)
-            self._tracker.hear(
+            self._tracker.record_process(
                 process,
                 lag=lag,
                 release=connection.release,
@@ -124,7 +124,7 @@ class HealthMonitor:
             )
             connection.notify(replace(self.latest, time_ms=time_ms))
         else:
-            self._tracker.hear(process, release=connection.release)
+            self._tracker.record_process(process, release=connection.release)
         self._reporters[connection] = process
 
     def lose(self, connection: Connection) -> None:
@@ -137,7 +137,9 @@ class HealthMonitor:
         """Sample a slave's `connection`, and return whether it loses packets. Call this at each of the slave's
         reports.
         """
-        self._loss_monitor.loss.hear(now_ms(), connection.peer.name, connection.take_packets())
+        self._loss_monitor.loss.add_sample(
+            now_ms(), connection.peer.name, connection.take_packets()
+        )
         return connection.peer.name in self._loss_monitor.loss.lossy
 
     def avoid(self, topology: Topology, lossy: Set[str]) -> None:
@@ -153,7 +155,7 @@ class HealthMonitor:
         """Update the status of all processes, and log new outages. Returns whether the status has changed."""
         before = self.latest
         self._tracker.latest = replace(before, autopilot=autopilot)
-        self._tracker.hear(self._master, leads=True, release=RELEASE)
+        self._tracker.record_process(self._master, leads=True, release=RELEASE)
         slaves = {
             ProcessId("slave", slave.name): Site(slave.host, slave.zone)
             for slave in topology.slaves

@@ -256,7 +256,7 @@ class Master:
         peer = connection.peer
         if peer.role is Role.MASTER and isinstance(message, StandbyReport):
             time_ms = self.machine.clock.trusted_ms(now_ms())
-            self._health.hear(connection, message, self.machine.head.number, time_ms)
+            self._health.record_report(connection, message, self.machine.head.number, time_ms)
             return
         if isinstance(message, Upkeep):
             self._health.record_maintenance_report(peer.name, message)
@@ -295,7 +295,7 @@ class Master:
         """Answer a query from the master's own state. Raises InvalidInput for any other message."""
         match message:
             case ShowSuccession():
-                await self._poller.hear(message.packed)
+                await self._poller.receive_signer_change(message.packed)
                 return Nothing()
             case ReadLease():
                 return Lease(self._left_ms(), len(self._gateways))
@@ -309,7 +309,7 @@ class Master:
                 rules = rules_after(self._genesis, self.machine.head)
                 return report_load(minute, now_ms(), self._topology, rules, away, spreads=spreads)
             case Follow():
-                self._health.hear(connection, message, self.machine.head.number)
+                self._health.record_report(connection, message, self.machine.head.number)
                 self._subscribe_gateway(connection)
                 return Nothing()
         return read_root(self._store, self._chain, self._directory, message)
@@ -390,14 +390,14 @@ class Master:
         name, me, eligibility = connection.peer.name, self._folder.name, self._eligibility
         is_lossy = self._health.is_lossy(connection)
         lossy = {*report.condition.lossy, *([me] if is_lossy else [])}
-        eligibility.hear(now_ms(), name, report.condition, is_lossy=me in lossy)
-        self._health.hear(connection, report, self.machine.head.number)
+        eligibility.record_report(now_ms(), name, report.condition, is_lossy=me in lossy)
+        self._health.record_report(connection, report, self.machine.head.number)
         self._health.record_links(name, eligibility.unreachable(name), tuple(sorted(lossy)))
-        self._autopilot.hear(name, report)
+        self._autopilot.record_report(name, report)
         if report.address is not None:
             self._addresses.handle_report(name, *report.address, report.zone)
         if report.cores is not None:
-            self.machine.minute.cores.hear(name, report.cores, self._topology)
+            self.machine.minute.cores.record_use(name, report.cores, self._topology)
 
     def _tick(self) -> None:
         """Check the clock, the disk and the other processes, tick all components, and schedule the next check.

@@ -66,7 +66,7 @@ class MasterSpreading:
         if not self._is_allowed or machine.head.spreading_under_way or self._spreader.wanted:
             policy.forget_load()
         elif not policy.chosen:
-            policy.look(
+            policy.poll(
                 now_ms(),
                 machine.topology,
                 exempt,

@@ -234,7 +234,11 @@ class Attesting:
         changed."""
         machine, certificates = self._machine, self._certifier.certificates
         before = certificates.last, certificates.missed
-        self._driver.run(lambda: machine.hear(now_ms(), machine.role.hear, signed, is_for_sources))
+        self._driver.run(
+            lambda: machine.update_target(
+                now_ms(), machine.role.count_attestations, signed, is_for_sources
+            )
+        )
         if (certificates.last, certificates.missed) != before:
             self._on_certificate()
         self.wake()

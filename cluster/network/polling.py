@@ -29,7 +29,7 @@ from quarkparsec.network.block_range import range_bytes_max
 from quarkparsec.network.evidence import Evidence
 from quarkparsec.network.follower import BEFORE_ANCHOR, Follower
 from quarkparsec.network.sources import FETCH_WAIT_MS, NAME_BYTES, introduction, read_answer
-from quarkparsec.network.tenure_exchange import exchange, tell
+from quarkparsec.network.tenure_exchange import exchange, send_signer_changes
 from quarkparsec.primitives.store import Reader
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.states import Refuted
@@ -178,7 +178,7 @@ class SourcePoller:
 
     # --- tenures
 
-    async def hear(self, packed: bytes) -> None:
+    async def receive_signer_change(self, packed: bytes) -> None:
         """Handle a signer change that another cluster has sent unasked. Raises InvalidInput, Unavailable."""
         succession = await self._signing.read_succession(packed)
         if self._follower.accepts_unsolicited_successions:
@@ -301,7 +301,9 @@ class SourcePoller:
             self._wake()
             if not isinstance(error, Unavailable) and follower.asks_for_proof(now_ms(), url):
                 with contextlib.suppress(QuarkparsecError):  # the first error says more
-                    await tell(SourcePeer(client, self._genesis), self, follower.tenure)
+                    await send_signer_changes(
+                        SourcePeer(client, self._genesis), self, follower.tenure
+                    )
             await client.close()
             return describe_source_error(error)
         if isinstance(found, Evidence):

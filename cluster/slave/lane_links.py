@@ -90,7 +90,7 @@ class LaneLinks:
             await asyncio.sleep(RECONNECT_DELAY_MS / 1000)
         return await link.request(query)
 
-    def tell(self, name: str, message: Message) -> None:
+    def notify(self, name: str, message: Message) -> None:
         """Send slave `name` a one-way message. It is dropped if that slave is disconnected."""
         link = self._links.link(name)
         if link is not None:

@@ -80,7 +80,7 @@ class ShardHost(Protocol):
     def split_pool(self, effect: SplitPool) -> None:
         """Give the new shard of a split its pending transactions, and open it."""
 
-    def tell_replica(self, order: ToReplica) -> None:
+    def notify_replica(self, order: ToReplica) -> None:
         """Send a message to another replica of a shard."""
 
 
@@ -149,7 +149,7 @@ class LeaderShard(OpenShard):
             self.driver.step(Tick())  # an idle chain may have no commits
         head = self.machine.root_head
         next_block_ms = 0 if head.since_ms is None else head.since_ms + self._genesis.min_epoch_ms
-        starving = self.starvation.look(now_ms(), head.base_fee, next_block_ms)
+        starving = self.starvation.poll(now_ms(), head.base_fee, next_block_ms)
         epoch = max(self.complete_until, self.machine.coming_head.epoch)
         held_bytes = size_bytes = 0
         with contextlib.suppress(Corrupt, Unavailable):  # the shard's machine reports a bad disk
@@ -249,7 +249,7 @@ class LeaderShard(OpenShard):
         elif isinstance(effect, SplitPool):
             self._siblings.split_pool(effect)
         elif isinstance(effect, ToReplica):
-            self._siblings.tell_replica(effect)
+            self._siblings.notify_replica(effect)
 
     def _split(self, effect: SplitDatabase) -> None:
         if self._siblings.is_elsewhere(effect.shard_id):

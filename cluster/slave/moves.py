@@ -48,7 +48,7 @@ class SlaveMoves:
         lanes: LaneLinks,
         assigned: Iterable[ShardId],
         request_master: SendRequest,
-        tell_master: Callable[[Message], None],
+        notify_master: Callable[[Message], None],
     ) -> None:
         """`assigned`: the shards that this slave holds according to the saved topology."""
         self._genesis: Final = genesis
@@ -56,7 +56,7 @@ class SlaveMoves:
         self._folders: Final = registry.folders
         self._lanes: Final = lanes
         self._request_master: Final = request_master
-        self._tell_master: Final = tell_master
+        self._notify_master: Final = notify_master
         self._snapshots: Final = Snapshots()
         self._copies: Final[dict[MoveId, ShardCopy]] = {}
         self._work: Final[dict[MoveId, asyncio.Task[None]]] = {}
@@ -70,7 +70,7 @@ class SlaveMoves:
     def take(self, order: MoveOrder) -> None:
         """Carry out an order of the master."""
         if isinstance(order, ClosePool):
-            self._tell_master(PoolClosed(order.shard_id, order.move))
+            self._notify_master(PoolClosed(order.shard_id, order.move))
             return
         if isinstance(order, EndMove):
             self._snapshots.drop(order.shard_id, order.move)
@@ -108,7 +108,7 @@ class SlaveMoves:
     def _carry_out(self, effect: arrival.Effect) -> None:
         match effect:
             case SendReport():
-                self._tell_master(effect.report)
+                self._notify_master(effect.report)
             case arrival.Copy():
                 self._start(effect.move, self._copy(effect))
             case arrival.Complete():
@@ -214,4 +214,4 @@ class SlaveMoves:
             if isinstance(self._arrival.state, arrival.Copying | arrival.Following):
                 copy = self._copies.get(self._arrival.state.move)
                 if copy is not None:
-                    self._tell_master(copy.progress)
+                    self._notify_master(copy.progress)

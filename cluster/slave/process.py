@@ -120,7 +120,7 @@ class Slave:
             self.lanes,
             assigned,
             self.request_master,
-            self.tell_master,
+            self.notify_master,
         )
 
         self._scrubber: Final = Scrubber(self.registry.replicated)
@@ -248,7 +248,7 @@ class Slave:
             raise Unavailable("the master is not connected")
         return await self._master.request(query)
 
-    def tell_master(self, message: Message) -> None:
+    def notify_master(self, message: Message) -> None:
         """Send the master a one-way message. It is dropped if no master is connected."""
         if self._master is not None:
             self._master.notify(message)
@@ -272,14 +272,14 @@ class Slave:
             self.moves.take(message)
         elif fault := disk_monitor.state.fault:
             # The shard would answer that it is working, and all others would wait for it.
-            self.tell_master(Down(message.shard_id, fault))
+            self.notify_master(Down(message.shard_id, fault))
         else:
             self._step(message)
 
     def _report(self) -> None:
         lossy = self.lanes.detect_lossy_links()
         if (master := self._master) is not None:
-            self._loss.hear(now_ms(), master.peer.name, master.take_packets())
+            self._loss.add_sample(now_ms(), master.peer.name, master.take_packets())
             lossy += tuple(self._loss.lossy & {master.peer.name})
         condition = Condition(
             shortage(self.registry.folders.path),
@@ -296,7 +296,7 @@ class Slave:
         send_maintenance_report(
             master, collect_maintenance_report(self.registry.folders.path.parent, self._name)
         )
-        self.tell_master(SlaveReport(replicas, condition, self._address, cores, self._zone))
+        self.notify_master(SlaveReport(replicas, condition, self._address, cores, self._zone))
 
     def _check_belongs(self, peer: Peer) -> None:
         """Raise Rejected for a slave that isn't in the known topology."""
@@ -481,7 +481,7 @@ class Slave:
         if isinstance(message, LaneMessages):
             self.lanes.send(message)
         else:
-            self.tell_master(message)
+            self.notify_master(message)
 
 
 def _wall_clock_ms() -> int:

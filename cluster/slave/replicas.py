@@ -61,7 +61,7 @@ class Peers(Protocol):
     async def request(self, name: str, query: Message) -> Message:
         """Send `query` to slave `name`, and return its response. Raises Unavailable."""
 
-    def tell(self, name: str, message: Message) -> None:
+    def notify(self, name: str, message: Message) -> None:
         """Send slave `name` a one-way message. It is dropped if that slave is disconnected."""
 
     def connected(self) -> Collection[str]:
@@ -262,7 +262,7 @@ class Replicas:
         wait for it.
         """
         hangs = bool(disk_monitor.state.fault)
-        self._peers.tell(leader, replace(report, is_writing=False) if hangs else report)
+        self._peers.notify(leader, replace(report, is_writing=False) if hangs else report)
 
     def _note_failure(self, shard: OpenShard, failed: asyncio.Future[None]) -> None:
         error = None if failed.cancelled() else failed.exception()

@@ -27,7 +27,7 @@ class SecondaryShard(OpenShard):
         shard_id: ShardId,
         store: LevelDBStore,
         term: int,
-        tell_leader: Callable[[StreamReport], None],
+        notify_leader: Callable[[StreamReport], None],
         announce: Callable[[FellBehind | HalfMade], None],
     ) -> None:
         """`term`: the term of the leader. Raises Corrupt."""
@@ -40,7 +40,7 @@ class SecondaryShard(OpenShard):
             self.machine,
             store,
             self._thread,
-            send=tell_leader,
+            send=notify_leader,
             announce=self._announced,
             stepped=self._wake,
             is_quick=store.is_quick,

@@ -256,8 +256,8 @@ class ShardRegistry:
     def half_created(self, shard_id: ShardId) -> None:
         self.replicas.step(HalfMade(shard_id))
 
-    def tell_replica(self, order: ToReplica) -> None:
-        self._peers.tell(order.slave, order.message)
+    def notify_replica(self, order: ToReplica) -> None:
+        self._peers.notify(order.slave, order.message)
 
     def handle_secondary_report(self, slave: str, report: StreamReport) -> None:
         """Pass the `report` of the secondary on `slave` to the shard's leader, if that is open here."""

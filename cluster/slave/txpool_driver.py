@@ -309,7 +309,7 @@ class TxpoolDriver:
             await asyncio.sleep(SYNC_MS / 1000)
             self.deliver()
             for leader in self.machine.leaders_to_remind():
-                self._peers.tell(leader, SyncWanted())
+                self._peers.notify(leader, SyncWanted())
 
     def _is_repeated_failure(self, shard_id: ShardId) -> bool:
         """Record a failure of `shard_id`, and return whether it has failed before within `REPEATED_FAILURE_MS`."""

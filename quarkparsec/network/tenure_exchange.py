@@ -52,11 +52,11 @@ async def exchange(ours: Peer, our_tenure: Hash32, theirs: Peer, their_tenure: H
 
     `our_tenure` and `their_tenure` identify the last change that each knows. Their errors propagate.
     """
-    await tell(theirs, ours, our_tenure)
-    await tell(ours, theirs, their_tenure)
+    await send_signer_changes(theirs, ours, our_tenure)
+    await send_signer_changes(ours, theirs, their_tenure)
 
 
-async def tell(sender: Peer, receiver: Peer, receiver_tenure: Hash32) -> None:
+async def send_signer_changes(sender: Peer, receiver: Peer, receiver_tenure: Hash32) -> None:
     """Send `receiver` the changes of signers that `sender` knows after `receiver_tenure`. Their errors propagate."""
     async for succession in proof_of(sender, receiver_tenure):
         await receiver.show(succession)

@@ -94,7 +94,7 @@ class Leader:
         """The stream number of a database split that the local disk hasn't finished."""
         self._pending: Final[list[_Pending]] = []
         """The writes that wait for a quorum, in stream order. They are completed strictly in that order."""
-        self._heard_ms: Final[dict[str, int]] = {}
+        self._last_report_ms: Final[dict[str, int]] = {}
         """When each secondary last reported."""
         self._secondary_writing_ms = 0
         """When a secondary last reported a disk write in progress. A slow disk doesn't count as a lost quorum."""
@@ -158,7 +158,7 @@ class Leader:
 
     def _handle_report(self, now_ms: int, slave: str, report: StreamReport) -> None:
         """Record a secondary's `report`, and let the stream send what that secondary lacks."""
-        self._heard_ms[slave] = now_ms
+        self._last_report_ms[slave] = now_ms
         if report.is_writing:
             self._secondary_writing_ms = now_ms
         self._stream.handle_report(now_ms, slave, report)
@@ -217,7 +217,9 @@ class Leader:
         only notes the time, and a later call raises. A leader that has never had a quorum keeps waiting.
         """
         reported_ms = [
-            self._heard_ms[slave] for slave in self._replicas if slave in self._heard_ms
+            self._last_report_ms[slave]
+            for slave in self._replicas
+            if slave in self._last_report_ms
         ]
         needed = len(self._replicas) // 2
         lacks_quorum = sum(now_ms - at_ms < REPLICA_ABSENT_MS for at_ms in reported_ms) < needed

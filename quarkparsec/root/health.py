@@ -97,7 +97,7 @@ class HealthTracker:
         self._replica_stalls: Final = StallDetector[tuple[ShardId, str]]()
         self._stalled_replicas: set[tuple[ShardId, str]] = set()
 
-    def hear(
+    def record_process(
         self,
         process: ProcessId,
         *,
@@ -115,7 +115,7 @@ class HealthTracker:
         self, slave: str, head: Epoch, replicas: Sequence[ReplicaReport], release: str = ""
     ) -> None:
         """Record the `replicas` that `slave` reports, while the root chain's last block is `head`."""
-        self.hear(ProcessId("slave", slave), release=release)
+        self.record_process(ProcessId("slave", slave), release=release)
         present = self._present[ProcessId("slave", slave)]
         present.attached = {report.shard_id: report.attached for report in replicas}
         present.epochs = {
@@ -175,7 +175,7 @@ class HealthTracker:
                 del before[process]
                 self._upkeep.pop(process.name, None)
         faults = self._faults(now_ms)
-        self._stalled_replicas = self._replica_stalls.look(now_ms, self._behind(groups), STALL_MS)
+        self._stalled_replicas = self._replica_stalls.poll(now_ms, self._behind(groups), STALL_MS)
         views = [
             replace(
                 self._process(now_s, process, before.get(process)),
@@ -199,8 +199,8 @@ class HealthTracker:
                 ]
             )
         status = replace(self.latest, processes=views, replicas=replicas, time_ms=0)
-        unheard = {process.name for process in self._awaited}
-        self.latest = replace(status, survival=present_survival(status, now_s, unheard))
+        unconfirmed = {process.name for process in self._awaited}
+        self.latest = replace(status, survival=present_survival(status, now_s, unconfirmed))
         return self.latest
 
     def _faults(self, now_ms: int) -> dict[str, str]:
@@ -210,7 +210,7 @@ class HealthTracker:
             for process, present in self._present.items()
             if present.behind_at is not None
         }
-        stalled = self._process_stalls.look(now_ms, behind, STALL_MS)
+        stalled = self._process_stalls.poll(now_ms, behind, STALL_MS)
         # An etcd member stays faulty until it has caught up, even if the leading master has changed.
         known = {ProcessId(view.kind, view.name) for view in self.latest.processes if view.fault}
         stalled |= {

@@ -227,12 +227,16 @@ class RootMachine:
     def learn(self, now_ms: int, succession: SignedBlock) -> list[Effect]:
         """Accept the signer change `succession` if it proves a later producer (a higher tenure), and then abort any
         epoch or import that conflicts with it."""
-        return self.hear(now_ms, self.role.learn, succession)
+        return self.update_target(now_ms, self.role.learn, succession)
 
-    def hear(self, now_ms: int, act: Callable[..., bool], *arguments: Any) -> list[Effect]:
-        """Call `act(*arguments)` as one step, like `request`. True from `act` means that it has learned of a block
-        that this chain must reach. Then abort the open round, and drop the import queue and pending requests, unless
-        this cluster was already importing blocks that lead there."""
+    def update_target(
+        self, now_ms: int, act: Callable[..., bool], *arguments: Any
+    ) -> list[Effect]:
+        """Call `act(*arguments)`, which returns whether there is a new target: a block that this chain must reach.
+
+        For a new target, abort the open round, and drop the import queue and pending requests, unless this cluster
+        was already importing blocks that lead there.
+        """
         self._now_ms, has_produced = now_ms, not self.role.follows
         if act(*arguments) and (has_produced or not self.is_valid_continuation(())):
             self._rule_changes.wanted = self.spreader.wanted = None
@@ -416,7 +420,7 @@ class RootMachine:
         return self._abort(now) if takes_part(now, shard.shard_id) else now
 
     def _on_has_work(self, now: State, event: HasWork) -> State:
-        if (shard := self._shards.hear(self._now_ms, event)) is not None:
+        if (shard := self._shards.joined_sender(self._now_ms, event)) is not None:
             shard.work = max(shard.work, event.work)
             self._orders.wake(self._now_ms, shard.shard_id)
         return now
@@ -479,7 +483,7 @@ class RootMachine:
 
     def _count_lane(self, now: AwaitingLane, event: LaneEnded) -> State:
         """Record a participant's report that it has ended the current lane, and advance if it was the last."""
-        shard = self._shards.hear(self._now_ms, event)
+        shard = self._shards.joined_sender(self._now_ms, event)
         if shard is None or event.round != now.plan.round or event.lane != now.lane:
             return now
         now.ended[shard.shard_id] = event
@@ -519,7 +523,7 @@ class RootMachine:
         return self._store_if_sealed(awaiting)
 
     def _on_sealed(self, now: AwaitingSeals, event: Sealed) -> State:
-        shard = self._shards.hear(self._now_ms, event)
+        shard = self._shards.joined_sender(self._now_ms, event)
         if shard is None or event.round != now.plan.round:
             return now
         return self._count_sealed(now, shard, event)

@@ -298,7 +298,7 @@ class ShardTracker:
 
     # --- messages from the shards
 
-    def hear(self, now_ms: int, message: wire.FromShard) -> TrackedShard | None:
+    def joined_sender(self, now_ms: int, message: wire.FromShard) -> TrackedShard | None:
         """Return the sender of `message`. If it hasn't joined, invite it and return None: its message doesn't
         count."""
         shard = self[message.shard_id]
@@ -310,7 +310,7 @@ class ShardTracker:
     def on_committed(self, now_ms: int, message: wire.Committed) -> TrackedShard | None:
         """Record that a shard has applied a root block, and return the shard; None if it hasn't joined or has
         answered an earlier master."""
-        shard = self.hear(now_ms, message)
+        shard = self.joined_sender(now_ms, message)
         if shard is None or message.term != self._term:
             return None
         shard.follow(message.epoch, message.work)
@@ -319,7 +319,7 @@ class ShardTracker:
     def on_working(self, now_ms: int, message: wire.Working, together: Iterable[ShardId]) -> None:
         """Extend the timeout of a working shard, and of the shards `together` with it in a round, which may be
         waiting for it."""
-        shard = self.hear(now_ms, message)
+        shard = self.joined_sender(now_ms, message)
         if shard is not None and message.term == self._term:
             for shard_id in (shard.shard_id, *together):
                 self[shard_id].working_ms = now_ms

@@ -57,14 +57,16 @@ def survival(quorums: Sequence[Quorum], zones: Mapping[str, str]) -> Survival:
     )
 
 
-def present_survival(status: ClusterHealth, now_s: int, unheard: Container[str] = ()) -> Survival:
+def present_survival(
+    status: ClusterHealth, now_s: int, unconfirmed: Container[str] = ()
+) -> Survival:
     """Return how many more hosts and zones may fail, counting only the processes and replicas that work in `status`.
 
-    `unheard`: processes that only the previous leading master has reported as connected. They aren't counted, because
-    they may have failed together with that master.
+    `unconfirmed`: processes that only the previous leading master has reported as connected. They aren't counted,
+    because they may have failed together with that master.
     """
     zones = {process.host: process.zone for process in status.processes if process.zone}
-    return survival(list(_quorums(status, now_s, unheard)), zones)
+    return survival(list(_quorums(status, now_s, unconfirmed)), zones)
 
 
 def survival_text(hosts: int, zones: int | None) -> str:
@@ -84,13 +86,13 @@ def _losses(places: Iterable[Hashable], needed: int) -> int:
     return sum(sum(counts) - lost >= needed for lost in accumulate(counts))
 
 
-def _quorums(status: ClusterHealth, now_s: int, unheard: Container[str]) -> Iterator[Quorum]:
+def _quorums(status: ClusterHealth, now_s: int, unconfirmed: Container[str]) -> Iterator[Quorum]:
     """Yield the quorums that the cluster needs, each with its working processes: every shard's replicas, the etcd
     members, and the masters."""
     ready = [
         process
         for process in status.processes
-        if _is_ready(process) and process.name not in unheard
+        if _is_ready(process) and process.name not in unconfirmed
     ]
     slaves = {process.name: process for process in ready if process.kind == "slave"}
     for shard_id, replicas in enumerate(status.replicas):

@@ -41,7 +41,7 @@ class Scene:
 
     def look(self, after_ms: int = 0) -> ClusterHealth:
         self.now_ms += after_ms
-        self.calls.hear(MASTER, leads=True)
+        self.calls.record_process(MASTER, leads=True)
         now_s = START_S + self.now_ms // 1000
         return self.calls.tick(
             self.now_ms, now_s, dict.fromkeys((MASTER, ONE, TWO), Site()), GROUPS
@@ -155,7 +155,7 @@ def test_a_standby_or_a_member_works_until_its_position_has_stood_still(kind):
     tracker, process = HealthTracker(0), ProcessId(kind, "other")
     verdicts = []
     for number, position in enumerate([4, 5, 5, None, None]):
-        tracker.hear(process, behind_at=position)
+        tracker.record_process(process, behind_at=position)
         status = tracker.tick(number * STALL_MS, START_S, {process: Site()}, ())
         verdicts.append(status.processes[0].works)
     assert verdicts == [True, True, False, True, True]

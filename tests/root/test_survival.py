@@ -84,7 +84,7 @@ def test_a_new_leading_master_counts_only_whom_it_has_heard_itself():
     tracker = HealthTracker(0, before)
     for process, site in sites.items():
         if site.host != "a":
-            tracker.hear(process)
+            tracker.record_process(process)
     assert tracker.tick(1, 100, sites, []).survival.hosts == 1
 
 

@@ -67,7 +67,7 @@ class ShufflingNetwork:
         message = _decode(encoded)
         self.delivered.append(message)
         self.now_ms += self._delay_ms
-        self._step(lanes, message.shard_id, message.heard())
+        self._step(lanes, message.shard_id, message.items_with_sources())
 
     def _let_time_pass(self, lanes: Mapping[ShardId, Lane]) -> None:
         wakes = {shard_id: lane.wake_ms for shard_id, lane in lanes.items()}

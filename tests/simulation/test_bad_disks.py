@@ -48,7 +48,7 @@ def test_the_chain_goes_on(trouble, seed):
 STANDSTILL, STORM = Symptom("a wallet has no receipt"), Symptom("a storm of failovers")
 PLANTED = {
     "connected counts as working": (
-        (stalls.DiskHealthDetector, "look", lambda *_: DiskState()),
+        (stalls.DiskHealthDetector, "poll", lambda *_: DiskState()),
         "a slave's disk hangs",
         STANDSTILL,
     ),

@@ -65,9 +65,11 @@ class ProblemReporter:
                 self._printed = {
                     where: why for where, why in printed if why != _UNRESPONSIVE or where in names
                 }
-            self.tell({where: reason for where, reason in seen.items() if where in before})
+            self.print_changes(
+                {where: reason for where, reason in seen.items() if where in before}
+            )
 
-    def tell(self, troubles: dict[str, str]) -> None:
+    def print_changes(self, troubles: dict[str, str]) -> None:
         """Print which of `troubles` are new, and which earlier ones are resolved."""
         for where, reason in troubles.items():
             if self._printed.get(where) != reason:

@@ -149,7 +149,7 @@ class EtcdHealth:
 
     def _report(self, member: _Member) -> None:
         behind_at = None if member.commits else 0
-        self._tracker.hear(member.process, leads=member.leads, behind_at=behind_at)
+        self._tracker.record_process(member.process, leads=member.leads, behind_at=behind_at)
         self._tracker.record_links(member.process.name, member.unreachable, (), "etcd")
 
     async def _check_links(self, member: _Member) -> None:

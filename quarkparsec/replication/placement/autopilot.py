@@ -71,7 +71,7 @@ from quarkparsec.wire.health import (
     Upkeep,
 )
 
-LOOK_MS: Final = 2_000
+PLANNING_INTERVAL_MS: Final = 2_000
 """The interval between two planning passes. By then, the slaves have reported the results of the last step."""
 
 OPERATOR_MS: Final = 30_000
@@ -133,7 +133,7 @@ class Situation(NamedTuple):
 
 
 class Autopilot:
-    """The placement decisions of one leading master. The driver calls `ended` for each step that `look` returns."""
+    """The placement decisions of one leading master. The driver calls `ended` for each step that `poll` returns."""
 
     def __init__(
         self,
@@ -229,7 +229,7 @@ class Autopilot:
         )
         return lacking_room(snapshot, shard_id)
 
-    def hear(self, slave: str, report: SlaveReport) -> None:
+    def record_report(self, slave: str, report: SlaveReport) -> None:
         """Record the latest `report` of `slave`."""
         self._reports[slave] = report
 
@@ -241,7 +241,7 @@ class Autopilot:
         """Suspend automatic steps for a while, because an operator is moving or splitting shards (rule 1)."""
         self._operator_until_ms = now_ms + OPERATOR_MS
 
-    def look(self, now_ms: int, now_s: int, situation: Situation) -> Step | Split | None:
+    def poll(self, now_ms: int, now_s: int, situation: Situation) -> Step | Split | None:
         """Update the failure detectors and the load, and return the move or split to start now, if any.
 
         Call this at least once a second, and call `ended` for each returned step. `now_s` is the wall clock.
@@ -272,7 +272,7 @@ class Autopilot:
         choice = self._choose(now_ms, situation, settings)
         if isinstance(choice, str):
             self._wait_reason, self._planned_with = choice, settings
-            self._next_pass_ms = now_ms + LOOK_MS
+            self._next_pass_ms = now_ms + PLANNING_INTERVAL_MS
             return None
         self._wait_reason = ""
         self.running.append(choice)
@@ -286,7 +286,7 @@ class Autopilot:
         so that load balancing doesn't move it back.
         """
         self.running.remove(step)
-        self._settled_ms = now_ms + LOOK_MS
+        self._settled_ms = now_ms + PLANNING_INTERVAL_MS
         self._next_pass_ms = now_ms + RETRY_MS[0] if error else max(now_ms, self._first_pass_ms)
         self._record_error(step.action, error)
         if not isinstance(step, Step):
@@ -300,7 +300,7 @@ class Autopilot:
             left = filter(None, (step.source, step.dropped))
             self._vacated += tuple([(shard_id, name, now_s) for name in left])
 
-    def look_at_control_plane(
+    def poll_control_plane(
         self, now_ms: int, situation: Situation, control: ControlPlane
     ) -> tuple[ControlChange, Description | None] | None:
         """Return the next change to the masters or etcd members with its description, if one is due (rule 8).
@@ -316,7 +316,7 @@ class Autopilot:
             self._snapshot(now_ms, situation),
             self.settings(situation.topology).is_on,
         )
-        change = self._control.look(now_ms, snapshot, control, is_on=is_on)
+        change = self._control.poll(now_ms, snapshot, control, is_on=is_on)
         return None if change is None else (change, describe(change, snapshot, control))
 
     def changed_control_plane(
@@ -369,7 +369,7 @@ class Autopilot:
                 if not view.stage.is_working:
                     replica = ShardId(shard_id), view.slave
                     idle[replica] = self._progress(*replica) if has_leader else None
-        self._stalled = self._stalls.look(now_ms, idle, max(settings.replace_after_ms, STALL_MS))
+        self._stalled = self._stalls.poll(now_ms, idle, max(settings.replace_after_ms, STALL_MS))
 
     def _progress(self, shard_id: ShardId, slave: str) -> int | None:
         """Return how far the replica of `shard_id` on `slave` has got with copying or catching up.
@@ -574,7 +574,7 @@ class ControlPilot:
             (view.name for view in processes if view.leads and view.kind == "master"), ""
         )
 
-    def look(
+    def poll(
         self, now_ms: int, snapshot: ClusterSnapshot, control: ControlPlane, *, is_on: bool
     ) -> ControlChange | None:
         """Return the next change to the masters or etcd members, or None. If one is blocked, `waiting` says why."""

@@ -54,7 +54,7 @@ class SpreadingPolicy:
         found = self.chosen or (self._samples[-1][1] if self._samples else {})
         return tuple([contract.recipient for contract in found])
 
-    def look(
+    def poll(
         self, now_ms: int, topology: Topology, exempt: Container[Recipient], *, has_backlog: bool
     ) -> None:
         """Sample the load, and add to `chosen` the contracts whose storage has been the bottleneck for a minute.

@@ -62,7 +62,7 @@ class Eligibility:
         self._backoffs: Final[dict[str, tuple[int, int]]] = {}
         """When each slave last reported a bad disk, and its back-off from then on."""
 
-    def hear(
+    def record_report(
         self, now_ms: int, slave: str, condition: Condition, *, is_lossy: bool = False
     ) -> None:
         """Record the `condition` that `slave` reports. `is_lossy`: whether its link to the master loses packets."""

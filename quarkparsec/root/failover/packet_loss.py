@@ -12,7 +12,7 @@ from typing import Final, NamedTuple
 LOSS_WINDOW_MS: Final = 15_000
 """Losses count for this long. An idle connection sends 30 packets meanwhile."""
 
-LOSSY_LOOKS: Final = 3
+LOSSY_SAMPLES: Final = 3
 """A link is lossy once this many samples in the window have each lost more than LOSSY_SHARE. One burst isn't
 enough."""
 
@@ -38,7 +38,7 @@ class PacketLoss:
         change often."""
         self._samples: Final = defaultdict[str, deque[tuple[int, Packets]]](deque)
 
-    def hear(self, now_ms: int, peer: str, packets: Packets) -> None:
+    def add_sample(self, now_ms: int, peer: str, packets: Packets) -> None:
         """Add a sample of the connection to `peer`, and update `lossy`."""
         samples = self._samples[peer]
         samples.append((now_ms, packets))
@@ -48,10 +48,10 @@ class PacketLoss:
         lost = sum(sample.lost for _, sample in samples)
         if not count or lost <= 0:
             self.lossy.discard(peer)
-        elif min(count, lost) >= LOSSY_LOOKS:
+        elif min(count, lost) >= LOSSY_SAMPLES:
             self.lossy.add(peer)
 
     def age(self, now_ms: int) -> None:
         """Forget old losses, also of peers that aren't sampled any more."""
         for peer in sorted(self.lossy):
-            self.hear(now_ms, peer, Packets())
+            self.add_sample(now_ms, peer, Packets())

@@ -34,7 +34,7 @@ class DiskHealthDetector:
 
     def __init__(self, process: str, now_ms: int) -> None:
         self._process: Final = process
-        self._looked_ms = self._awake_since_ms = now_ms
+        self._polled_ms = self._awake_since_ms = now_ms
         self._probe_began_ms: int | None = None
         self._last_probe_ms = 0
         """How long the last finished probe took."""
@@ -53,7 +53,7 @@ class DiskHealthDetector:
         self._recent.append((now_ms, self._last_probe_ms))
         self._probe_began_ms, self._error = None, error
 
-    def look(self, now_ms: int, write_began_ms: int | None = None) -> DiskState:
+    def poll(self, now_ms: int, write_began_ms: int | None = None) -> DiskState:
         """Return the disk's state. Call this at least once a second.
 
         `write_began_ms` is the start of the oldest unfinished write to a database. Such a write may also be waiting
@@ -75,9 +75,9 @@ class DiskHealthDetector:
     def _notice_pause(self, now_ms: int) -> None:
         """Detect that the process was paused since the last call. If so, waiting times count only from now, because
         the disk isn't to blame."""
-        if now_ms - self._looked_ms > PAUSE_MS:
+        if now_ms - self._polled_ms > PAUSE_MS:
             self._awake_since_ms = now_ms
-        self._looked_ms = now_ms
+        self._polled_ms = now_ms
 
     def _waited_ms(self, now_ms: int, began_ms: int | None) -> int:
         return 0 if began_ms is None else now_ms - max(began_ms, self._awake_since_ms)
@@ -97,19 +97,19 @@ class StallDetector(Generic[Key]):
     """Measures for how long processes or replicas have had work without getting further."""
 
     def __init__(self) -> None:
-        self._looked_ms = 0
+        self._polled_ms = 0
         self._furthest: dict[Key, int] = {}
         """The highest position seen for each key that has work."""
         self._stalled_ms: dict[Key, int] = {}
         """For each of those keys, the time since its highest position was reached."""
 
-    def look(self, now_ms: int, positions: Mapping[Key, int | None], limit_ms: int) -> set[Key]:
+    def poll(self, now_ms: int, positions: Mapping[Key, int | None], limit_ms: int) -> set[Key]:
         """Return the keys whose positions haven't advanced for `limit_ms`.
 
         `positions` has only the keys with unfinished work. Doing the same work again is no progress. The time doesn't
         count while a position is None, which means unknown.
         """
-        passed_ms, self._looked_ms = now_ms - self._looked_ms, now_ms
+        passed_ms, self._polled_ms = now_ms - self._polled_ms, now_ms
         furthest, stalled_ms = {}, {}
         for key, position in positions.items():
             furthest[key] = max(position or 0, self._furthest.get(key, 0))

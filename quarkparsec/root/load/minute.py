@@ -298,7 +298,7 @@ class Cores:
         self._uses: Final[dict[str, CoreUse]] = {}
         self.sample = CoreSample()
 
-    def hear(self, slave: str, use: CoreUse, topology: Topology) -> None:
+    def record_use(self, slave: str, use: CoreUse, topology: Topology) -> None:
         """Record the CPU `use` that `slave` reports, forget slaves that have left `topology`, and update `sample`."""
         self._uses[slave] = use
         for name in self._uses.keys() - {slave.name for slave in topology.slaves}:

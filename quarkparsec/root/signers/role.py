@@ -280,7 +280,7 @@ class Role:
             self._effects.persist(self.tenures.batch() | self._stored.batch(), sync=True)
         return is_higher
 
-    def hear(
+    def count_attestations(
         self, attestations: Iterable[tuple[Attestation, Recipient]], is_for_sources: bool
     ) -> bool:
         """Count `attestations`, each paired with its signer. Return whether they newly certify a block that this

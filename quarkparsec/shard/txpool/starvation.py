@@ -32,7 +32,7 @@ class StarvationDetector:
         self.longest_ms = 0
         """The longest wait at the last sample."""
 
-    def look(self, now_ms: int, base_fee: Wei, next_block_ms: int) -> Starving | None:
+    def poll(self, now_ms: int, base_fee: Wei, next_block_ms: int) -> Starving | None:
         """Sample the pool, and update `longest_ms`. Return the runnable transaction that has waited longest, if that
         is at least STARVING_MS.
 

@@ -18,7 +18,7 @@ from cluster.master.health import HealthMonitor
 from cluster.master.loss_monitor import TRANSFER_PAUSE_MS, PacketLossMonitor
 from cluster.master.standby import HEARTBEATS_PER_SAMPLE, SlaveProbe
 from quarkparsec.errors import Unavailable
-from quarkparsec.root.failover.packet_loss import LOSS_WINDOW_MS, LOSSY_LOOKS, Packets
+from quarkparsec.root.failover.packet_loss import LOSS_WINDOW_MS, LOSSY_SAMPLES, Packets
 from quarkparsec.root.topology import SlavePlace, first_topology
 from tests.cluster.bus.peers import MASTER, credentials
 from tests.cluster.moving_cluster import until
@@ -68,8 +68,8 @@ def world(monkeypatch):
 
 
 def lose_packets(watch, world, hosts):
-    for host in hosts * LOSSY_LOOKS:
-        watch.loss.hear(world.now_ms, f"slave-{host}", FIFTH)
+    for host in hosts * LOSSY_SAMPLES:
+        watch.loss.add_sample(world.now_ms, f"slave-{host}", FIFTH)
 
 
 async def some_rounds(world):

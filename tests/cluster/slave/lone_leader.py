@@ -48,7 +48,7 @@ class Alone:
     def split_pool(self, effect: SplitPool) -> None:
         raise AssertionError(effect)
 
-    def tell_replica(self, order: ToReplica) -> None:
+    def notify_replica(self, order: ToReplica) -> None:
         raise AssertionError(order)
 
 

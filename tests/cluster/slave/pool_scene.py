@@ -44,11 +44,11 @@ class Scene:
                 raise Unavailable(f"{other} is away")
             return await self.slaves[other].handle(me, message)
 
-        def tell(other, message):
+        def notify(other, message):
             if isinstance(message, SyncWanted) and other in self.slaves:
                 self.slaves[other].notice(me, message)
 
-        slave.lanes.request, slave.lanes.tell = request, tell
+        slave.lanes.request, slave.lanes.notify = request, notify
         slave.lanes.connected = lambda: [other for other in self.slaves if other != name]
         slave.lanes.follow = lambda _: None
         slave.follow(self.topology)

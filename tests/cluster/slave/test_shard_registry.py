@@ -29,7 +29,7 @@ class Scene:
     def __init__(self, folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         self.identity = make_identity(folder)
         self.said: list[object] = []
-        monkeypatch.setattr(Slave, "tell_master", lambda _, message: self.said.append(message))
+        monkeypatch.setattr(Slave, "notify_master", lambda _, message: self.said.append(message))
         self.slave = open_slave(self.identity)
 
     def downs(self) -> list[str]:

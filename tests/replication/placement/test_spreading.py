@@ -38,7 +38,7 @@ def chosen_under(seed, *, seconds=100, is_on=lambda _: True, exempts=False, **ch
             for shard in range(slaves)
         ]
         for slave, use in zip(scene.topology.slaves, uses, strict=True):
-            scene.minute.cores.hear(
+            scene.minute.cores.record_use(
                 slave.name, CoreUse(use, max(0, load["cores"] - sum(uses))), scene.topology
             )
         tallies = {shard: [calls(0.8 / slaves, home, **load["calls"])] for shard in range(slaves)}
@@ -48,7 +48,7 @@ def chosen_under(seed, *, seconds=100, is_on=lambda _: True, exempts=False, **ch
             scene.minute.add_storage(
                 shard, own if shard == home else StorageTally(load["others_changes"], ())
             )
-        policy.look(
+        policy.poll(
             scene.now_ms, scene.topology, exempt, has_backlog=load["backlog"] and is_on(second)
         )
         if policy.chosen:

@@ -18,7 +18,7 @@ def after(conditions, names=NAMES, lossy=""):
     eligibility = Eligibility(REPORT_MS)
     for _ in range(1 + BROKEN_REPORTS):
         for name in names:
-            eligibility.hear(0, name, conditions.get(name, WHOLE), is_lossy=name == lossy)
+            eligibility.record_report(0, name, conditions.get(name, WHOLE), is_lossy=name == lossy)
     return eligibility
 
 
@@ -57,9 +57,9 @@ def test_of_two_slaves_with_a_lossy_link_the_one_with_a_good_link_to_the_master_
 def test_a_slave_that_is_away_breaks_no_link_and_begins_anew_when_it_returns():
     eligibility = after({name: Condition("", ("ann",)) for name in ("bob", "cat")})
     eligibility.lose("ann")
-    eligibility.hear(0, "bob", Condition("", ("ann",)))
+    eligibility.record_report(0, "bob", Condition("", ("ann",)))
     assert (eligibility.able(GROUPS), eligibility.unreachable("bob")) == ({"bob", "cat"}, ())
-    eligibility.hear(0, "ann", WHOLE)
+    eligibility.record_report(0, "ann", WHOLE)
     assert eligibility.able(GROUPS) == set(NAMES)
 
 
@@ -67,9 +67,9 @@ def test_a_link_is_broken_only_after_several_reports_in_a_row():
     eligibility, cut = after({}), Condition("", ("bob",))
     for condition in [*[cut] * (BROKEN_REPORTS - 1), WHOLE, *[cut] * BROKEN_REPORTS]:
         assert eligibility.are_linked("bob", "ann")
-        eligibility.hear(0, "ann", condition)
+        eligibility.record_report(0, "ann", condition)
     assert not eligibility.are_linked("bob", "ann")
-    eligibility.hear(0, "ann", WHOLE)
+    eligibility.record_report(0, "ann", WHOLE)
     assert eligibility.able(GROUPS) == set(NAMES)
 
 
@@ -82,7 +82,7 @@ def test_a_slow_slave_deposes_no_healthy_leader_unless_its_link_stays_broken(wit
                 misses = name == witness and second > 2
                 reports += misses
                 condition = Condition("", tuple({"ann", "bob"} - {name})) if misses else WHOLE
-                eligibility.hear(second * REPORT_MS, name, condition)
+                eligibility.record_report(second * REPORT_MS, name, condition)
         assert ("ann" in eligibility.able(GROUPS)) == (reports < BROKEN_REPORTS * SLOW_REPORTS)
 
 
@@ -90,7 +90,7 @@ def test_a_slave_that_is_added_has_some_seconds_to_reach_the_healthy_leaders():
     eligibility, added = after({}), 60
     for second in range(1, 2 * added):
         for name in NAMES:
-            eligibility.hear(second * REPORT_MS, name, WHOLE)
+            eligibility.record_report(second * REPORT_MS, name, WHOLE)
         if second >= added:
-            eligibility.hear(second * REPORT_MS, "dan", Condition("", ("ann",)))
+            eligibility.record_report(second * REPORT_MS, "dan", Condition("", ("ann",)))
         assert ("ann" in eligibility.able(GROUPS)) == (second < added + SLOW_REPORTS)

@@ -11,7 +11,7 @@ WINDOW = LOSS_WINDOW_MS // 1_000
 def verdicts(looks):
     loss, found = PacketLoss(), []
     for second, packets in enumerate(looks):
-        loss.hear(1_000 * second, "ann", packets)
+        loss.add_sample(1_000 * second, "ann", packets)
         found.append("ann" in loss.lossy)
     return found
 
@@ -40,7 +40,7 @@ def test_other_losses_do_not_count(looks):
 def test_a_peer_that_is_gone_does_not_stay_lossy():
     loss = PacketLoss()
     for second in range(3):
-        loss.hear(1_000 * second, "ann", FIFTH)
+        loss.add_sample(1_000 * second, "ann", FIFTH)
     loss.age(LOSS_WINDOW_MS)
     assert loss.lossy == {"ann"}
     loss.age(2_000 + LOSS_WINDOW_MS)

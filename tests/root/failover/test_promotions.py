@@ -34,7 +34,7 @@ class Scene(DrivenMaster):
         self.delays_ms, self.closed = defaultdict(int), set()
         """Both by shard and slave."""
         for name in ("left", "right"):
-            self.eligibility.hear(0, name, Condition())
+            self.eligibility.record_report(0, name, Condition())
         self._promotions = Promotions(self.now_ms, self.machine, self.eligibility)
         self._step(FailoverTick())
 

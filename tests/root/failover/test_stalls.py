@@ -12,7 +12,7 @@ def faults_of(probes_s):
     watch, now_ms, found = DiskHealthDetector("slave-0", 0), 0, []
     for took_s in probes_s:
         watch.begin_probe(now_ms)
-        states = [watch.look(now_ms + 1_000 * second) for second in range(took_s)]
+        states = [watch.poll(now_ms + 1_000 * second) for second in range(took_s)]
         now_ms += 1_000 * took_s
         watch.end_probe(now_ms)
         found.append(sum(bool(state.fault) for state in states))
@@ -39,13 +39,13 @@ def test_a_hang_is_noticed_after_ten_seconds_whatever_came_before(earlier_s):
 def test_a_pause_of_the_process_is_not_blamed_on_its_disk():
     watch = DiskHealthDetector("slave-0", 0)
     watch.begin_probe(0)
-    state = watch.look(6 * STALL_MS, write_began_ms=0)
+    state = watch.poll(6 * STALL_MS, write_began_ms=0)
     assert (state.fault, state.latency_ms) == ("", 0)
 
 
 def test_a_write_to_a_database_hangs_after_twice_the_time_of_a_probe():
     watch = DiskHealthDetector("slave-0", 0)
-    faults = [watch.look(1_000 * second, write_began_ms=0).fault for second in range(21)]
+    faults = [watch.poll(1_000 * second, write_began_ms=0).fault for second in range(21)]
     assert faults == [""] * 20 + ["the disk of slave-0 hangs: a write has waited for over 10 s"]
 
 
@@ -53,6 +53,6 @@ def test_an_error_stays_until_a_probe_succeeds():
     watch = DiskHealthDetector("slave-0", 0)
     watch.end_probe(0, "it is read-only")
     watch.begin_probe(1)
-    assert (watch.look(2).fault, watch.look(2).refuses_writes) == ("it is read-only", True)
+    assert (watch.poll(2).fault, watch.poll(2).refuses_writes) == ("it is read-only", True)
     watch.end_probe(3)
-    assert not watch.look(4).fault
+    assert not watch.poll(4).fault

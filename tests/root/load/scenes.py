@@ -34,7 +34,7 @@ class Scene:
 
     def use_cores(self, own, idle):
         for slave in self.topology.slaves:
-            self.minute.cores.hear(slave.name, CoreUse(own, idle), self.topology)
+            self.minute.cores.record_use(slave.name, CoreUse(own, idle), self.topology)
 
     def run(self, seconds, tallies, payments=0, epoch_ms=EPOCH_MS, fill=0):
         """Epochs, each with these tallies by shard and so many payments."""

@@ -257,7 +257,7 @@ def test_one_slow_epoch_is_no_burst():
 def test_a_slave_that_measures_nothing_is_named():
     scene = Scene(slaves=2)
     scene.minute = LastMinute(0)
-    scene.minute.cores.hear("slave-0", CoreUse(1, 4), scene.topology)
+    scene.minute.cores.record_use("slave-0", CoreUse(1, 4), scene.topology)
     says(scene.run(10, {}, payments=500), Limit.UNKNOWN, "This node can't say", "slave-1")
 
 

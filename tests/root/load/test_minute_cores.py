@@ -10,7 +10,7 @@ from quarkparsec.wire.load import CoreUse
 def hear(cores, *uses, hosts="aa"):
     slaves = tuple(SlavePlace(f"slave-{at}", host, at) for at, host in enumerate(hosts))
     for slave, use in zip(slaves, uses, strict=False):
-        cores.hear(slave.name, CoreUse(*use), Topology(1, slaves, ()))
+        cores.record_use(slave.name, CoreUse(*use), Topology(1, slaves, ()))
     return cores.sample.total
 
 

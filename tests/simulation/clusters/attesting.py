@@ -53,7 +53,11 @@ class Attesting:
 
     def count(self, encoded, *, is_for_sources):
         signed = with_signers(self._simulation.genesis.hash, encoded)
-        self._do(lambda it: it.hear(self._simulation.now_ms, it.role.hear, signed, is_for_sources))
+        self._do(
+            lambda machine: machine.update_target(
+                self._simulation.now_ms, machine.role.count_attestations, signed, is_for_sources
+            )
+        )
 
     def _last_seen_by(self, url):
         source = self._simulation.nodes[url].machine

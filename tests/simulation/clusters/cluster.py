@@ -68,7 +68,7 @@ class Cluster:
             return
         process.crash(power_cut=self.random.random() < self.faults.power_cut)
         self._restart_soon(process, self.random.choice((1, 20, 2_000)))
-        self._tell_master(process, LinkDown)
+        self._notify_master(process, LinkDown)
 
     def disk_delay_ms(self, _):
         return self.random.randint(0, self.faults.disk_ms_max)
@@ -97,11 +97,11 @@ class Cluster:
     def _restart_soon(self, process, within_ms=50):
         def restart():
             process.start()
-            self._tell_master(process, LinkUp)
+            self._notify_master(process, LinkUp)
 
         self.at(self.now_ms + self.random.randint(1, within_ms), restart)
 
-    def _tell_master(self, process, kind):
+    def _notify_master(self, process, kind):
         master = self.master.machine
         for shard_id, each in self.shards.items():
             if (

@@ -14,7 +14,12 @@ from quarkparsec.network.follower import Follower
 from quarkparsec.network.range_assembly import read_range, read_roots, without_bodies
 from quarkparsec.network.signed_chain import SignedChain
 from quarkparsec.network.sources import Answer, read_answer
-from quarkparsec.network.tenure_exchange import exchange, pack_succession, read_succession, tell
+from quarkparsec.network.tenure_exchange import (
+    exchange,
+    pack_succession,
+    read_succession,
+    send_signer_changes,
+)
 from quarkparsec.root.directory import Directory
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.members.attester import MaySign
@@ -254,7 +259,11 @@ class Node:
             follower.fail(now_ms, url, str(rubbish))
             if follower.asks_for_proof(now_ms, url):
                 with suppress(Unavailable):
-                    finish(tell(_Distant(self._simulation, self, url), self, follower.tenure))
+                    finish(
+                        send_signer_changes(
+                            _Distant(self._simulation, self, url), self, follower.tenure
+                        )
+                    )
             return
         if isinstance(found, Evidence):
             follower.fail(now_ms, url, str(found))

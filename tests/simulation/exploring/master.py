@@ -74,7 +74,7 @@ class Master:
         self._carry_out(self.root.step(0, letter.value))
 
     def hear_of_disk(self, name, shortage):
-        self._eligibility.hear(0, name, Condition(shortage))
+        self._eligibility.record_report(0, name, Condition(shortage))
 
     def meet(self, name):
         self.connected.add(name)

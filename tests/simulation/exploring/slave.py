@@ -188,7 +188,7 @@ class Slave:
             self._live(Failed(SHARD, error))
         # Neither makes a difference: time stands still, and no write of a secondary is under way.
         if isinstance(self.runner, Leader):
-            self.runner._heard_ms.clear()
+            self.runner._last_report_ms.clear()
         elif isinstance(self.runner, Secondary):
             self.runner._effects._numbers = 0
 

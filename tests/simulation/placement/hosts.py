@@ -264,15 +264,15 @@ class Hosts(World):
                 process = ProcessId(kind, name)
                 sites[process] = Site(host, self.config.zone_of(host))
                 if kind == "master" and self.masters.get(name) == host and host not in self.down:
-                    self.health.hear(process, leads=name == self.leader)
+                    self.health.record_process(process, leads=name == self.leader)
                 elif kind == "etcd" and self.etcd.works(host) and host in self.etcd.voters:
-                    self.health.hear(process)
+                    self.health.record_process(process)
                 else:
                     self.health.lose(process)
         return sites
 
     def _change_control_plane(self):
-        due = self.autopilot.look_at_control_plane(self._now_ms, self.situation, self._control)
+        due = self.autopilot.poll_control_plane(self._now_ms, self.situation, self._control)
         if due is None:
             return
         (change, words), error, before = due, "", self.true_tolerance()

@@ -148,7 +148,7 @@ class World:
         self.situation = Situation(
             self.topology, status, {*present}, bool(self.mover.under_way), moves=changes
         )
-        if step := self.autopilot.look(self._now_ms, self.now_s, self.situation):
+        if step := self.autopilot.poll(self._now_ms, self.now_s, self.situation):
             self.begin(step)
 
     def _works(self, shard_id, name, present):
@@ -197,7 +197,9 @@ class World:
                 self.disks[hosts[name]] - used[hosts[name]],
                 CoreUse(0.1, self.idle_cores),
             )
-            self.autopilot.hear(name, SlaveReport(replicas[name], Condition(), None, cores))
+            self.autopilot.record_report(
+                name, SlaveReport(replicas[name], Condition(), None, cores)
+            )
             fault = f"the disk of {name} refuses writes" if name in self.bad_disks else ""
             self.health.record_maintenance_report(name, Upkeep(free, disk_fault=fault))
             self.health.record_replicas(name, 0, replicas[name])

@@ -64,7 +64,7 @@ class Monitored:
         self._world.at(max(self._world.now_ms, began_ms + PROBE_MS), self._probe)
 
     def _judge(self):
-        self.disk_state = self._watch.look(self._world.now_ms)
+        self.disk_state = self._watch.poll(self._world.now_ms)
         self._world.at(self._world.now_ms + DISK_CHECK_MS, self._judge)
 
 

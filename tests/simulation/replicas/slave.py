@@ -128,7 +128,7 @@ class Slave(BusyProcess):
                 self._report(self.master)
 
     def _report(self, master: Master) -> None:
-        master.eligibility.hear(self._world.now_ms, self.name, self.condition())
+        master.eligibility.record_report(self._world.now_ms, self.name, self.condition())
 
     def condition(self) -> Condition:
         others = self._world.slaves.values()

@@ -113,7 +113,7 @@ class Master:
 
     def hear(self, attestations):
         signed = [(each, each.signer(self.genesis.hash)) for each in attestations]
-        self.do(self.machine.hear(NOW_MS, self.role.hear, signed, True))
+        self.do(self.machine.update_target(NOW_MS, self.role.count_attestations, signed, True))
 
     def learn_from(self, other):
         for each in other.signed_chain.proof_after(self.follower.tenure):

@@ -80,7 +80,7 @@ def test_a_lasting_problem_and_its_end_are_each_reported_once(
 def test_the_repair_command_has_the_data_directory() -> None:
     written = StringIO()
     words = judge(ShardId(2), Corrupt("a checksum"), 0, None).reason
-    ProblemReporter(Console(file=written), Path("/my data")).tell({"shard 2": words})
+    ProblemReporter(Console(file=written), Path("/my data")).print_changes({"shard 2": words})
     command = shlex.split(written.getvalue().partition("repair it with ")[2])
     assert Path(command[0]).is_file()
     assert command[1:] == ["repair", "--data-dir", "/my data", "--shard", "2"]
