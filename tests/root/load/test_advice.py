@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from random import Random
+
 import pytest
 from msgspec.structs import replace
 
@@ -79,6 +81,20 @@ def test_a_few_payments_need_nothing_on_a_machine_that_is_busy_with_other_work()
     scene = Scene(slaves=2, shards=4)
     scene.use_cores(0.45, 0)
     says(scene.run(1, {}, payments=1), Limit.NOTHING, WONT, "mostly payments")
+
+
+@pytest.mark.parametrize("seed", range(20))
+def test_on_busy_cores_only_the_rate_of_payments_decides_whether_more_cores_help(seed):
+    chance = Random(seed)
+    epoch_ms, seconds = chance.choice([250, 500, 1_000, 5_000]), chance.randint(10, 90)
+    for rate, limit in (
+        (chance.randint(4, 10), Limit.NOTHING),
+        (chance.randint(50, 9_000), Limit.CORES),
+    ):
+        scene = Scene(slaves=2, shards=chance.choice([2, 4, 16]), min_epoch_ms=epoch_ms)
+        scene.use_cores(chance.uniform(0.45, 0.9), 0)
+        scene.run(seconds, {}, payments=rate * epoch_ms // 1_000, epoch_ms=epoch_ms)
+        assert scene.report().limit == limit, rate
 
 
 def test_blocks_that_are_full_of_payments_need_more_gas():
