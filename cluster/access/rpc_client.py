@@ -63,6 +63,14 @@ Call = tuple[str, Sequence[Any]]
 """Method and parameters."""
 
 
+class LoginRefused(Unavailable):
+    """A server has answered with HTTP 401 and without an error of JSON-RPC, as an admin port or a proxy does."""
+
+
+class Unauthorized(Rejected):
+    """A gateway needs a user's token for the method, or one with more permissions."""
+
+
 def encode_call(method: str, params: Sequence[Any]) -> bytes:
     """Encode the body of a request with one call."""
     return msgspec.json.encode(_request(0, method, params))
@@ -190,7 +198,7 @@ class RpcClient:
         try:
             status, answer = await post(self._session, url, body, headers, USUAL_LIMITS, _TIMEOUT)
             if status == HTTPStatus.UNAUTHORIZED and not is_unauthorized(answer):
-                raise Unavailable(
+                raise LoginRefused(
                     f"{shown_url(url)} refuses the login or the token. A cluster's token needs its "
                     "jwt.hex, and a clock that agrees with the cluster's"
                 )
@@ -236,9 +244,12 @@ def _result(answer: dict[str, Any], url: str) -> Any:
     """Return the result in `answer`, or raise its error with the secrets of `url` redacted."""
     error = answer.get("error")
     if error is not None:
-        kind = Unavailable if error.get("code") == UNAVAILABLE else Rejected
+        kind: type[QuarkparsecError] = (
+            Unavailable if error.get("code") == UNAVAILABLE else Rejected
+        )
         message = str(error.get("message", error))
-        if error.get("code") == UNAUTHORIZED and error.get("data"):
-            message += f": {error['data']}"
+        if error.get("code") == UNAUTHORIZED:
+            kind = Unauthorized
+            message += f": {error['data']}" if error.get("data") else ""
         raise kind(without_secrets(message, url))
     return answer.get("result")

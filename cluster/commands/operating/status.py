@@ -19,7 +19,7 @@ from rich.console import Console, Group, RenderableType
 from rich.live import Live
 from rich.text import Text
 
-from cluster.access.rpc_client import RpcClient
+from cluster.access.rpc_client import LoginRefused, RpcClient, Unauthorized
 from cluster.command_line.command import Command
 from cluster.command_line.options import DATA_DIR, Url, data_dir_option
 from cluster.commands.operating.diagnosis import Findings, choose_best_view, diagnose, warnings
@@ -236,10 +236,10 @@ async def _read(
             states[url] = ClusterState.read(views[url])
         except Rejected as error:
             reason = str(error)
-            advice = _IF_UNAUTHORIZED if reason.startswith("Unauthorized") else _IF_REFUSED
+            advice = _IF_UNAUTHORIZED if isinstance(error, Unauthorized) else _IF_REFUSED
         except QuarkparsecError as error:
             reason = str(error)
-            if "refuses the login" in reason:
+            if isinstance(error, LoginRefused):
                 advice = _IF_LOGIN_REFUSED
         else:
             if not states[url].trouble and not deadline.expired():

@@ -10,7 +10,7 @@ import pytest
 from click.testing import CliRunner
 from rich.console import Console
 
-from cluster.access.rpc_client import RpcClient
+from cluster.access.rpc_client import LoginRefused, RpcClient, Unauthorized
 from cluster.commands.operating import status
 from cluster.configuration.cluster_file import save_config
 from cluster.configuration.genesis_file import DEVNET
@@ -30,6 +30,8 @@ from tests.root.load.scenes import COUNTER, Scene, calls
     [
         (Unavailable("cannot connect"), "start it with quarkparsec run"),
         (Rejected("the method qp_getCluster does not exist"), "qp must be among its namespaces"),
+        (Unauthorized("no token"), "put a token with qp:* into --url"),
+        (LoginRefused("status 401"), "name the JSON-RPC port instead"),
     ],
 )
 def test_only_a_cluster_that_is_away_should_be_started(error, advice, monkeypatch):

@@ -10,12 +10,12 @@ import pytest
 
 from cluster import ROOT
 from cluster.access import users
-from cluster.access.rpc_client import RpcClient
+from cluster.access.rpc_client import RpcClient, Unauthorized
 from cluster.access.tokens import create_key, make_token
 from cluster.configuration.cluster_file import Authentication
 from cluster.gateway.port import http_server
 from cluster.network.source_client import SourceClient
-from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.pages import Page
 from tests.cluster.gateway.port.echo_server import post, run
 from tests.cluster.gateway.port.live_cluster import Caller, LiveCluster, serving
@@ -110,7 +110,7 @@ def test_a_connection_does_not_keep_the_token_of_an_earlier_request(port):
     async def scene():
         async with port.serving("net_version") as url, aiohttp.ClientSession() as session:
             await RpcClient(session, f"{url}/token/{port.token()}").call("eth_chainId")
-            with pytest.raises(Rejected, match="Unauthorized: this node needs a token"):
+            with pytest.raises(Unauthorized, match="Unauthorized: this node needs a token"):
                 await RpcClient(session, url).call("eth_chainId")
 
     run(scene)
