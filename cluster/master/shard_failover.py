@@ -1,5 +1,5 @@
-"""Shard failover: replaces the leaders that are disconnected or ineligible, and lets the first replicas lead again
-later.
+"""Shard failover: replaces the leaders that are disconnected or ineligible, and later hands each shard back
+to its preferred replica.
 
 quarkparsec/root/failover/promotions.py decides when a shard needs another leader, and who that is.
 This module asks the replicas what they have, and runs the timer.

@@ -108,8 +108,8 @@ class SlaveMeter:
     def measure_shards(
         self, sizes_bytes: Mapping[ShardId, int], pools: Mapping[ShardId, Pool]
     ) -> Iterator[Measurement]:
-        """Yield the shards' metrics, without those of the process, the disk and the waits. A development chain has
-        only these, because it mines on demand."""
+        """Yield the metrics of the shards' execution, databases and txpools. `measure` adds those of the process, the
+        disk and the transactions' waiting times, which a development chain omits: it mines on demand."""
         name = self._folder.name
         yield Metric.ENGINE_INFO.at(1, name, start_engine().name)
         for lane, count in self._lanes.items():

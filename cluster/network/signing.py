@@ -76,7 +76,8 @@ class Signing:
         self._thread: Final = ThreadPoolExecutor(1, "signing")
         self._throttle: Final = Throttle(HEAVY_READS_MAX, 2, "too many followers are catching up")
         self._retiring: asyncio.Task[None] | None = None
-        self._retired: object = None
+        """The task that signs the remaining blocks of former producer keys, so that those keys can be deleted."""
+        self._retiring_inputs: object = None
         """The tenure, keys and signing refusal for which `_retiring` was last started; None to start it again."""
         self._followers_reported_s: Final = time.monotonic() + (PAUSE_MS_MAX + PROBE_MS) / 1000
         """The time by which every follower of this cluster has had a chance to report its last signature."""
@@ -94,8 +95,8 @@ class Signing:
         if not own.since or own.last > self._machine.head.number:
             return
         now = own.since, role.keys, role.signing_refusal
-        if now != self._retired and (self._retiring is None or self._retiring.done()):
-            self._retired, self._retiring = now, asyncio.create_task(self._retire())
+        if now != self._retiring_inputs and (self._retiring is None or self._retiring.done()):
+            self._retiring_inputs, self._retiring = now, asyncio.create_task(self._retire())
 
     async def _retire(self) -> None:
         """Sign and store the former keys' blocks that still need it, so that those keys can be deleted."""
@@ -107,7 +108,7 @@ class Signing:
         except QuarkparsecError as error:
             log.debug("a former key signs nothing after block %d: %s", first, error)
             await asyncio.sleep(RETIRE_RETRY_S)
-            self._retired = None
+            self._retiring_inputs = None
             return
         if first:
             log.info(

@@ -56,7 +56,7 @@ class Log(NamedTuple):
             raise InvalidInput("a log must have three fields")
         recipient, topics, data = item
         if not isinstance(recipient, bytes) or len(recipient) != RECIPIENT_BYTES:
-            raise InvalidInput("a log's recipient must have 20 bytes")
+            raise InvalidInput("a log's address must have 20 bytes")
         if not isinstance(topics, list) or len(topics) > TOPICS_MAX:
             raise InvalidInput("a log must have a list of at most four topics")
         if not isinstance(data, bytes):

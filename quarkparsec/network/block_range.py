@@ -178,7 +178,9 @@ def authenticate(
         blocks.append(SignedBlock(block, bodies, signature if header is headers[-1] else None))
         parent = block
     if not signature.is_of(parent):
-        raise InvalidInput(f"block {parent.number} has another demand than was signed")
+        raise InvalidInput(
+            f"block {parent.number} has a different demand (congestion level) than was signed"
+        )
     return blocks
 
 
@@ -217,7 +219,9 @@ def check_unhashed_fields(block: RootBlock, parent: RootBlock) -> None:
     if block.participants != tuple([shard for shard, has_block in enumerate(is_new) if has_block]):
         raise InvalidInput(f"block {block.number} has other participants than its summaries show")
     if (record := record_of(block.header)) and record.demand != block.demand:
-        raise InvalidInput(f"block {block.number} has another demand than its header shows")
+        raise InvalidInput(
+            f"block {block.number} has a different demand (congestion level) than its header shows"
+        )
     try:
         base_fee, rules = block.header.base_fee, parent.next_rules or block.rules
         fits = (
@@ -225,7 +229,7 @@ def check_unhashed_fields(block: RootBlock, parent: RootBlock) -> None:
         )
         if base_fee_after(parent, rules) != base_fee and not has_open_demand(parent) and any(fits):
             raise InvalidInput(
-                f"block {parent.number} has another demand than its successor shows"
+                f"block {parent.number} has a different demand (congestion level) than its successor shows"
             )
     except ArithmeticError as error:
         raise InvalidInput(f"block {parent.number} has a gas limit of 0") from error

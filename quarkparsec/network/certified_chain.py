@@ -77,7 +77,9 @@ def check_members(genesis: Genesis, reader: Reader) -> Authority:
         authority.check_certificate(certificate)
         found = chain.hash_of(certificate.number)
         if found != certificate.statement.block_hash and (found or certificate is stored.last):
-            raise InvalidInput(f"the members have certified another block {certificate.number}")
+            raise InvalidInput(
+                f"the members have certified a different block {certificate.number}"
+            )
     check_approvals(genesis, chain)
     return authority
 

@@ -105,7 +105,7 @@ def common_signer(
         raise InvalidInput(f"there is no second block {ours.number}")
     if signer != ours.signer(genesis):
         raise InvalidInput(
-            f"it has another block {ours.number}, from another producer, {data(signer)}. "
+            f"it has a different block {ours.number}, from another producer, {data(signer)}. "
             "If that one has been appointed, this node's last blocks are lost: see `quarkparsec rewind`"
         )
     return signer, headers[0].hash

@@ -381,7 +381,7 @@ class Follower:
         tenures = self._role.tenures
         if lost := self._role.disproved:
             return (
-                f"the members have certified another block {lost}, so this cluster's history is lost; "
+                f"the members have certified a different block {lost}, so this cluster's history is lost; "
                 "stop it, run `quarkparsec rewind`, and follow a member"
             )
         is_appointed = tenures.highest.appointment != tenures.own.appointment

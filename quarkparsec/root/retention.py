@@ -67,8 +67,8 @@ class Leaps:
         self._search(chain)
 
     def follow(self, now_ms: int, chain: RootStore, head: RootBlock) -> None:
-        """Advance to the new `head`. Record a leap for each gap between timestamps that neither the monotonic clock
-        nor the heartbeat explains. `chain` has the blocks before `head`."""
+        """Advance to the new `head`. Record a leap, a possible jump of the clock, for each gap between timestamps
+        that neither the monotonic clock nor the heartbeat explains. `chain` has the blocks before `head`."""
         seen_s = (now_ms - self._seen_ms) // 1_000
         times_s = [
             chain.header(number).timestamp for number in range(self._number + 1, head.number)

@@ -149,8 +149,8 @@ class Forest(Record):
 
     @entry
     def bring(self, encodings: Bytes, origins: Bytes) -> int:
-        """Supply the wanted nodes. Returns how many nodes are wanted next, or `~index` of a node whose hash is
-        wrong.
+        """Take the `encodings` of the nodes that the last step wanted, in that order, and continue down the tries.
+        Returns how many nodes are wanted next, or `~index` of a node whose hash is wrong.
 
         `origins` has a byte for each node: 1 if it was read from the store, so that its hash must be checked.
         """

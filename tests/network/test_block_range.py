@@ -90,7 +90,9 @@ def test_a_producer_cannot_sign_beyond_its_handover():
 
 def test_a_demand_that_differs_from_the_headers_is_refused():
     made = idle_chain(base_fee_doubling_s=72)
-    with pytest.raises(InvalidInput, match="another demand than its header shows"):
+    with pytest.raises(
+        InvalidInput, match=r"a different demand \(congestion level\) than its header shows"
+    ):
         after_block_0(made, [with_fields(made.blocks[1], demand=Demand.UNMET)])
 
 

@@ -331,7 +331,7 @@ def _check_saved(saved: SavedReceipt, genesis: Genesis, options: dict[str, Any])
                 await prover.compare(receipt.proven, None)
             elif (await prover.prove(client, block.number))[1].block.hash != block.hash:
                 raise Contradiction(
-                    f"the chain of --anchor has another block {block.number} than the file"
+                    f"the chain of --anchor has a different block {block.number} than the file"
                 )
 
     has_url = (

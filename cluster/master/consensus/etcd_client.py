@@ -157,7 +157,7 @@ class Etcd:
     def __init__(self, access: Access) -> None:
         self._access: Final = access
         self._endpoints: Final = list(access.endpoints)
-        """The members' addresses. Requests go to the first, which is rotated to the end when it fails."""
+        """The members' addresses. The first is the current endpoint, which moves to the end when it fails."""
         self._failures = 0
         """The attempts that have failed since the last answer."""
         self._connection: http.client.HTTPConnection | None = None
@@ -256,7 +256,7 @@ class Etcd:
         return sorted(voters - {answer["header"]["member_id"]})
 
     def active_peers(self) -> set[str] | None:
-        """Return the ids of the members that the first endpoint is connected to; None if its metrics don't say."""
+        """Return the ids of the members that the current endpoint is connected to; None if its metrics don't say."""
         try:
             connection = self._ready(ETCD_TIMEOUT_MS / 1000)
             connection.request("GET", "/metrics")
@@ -309,7 +309,7 @@ class Etcd:
                     self._endpoints.insert(0, place)
 
     def _attempt(self, path: str, body: Mapping[str, Any], timeout_s: float) -> dict[str, Any]:
-        """Send one request to the first endpoint. After any error but Rejected and LeaseEnded, its outcome is
+        """Send one request to the current endpoint. After any error but Rejected and LeaseEnded, its outcome is
         unknown.
         """
         connection, began_s = self._ready(timeout_s), time.monotonic()
@@ -320,7 +320,7 @@ class Etcd:
         return answer
 
     def _ready(self, timeout_s: float) -> http.client.HTTPConnection:
-        """Return the connection to the first endpoint, after connecting and authenticating if necessary."""
+        """Return the connection to the current endpoint, after connecting and authenticating if necessary."""
         connection = self._connection or self._connect(timeout_s)
         if connection.sock is not None:
             connection.sock.settimeout(timeout_s)
@@ -329,7 +329,7 @@ class Etcd:
         return connection
 
     def _connect(self, timeout_s: float) -> http.client.HTTPConnection:
-        """Connect to the first endpoint, and check its release."""
+        """Connect to the current endpoint, and check its release."""
         (host, port), tls = _place(self._endpoints[0]), self._access.tls
         if tls is None:
             connection = http.client.HTTPConnection(host, port, timeout=timeout_s)

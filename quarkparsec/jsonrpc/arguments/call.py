@@ -210,9 +210,7 @@ def parse_sending(value: object) -> Sending:
     usual = max([DYNAMIC_FEE if price is None else priced, *needs.values()])
     kind = optional(_TYPE.of(value), "type", parse_loose_count, usual)
     if kind not in (LEGACY, ACCESS_LIST, DYNAMIC_FEE, SET_CODE) or call.max_fee_per_blob_gas:
-        raise InvalidInput(
-            "transaction type not supported: the node completes types 0, 1, 2 and 4, without blobs"
-        )
+        raise InvalidInput("transaction type not supported: use type 0, 1, 2 or 4, without blobs")
     if lost := [name for name, least in needs.items() if least > kind]:
         raise InvalidInput(f"a transaction of type {kind} has no {lost[0]}")
     if kind == SET_CODE and not call.request.authorizations:

@@ -75,7 +75,9 @@ class BlockImport:
             return
         certificates.authority.check_certificate(certificate)
         if self.chain.hash_of(certificate.number) != certificate.statement.block_hash:
-            raise InvalidInput(f"the members have certified another block {certificate.number}")
+            raise InvalidInput(
+                f"the members have certified a different block {certificate.number}"
+            )
         if certificate.number <= (certificates.next_boundary or certificate.number):
             self.root.write(certificates.add(certificate), sync=False)
 

@@ -455,7 +455,9 @@ class TxpoolReplicator:
         if isinstance(request, OpenSync):
             self._begin_serving(leader, Topology.decode(request.topology))
         elif leader not in self._served or self._served[leader].number != request.session:
-            raise Elsewhere(f"{self._name} has no such session with {leader}")
+            raise Elsewhere(
+                f"{self._name} has no such session of txpool replication with {leader}"
+            )
         else:
             self.ban(now_ms, request.bans)
             store.keep(by_own_clock(request.keep, now_ms - request.now_ms))

@@ -483,7 +483,7 @@ class Role:
     def check_loses_nothing(self, head: RootBlock, sources: Sequence[SourceStatus]) -> None:
         """Raise Rejected if appointing this cluster at `head` would orphan blocks: later ones are known to exist, or
         the producer is among `sources` and still answers."""
-        advice = "or add --force, which loses their receipts"
+        advice = "or add --force, which loses the missing blocks and their receipts"
         if self.tenures.ahead:
             raise Rejected(
                 f"this cluster lacks the blocks of a later producer: {self.tenures.highest}. "
@@ -500,8 +500,8 @@ class Role:
             blocks = f"block {last}" if first == last else f"blocks {first} to {last}"
             who = "a source" if claimed == last else "a follower"
             raise Rejected(
-                f"{who} of this cluster has {blocks}, which this one lacks. Fetch them with --follow "
-                f"and its URL, appoint that cluster instead, {advice}"
+                f"{who} of this cluster has {blocks}, which this one lacks. Either fetch them with --follow "
+                f"and that cluster's URL, or appoint that cluster instead, {advice}"
             )
 
     def appoint(self, head: RootBlock, signature: bytes, quorum: Quorum | None = None) -> None:

@@ -243,10 +243,9 @@ class SmallCalls:
         return answer
 
     def _continue_or_start_series(self, snapshot: Reader, query: ReadOnlyCall) -> _Series:
-        """Return the previous message's context if `query` has the same block and database, or else build a new
-        context.
+        """Return the series for `query`: the previous one if block and database are the same, or else a new one.
 
-        The stored series is taken out. `_attempt` puts it back only after a run without trouble.
+        The queries of a series share one context. This clears `_series`; `_attempt` sets it if it can be reused.
         """
         identity = (
             query.environment,

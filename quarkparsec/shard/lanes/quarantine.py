@@ -153,8 +153,9 @@ class Quarantine:
         self._shared_failures += accuser is not None
 
     def receive(self, accuser: ShardId, epoch_round: Round) -> None:
-        """Handle the accusation that `epoch_round` failed in the shard `accuser` after work from here: raise the
-        weights of the transactions that this shard tried in that round.
+        """Handle the accusation that `epoch_round` failed in the shard `accuser` after this shard had sent it work.
+
+        The transactions that this shard tried in that round become more suspect: their weights rise.
         """
         for recent_round, probation in self._recent:
             if recent_round == epoch_round:
