@@ -52,6 +52,12 @@ def _compile(file: Path) -> None:
         interface = check(source)
     except InvalidInput as error:
         raise Rejected(f"{file}: {error}") from error
+    for function in interface.shadowed:
+        click.echo(
+            f"Warning: {file}: calls of {function.name} would run {interface.functions[function.selector].name}, "
+            f"because both have the selector {data(function.selector)}; rename one of them",
+            err=True,
+        )
     click.echo(orjson.dumps({"abi": list(_abi(interface)), "bytecode": data(deployable(source))}))
 
 

@@ -90,6 +90,8 @@ class Interface(NamedTuple):
     """The constructor, and what runs if no function is selected."""
     events: Mapping[str, Signature]
     errors: Mapping[str, Signature]
+    shadowed: tuple[Signature, ...]
+    """The functions that can't be called, because a later one has their selector. The chain's rules allow that."""
 
 
 _SIGNATURES: Final[Cache[str, Signature]] = Cache(SIGNATURES_MAX)
@@ -118,6 +120,7 @@ def interface_of(lines: Iterable[str]) -> Interface:
     forms: set[tuple[str, int]] = set()
     named: dict[str, dict[str, Signature]] = {"event": {}, "error": {}}
     special: dict[str, Signature] = {}
+    shadowed: list[Signature] = []
     for line in lines:
         signature = signature_of(line)
         kind, name = signature.kind, signature.name
@@ -127,10 +130,12 @@ def interface_of(lines: Iterable[str]) -> Interface:
             raise InvalidInput(f"there are two lines for {name}")
         if kind == "function":
             forms.add(form)
+            if earlier := functions.get(signature.selector):
+                shadowed.append(earlier)
             functions[signature.selector] = signature
         else:
             known[name] = signature
-    return Interface(functions, special, named["event"], named["error"])
+    return Interface(functions, special, named["event"], named["error"], tuple(shadowed))
 
 
 def types_of(text: str) -> tuple[AbiType, ...]:

@@ -129,3 +129,18 @@ def test_a_source_from_another_editor_gives_the_same_contract(tmp_path, encoding
         CliRunner().invoke(main, [str(each)]) for each in (original, tmp_path / "saved.lua")
     )
     assert (saved.exit_code, saved.output) == (0, clean.output)
+
+
+@pytest.mark.slow
+def test_two_functions_with_one_selector_get_a_warning(tmp_path):
+    (file := tmp_path / "clash.lua").write_text(
+        'contract { "function burn(uint256)", "function collate_propagate_storage(bytes16)" }\n'
+        "function burn() end\nfunction collate_propagate_storage() end\n"
+    )
+    done = compile_lua(file)
+    assert done.returncode == 0
+    assert "calls of burn would run collate_propagate_storage" in done.stderr
+    assert "0x42966c68" in done.stderr
+    assert [entry["name"] for entry in json.loads(done.stdout)["abi"]] == [
+        "collate_propagate_storage"
+    ]
