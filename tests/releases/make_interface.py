@@ -23,7 +23,7 @@ from tests.releases.last_release import check_out
 
 LISTS = Path(__file__).with_name("interfaces")
 _HEADINGS = re.findall(
-    r"^## ([\d.]+) \(commit (\w{7})", (ROOT / "CHANGELOG.md").read_text(), re.MULTILINE
+    r"^## ([\d.]+) .*\(commit (\w{7})", (ROOT / "CHANGELOG.md").read_text(), re.MULTILINE
 )
 RELEASES = dict(reversed(_HEADINGS))
 """The commit of each release in the changelog, as its lists are named. The oldest is first."""

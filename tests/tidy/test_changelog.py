@@ -24,7 +24,7 @@ def test_a_release_fits_on_a_screen_or_two(title):
 
 def test_this_release_comes_first_and_each_earlier_one_has_its_commit():
     (title, text), *earlier = RELEASES.items()
-    assert f"Release {RELEASE}." in text if title == "Unreleased" else title.startswith(RELEASE)
-    assert [
-        each for each, _ in earlier if not re.fullmatch(r"[\d.]+ \(commit \w{8}\)", each)
-    ] == []
+    date, commit = r"( - \d{4}-\d\d-\d\d)", r"( \(commit \w{8}\))"
+    assert f"Release {RELEASE}." in text
+    assert re.fullmatch(f"Unreleased|{re.escape(RELEASE)}{date}{commit}?", title)
+    assert [name for name, _ in earlier if not re.fullmatch(rf"[\d.]+{date}?{commit}", name)] == []

@@ -206,7 +206,7 @@ def test_a_benchmark_without_its_table_keeps_its_figures(root: Path) -> None:
 
 def test_the_report_has_written_every_set_of_figures_since_the_last_release() -> None:
     changelog = (ROOT / "CHANGELOG.md").read_text()
-    released = re.findall(r"^## ([\d.]+) \(commit ", changelog, re.MULTILINE)[0]
+    released = re.findall(r"^## ([\d.]+) ", changelog, re.MULTILINE)[0]
     parts = parts_of(TEXT)
     faults = {
         name: fault
