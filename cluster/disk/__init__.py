@@ -5,6 +5,7 @@ cursor, range_cache, short_rows, write_throttle    the store's lookups, scan cac
 write_log, recovery, manifest, records             crash safety, and LevelDB's file formats
 checkpoint      copies of open databases, also for splits
 pruning         background deletion and compaction
+threads         work in threads, for which a database stays open
 shard_folders   the folders of a slave's shards and copies
 workspace       the temporary databases of a backup or a restore
 durable         atomic and durable file operations

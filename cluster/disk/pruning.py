@@ -12,6 +12,7 @@ from collections.abc import Awaitable, Callable
 from typing import Final, Protocol
 
 from cluster.disk.leveldb import LevelDBStore
+from cluster.disk.threads import run_in_thread
 from cluster.limits import DISK_CHECK_MS
 from quarkparsec.primitives.duty_cycle import rest_s
 from quarkparsec.primitives.store import WriteBatch
@@ -64,16 +65,8 @@ class Pruning:
 
     async def run(self) -> None:
         """Prune until the task is cancelled. It ends only once its thread is done with the database."""
-
-        async def in_thread(work: Callable[[], bool]) -> bool:
-            done = asyncio.get_running_loop().run_in_executor(None, work)
-            try:
-                return await asyncio.shield(done)
-            finally:
-                await asyncio.wait((done,))
-
         while True:
-            if not await self.run_step_and_pause(in_thread):
+            if not await self.run_step_and_pause(run_in_thread):
                 await asyncio.sleep(DISK_CHECK_MS / 1000)
 
     def _step(self) -> bool:

@@ -17,6 +17,7 @@ from typing import Final, TypeVar
 from cluster.disk.checkpoint import split_database
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.shard_folders import shard_folder
+from cluster.disk.threads import run_in_thread
 from cluster.limits import HEAVY_QUERIES_MAX
 from cluster.runtime.driver import Driver
 from cluster.runtime.throttle import Throttle
@@ -128,11 +129,7 @@ class OpenShard(ABC):
         A cancelled caller still waits for the thread, because LevelDB mustn't be closed meanwhile.
         """
         with self.in_use():
-            done = asyncio.get_running_loop().run_in_executor(None, work)
-            try:
-                return await asyncio.shield(done)
-            finally:
-                await asyncio.wait((done,))
+            return await run_in_thread(work)
 
     async def retire(self, reason: Unavailable) -> None:
         """Stop the shard. Waiting requests fail with `reason`, running ones finish, then the database is closed."""

@@ -20,6 +20,7 @@ from cluster.bus.identity import Identity
 from cluster.disk.leveldb import LevelDBStore, MemoryShare
 from cluster.disk.monitor import disk_monitor
 from cluster.disk.shard_folders import ShardFolders
+from cluster.disk.threads import wait_for_threads
 from cluster.limits import DISK_CHECK_MS
 from cluster.runtime.driver import now_ms
 from cluster.slave.first_state import open_filled, open_in_thread, takes_long
@@ -161,6 +162,7 @@ class Replicas:
         self._timer.cancel()
         for task in self._tasks.values():
             task.cancel()
+        wait_for_threads()
         for shard in list(self._running.values()):
             if isinstance(shard, LeaderShard):
                 shard.close()

@@ -34,6 +34,7 @@ import msgspec
 import psutil
 
 from cluster import ROOT
+from cluster.disk.threads import run_in_thread
 from cluster.limits import (
     FORK_ORDER_BYTES,
     LONG_CALL_MS,
@@ -440,11 +441,7 @@ async def _is_done(work: asyncio.Task[Any], wait_ms: float) -> bool:
 async def _read(snapshot: Reader, query: Get | Scan) -> tuple[Value | Scanned, float]:
     """Read the rows for `query`. Returns them, and the milliseconds for which that has blocked other work."""
     if isinstance(query, Scan) and query.rows_max > SCANNED_ROWS_MIN:
-        work = asyncio.get_running_loop().run_in_executor(None, _scan_in_thread, snapshot, query)
-        try:
-            return await asyncio.shield(work)
-        finally:
-            await asyncio.wait((work,))  # the database must stay open while the thread reads
+        return await run_in_thread(lambda: _scan_in_thread(snapshot, query))
     began_ms = _now_ms()
     if isinstance(query, Get):
         return Value(snapshot.get(query.key)), _now_ms() - began_ms
