@@ -328,6 +328,7 @@ def test_a_running_cluster_outlives_refusals_and_a_spoilt_configuration(tmp_path
         return contents(cluster.data_dir, is_running=True), slaves, status["rules"]
 
     with RunningCluster(tmp_path / "data", "--shards", "1") as cluster:
+        wait_for(lambda: state()[2]["since"] == "0x1", "block 1 doesn't set the rules")
         before = state()
         for line, words in WHILE_IT_RUNS.items():
             result = invoke(line)
