@@ -12,6 +12,7 @@ from click.core import ParameterSource
 
 from cluster.command_line.options import Url, UserPath
 from cluster.configuration.cluster_file import load_config
+from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.own_urls import public_url
 
 
@@ -30,6 +31,7 @@ def url_options(help_text: str) -> Callable[[Callable[..., None]], Callable[...,
                 if source is not ParameterSource.DEFAULT:
                     raise click.UsageError("use either --url or --data-dir")
                 config = load_config(data_dir / "cluster.json")
+                DataDirectory(data_dir).check_no_other_cluster_answers()
                 url = public_url(data_dir, config, config.gateways[0])
             command(url=url, **others)
 

@@ -25,12 +25,10 @@ from cluster.command_line.options import DATA_DIR, Url, data_dir_option
 from cluster.commands.operating.diagnosis import Findings, choose_best_view, diagnose, warnings
 from cluster.commands.operating.overview import overview
 from cluster.configuration.cluster_file import load_config
-from cluster.disk.data_lock import is_in_use
 from cluster.disk.faults import find_read_only_error, shortage
 from cluster.limits import MASTER_RESTART_MS
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.own_urls import public_url
-from cluster.local.directory.shape import LOOPBACK
 from cluster.runtime import exit_status
 from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
 from quarkparsec.jsonrpc.answers.cluster import ClusterState
@@ -114,15 +112,6 @@ def _gateways(data_dir: Path) -> list[str]:
     directory.check_is_there()
     config = load_config(directory.config)
     return [public_url(directory.path, config, gateway) for gateway in config.gateways]
-
-
-def _is_stopped(data_dir: Path) -> bool:
-    """Return whether `data_dir` has a whole cluster on one machine, and neither its launcher nor its master runs."""
-    directory = DataDirectory(data_dir)
-    with contextlib.suppress(OSError, QuarkparsecError):
-        hosts = {master.host for master in load_config(directory.config).masters}
-        return hosts == {LOOPBACK} and bool(directory.chains) and not is_in_use(data_dir)
-    return False
 
 
 async def _read_once(urls: Sequence[str], data_dir: Path | None) -> dict[str, Any]:
@@ -255,10 +244,8 @@ async def _read(
         raise Unavailable(
             f"no gateway answers at {', '.join(map(shown_url, urls))}: {reason}. {advice}"
         )
-    if data_dir and _is_stopped(data_dir):
-        raise Unavailable(
-            f"the cluster in {data_dir} isn't running, and another one answers at its port"
-        )
+    if data_dir:
+        DataDirectory(data_dir).check_no_other_cluster_answers()
     url, cut_off = choose_best_view({url: states[url] for url in urls if url in states})
     gateway = RpcClient(session, url)
     index, load = await asyncio.gather(_read_index(gateway, states[url]), _read_load(gateway))

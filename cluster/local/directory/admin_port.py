@@ -22,8 +22,10 @@ from quarkparsec.jsonrpc.answers.admin import AdminStatus, ShardUsage
 @asynccontextmanager
 async def admin_client(data_dir: Path) -> AsyncIterator[RpcClient]:
     """Yield a client for the admin ports of the cluster in `data_dir`. Raises InvalidInput, or Unavailable if the
-    directory has no cluster."""
-    DataDirectory(data_dir).check_is_there()
+    directory has no cluster, or another one has taken its ports."""
+    directory = DataDirectory(data_dir)
+    directory.check_is_there()
+    directory.check_no_other_cluster_answers()
     config = load_config(data_dir / CONFIG_FILE)
     secrets = watch_token_secrets(data_dir / config.token)
     url, *others = [admin_url(data_dir, config, gateway) for gateway in config.gateways]

@@ -53,7 +53,7 @@ from cluster.configuration.cluster_file import (
 from cluster.configuration.genesis_file import DEVNET, load_genesis, save_genesis
 from cluster.disk import bounded
 from cluster.disk.checkpoint import is_database
-from cluster.disk.data_lock import LOCK_FILE, SLAVE_LOCK_PREFIX, DataLock
+from cluster.disk.data_lock import LOCK_FILE, SLAVE_LOCK_PREFIX, DataLock, is_in_use
 from cluster.disk.durable import is_private, make_folder, write_file
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.own_files import configured_names, delete_all, has_cluster, keys_in, own_paths
@@ -62,6 +62,7 @@ from cluster.gateway.page.faucet_key import FAUCET_FILE
 from cluster.local.directory.chosen_chain import continue_chain, new_chain
 from cluster.local.directory.etcd_member import etcd_member_names, mark_as_new
 from cluster.local.directory.first_keys import FirstKeys, first_keys, give_keys
+from cluster.local.directory.hosts import answers, is_ours
 from cluster.local.directory.ports import PortReservations, check_can_listen
 from cluster.local.directory.rollback import Rollback
 from cluster.local.directory.shape import (
@@ -199,6 +200,28 @@ class DataDirectory:
                 f"{self.path} is not the data directory of a cluster; choose the right one with --data-dir"
             )
         check_is_current(self.path)
+
+    def check_no_other_cluster_answers(self) -> None:
+        """Raise Unavailable if this folder's cluster is stopped, and another program listens at one of its ports.
+
+        A command would otherwise show, pay on or change that one. A cluster with masters on other machines may run
+        without this folder, and so may one of which the folder has only the configuration.
+        """
+        try:
+            if not self.chains or is_in_use(self.path):
+                return
+        except OSError:  # the lock belongs to another user
+            return
+        config = load_config(self.config)
+        hosts = {master.host for master in config.masters}
+        if len(hosts) > 1 or not all(map(is_ours, hosts)):
+            return
+        for gateway in config.gateways:
+            for place in gateway, gateway.admin:
+                if is_ours(place.host) and answers(place.host, place.port):
+                    raise Unavailable(
+                        f"the cluster in {self.path} isn't running, and another one answers at its port {place.port}"
+                    )
 
     def check_is_ours(self, *, is_cleared: bool = False) -> None:
         """Raise InvalidInput if the folder holds unrelated files instead of a cluster. `is_cleared` says that

@@ -3,6 +3,7 @@
 import asyncio
 import json
 import re
+import socket
 from functools import partial
 from pathlib import Path
 
@@ -11,6 +12,7 @@ from click.testing import CliRunner
 from rich.console import Console
 
 from cluster.access.rpc_client import LoginRefused, RpcClient, Unauthorized
+from cluster.commands import entry
 from cluster.commands.operating import status
 from cluster.configuration.cluster_file import save_config
 from cluster.configuration.genesis_file import DEVNET
@@ -20,6 +22,7 @@ from cluster.local.directory.shape import RpcPorts, new_config
 from quarkparsec.chain.genesis import parse_genesis
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.jsonrpc.views.load import load_view
+from tests.cluster.free_port import free_port
 from tests.jsonrpc.door import Door
 from tests.jsonrpc.stub import StubNode
 from tests.root.load.scenes import COUNTER, Scene, calls
@@ -153,7 +156,18 @@ def test_watching_in_a_pipe_prints_one_report_after_the_other(flags, monkeypatch
         assert problems == [["A disk is full."], ["it is gone"]]
 
 
-def test_another_cluster_at_the_port_of_a_stopped_one_is_not_shown(tmp_path, monkeypatch):
+@pytest.fixture
+def stopped(tmp_path):
+    """A data directory whose cluster is stopped, while another program listens at its port."""
+    with socket.create_server(("127.0.0.1", 0)) as other, PortReservations() as ports:
+        taken = RpcPorts(other.getsockname()[1], free_port())
+        config = new_config(parse_genesis(DEVNET.read_bytes()), 1, 1, taken, ports)
+        save_config(tmp_path / "cluster.json", config)
+        (tmp_path / "master-0").mkdir()
+        yield tmp_path
+
+
+def test_another_cluster_at_the_port_of_a_stopped_one_is_not_shown(stopped, monkeypatch):
     view = Door(StubNode()).request("qp_getCluster")
 
     async def answer(_, method):
@@ -161,13 +175,24 @@ def test_another_cluster_at_the_port_of_a_stopped_one_is_not_shown(tmp_path, mon
 
     monkeypatch.setattr(RpcClient, "call", answer)
     monkeypatch.setattr(status, "diagnose", lambda *_: [])
-    with PortReservations() as ports:
-        config = new_config(parse_genesis(DEVNET.read_bytes()), 1, 1, RpcPorts(1, 2), ports)
-    save_config(tmp_path / "cluster.json", config)
-    (tmp_path / "master-0").mkdir()
-    run = partial(CliRunner().invoke, status.main, ["--data-dir", str(tmp_path)])
-    stopped = run()
-    assert (stopped.exit_code, "another one answers" in stopped.output) == (2, True)
-    with DataLock(tmp_path) as lock:
+    run = partial(CliRunner().invoke, status.main, ["--data-dir", str(stopped)])
+    refused = run()
+    assert (refused.exit_code, "another one answers" in refused.output) == (2, True)
+    with DataLock(stopped) as lock:
         lock.share()
         assert run().exit_code == 0
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "line",
+    [
+        f"send --devnet-account 0 --to 0x{'11' * 20} --value 1",
+        "loadtest",
+        "reshard --shards 8",
+        "pause",
+    ],
+)
+def test_nor_does_another_command_use_that_cluster(line, stopped):
+    result = CliRunner().invoke(entry.main, [*line.split(), "--data-dir", str(stopped)])
+    assert (result.exit_code, "another one answers" in result.output) == (2, True), result.output
