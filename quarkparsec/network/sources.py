@@ -42,6 +42,9 @@ PAUSE_MS_MAX: Final = 4_000
 HOPS_MAX: Final = 8
 """Followers in a row through which transactions still reach the producer."""
 
+ROUTE_EXPIRY_MS: Final = HOPS_MAX * (PROBE_MS + 1_000)
+"""Followers that follow each other have counted up to HOPS_MAX this long after they have lost the producer."""
+
 IN_SYNC_MS: Final = 3_000
 """A follower is in sync if it had all known blocks this long ago, or if its head is no older."""
 

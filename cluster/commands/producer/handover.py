@@ -30,7 +30,9 @@ from quarkparsec.crypto.signatures import sign_text
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.jsonrpc.answers.admin import ChangedRules
 from quarkparsec.jsonrpc.answers.cluster import ClusterState, Network
+from quarkparsec.network.sources import ROUTE_EXPIRY_MS
 from quarkparsec.network.urls import check_url, shown_url
+from quarkparsec.root.signers.role import INDIRECT_PRODUCER
 
 TAKEOVER_WAIT_S: Final = 30.0
 """How long the command waits for the follower to produce."""
@@ -226,7 +228,7 @@ def _appoint_at_head(data_dir: Path, options: Mapping[str, Any], *, yes: bool) -
     status = ask_status(data_dir)
     rules = next_rules(status)  # the head may still name a key that the next block removes
     other_params = options["force"], edited_members(rules, options) or None
-    text: str = ask_admin(data_dir, "admin_appoint", "0x", *other_params)
+    text: str = _call_appoint(data_dir, "0x", *other_params)
     signatures = list(map(read_signature, options["signature"]))
     if options["owner_key"] is not None:
         signatures.append(
@@ -255,10 +257,29 @@ def _appoint_at_head(data_dir: Path, options: Mapping[str, Any], *, yes: bool) -
         blocks = ", ".join(f"{int(change['atBlock'], 16):,}" for change in scheduled)
         click.echo(f"The changes of rules that are scheduled are withdrawn: for block {blocks}.")
     _confirm(_risk_of_appointing(status), yes=yes)
-    ask_admin(
-        data_dir, "admin_appoint", signatures if signatures[1:] else signatures[0], *other_params
-    )
+    _call_appoint(data_dir, signatures if signatures[1:] else signatures[0], *other_params)
     click.echo(f"This cluster produces from block {head + 1:,} on. The others must follow it.")
+
+
+def _call_appoint(data_dir: Path, *params: object) -> Any:
+    """Call `admin_appoint`, and wait for routes to a lost producer to expire. Raises Rejected, Unavailable."""
+    deadline_s = None
+    while True:
+        try:
+            return ask_admin(data_dir, "admin_appoint", *params)
+        except Rejected as error:
+            if "another text" in str(error):
+                raise Rejected(
+                    f"{error}. The message names this cluster's last block; --appoint alone prints the present one"
+                ) from error
+            if INDIRECT_PRODUCER not in str(error) or (
+                deadline_s and time.monotonic() > deadline_s
+            ):
+                raise
+        if deadline_s is None:
+            deadline_s = time.monotonic() + ROUTE_EXPIRY_MS / 1000
+            click.echo("Waiting for the sources to notice that the producer is lost.", err=True)
+        time.sleep(_POLL_S)
 
 
 def _risk_of_appointing(status: ClusterState) -> str:

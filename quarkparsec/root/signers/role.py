@@ -61,6 +61,9 @@ Keys = Mapping[Recipient, Key]
 
 RESUME: Final = "`quarkparsec handover --resume`"
 
+INDIRECT_PRODUCER: Final = "a source of this cluster still reports a route to the producer"
+"""The beginning of a refusal to appoint. Such a route outlasts a lost producer by some seconds."""
+
 
 class NetworkSettings(NamedTuple):
     """The network settings with which a master starts."""
@@ -482,7 +485,7 @@ class Role:
 
     def check_loses_nothing(self, head: RootBlock, sources: Sequence[SourceStatus]) -> None:
         """Raise Rejected if appointing this cluster at `head` would orphan blocks: later ones are known to exist, or
-        the producer is among `sources` and still answers."""
+        the producer still answers, as one of `sources` or behind one."""
         advice = "or add --force, which loses the missing blocks and their receipts"
         if self.tenures.ahead:
             raise Rejected(
@@ -502,6 +505,11 @@ class Role:
             raise Rejected(
                 f"{who} of this cluster has {blocks}, which this one lacks. Either fetch them with --follow "
                 f"and that cluster's URL, or appoint that cluster instead, {advice}"
+            )
+        if any(source.hops is not None for source in sources):
+            raise Rejected(
+                f"{INDIRECT_PRODUCER}, which may be giving receipts. Stop it first, or run "
+                f"`quarkparsec handover URL` there, which loses none; {advice}"
             )
 
     def appoint(self, head: RootBlock, signature: bytes, quorum: Quorum | None = None) -> None:

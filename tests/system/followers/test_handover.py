@@ -159,6 +159,27 @@ def chain_with_owner(folder):
     return chain, ("handover", "--owner-key", str(folder / "owner"))
 
 
+def test_a_producer_behind_another_follower_is_deposed_only_once_it_is_lost(tmp_path):
+    chain, appoint = chain_with_owner(tmp_path)
+    with (
+        cluster_in(tmp_path, "old", *chain) as old,
+        source(lambda request: changing(urls[-1])(request)) as back,
+    ):
+        urls = [old.url]
+        with (
+            follower_of(old, tmp_path, "--follow", back, name="middle") as middle,
+            follower_of(middle, tmp_path, name="heir") as heir,
+        ):
+            urls.append(heir.url)  # so the two followers follow each other
+            pay_at(heir)
+            catch_up(heir, old)
+            assert "a route to the producer" in fails(heir, *appoint)
+            old.kill_everything()
+            catch_up(heir, middle)
+            succeeds(heir, *appoint)
+            pay_at(heir)
+
+
 def test_a_deposed_producer_and_its_follower_stop_and_join_the_new_one_after_a_rewind(tmp_path):
     chain, appoint = chain_with_owner(tmp_path)
     with (
