@@ -162,7 +162,8 @@ def measure_upkeep(status: ClusterHealth, network: NetworkStatus) -> Iterator[Me
     yield Metric.BACKUP_TIMESTAMP_SECONDS.at(status.backed_up_s)
     backup = status.backup or BackupStatus()
     yield Metric.BACKUP_LAG_SECONDS.at(backup.lag_s)
-    yield Metric.BACKUP_FAILING.at(bool(backup.fault or backup.gap_end))
+    has_stopped = any(master.leads for master in status.masters_lacking_backup)
+    yield Metric.BACKUP_FAILING.at(bool(backup.fault or backup.gap_end or has_stopped))
     for process in status.processes:
         if process.kind == "gateway":
             yield Metric.CERTIFICATE_EXPIRY_SECONDS.at(

@@ -417,8 +417,10 @@ class Master:
         self._rule_orders.tick()
         self._signing.tick()
         self._poller.tick()
+        backup = self.backup.status()
         self._health.record_maintenance_report(
-            self._folder.name, master_upkeep(self._folder, self.backup)
+            self._folder.name,
+            master_upkeep(self._folder, backup, has_backup_setting=backup is not None),
         )
         self._health.avoid(self._topology, self._eligibility.lossy)
         self._publish_health()

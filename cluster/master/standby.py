@@ -240,6 +240,7 @@ class StandbyLink:
         self._masters: Final = identity.masters(without=name)
         self._credentials: Final = identity.credentials(Role.MASTER, name)
         self._folder: Final = identity.folder / name
+        self._has_backup_setting: Final = bool(identity.config.backup)
         self._head: Final = head
         self._meter: Final = meter
         self._master: Connection | None = None
@@ -290,7 +291,8 @@ class StandbyLink:
         if self._master is not None:
             self._reported_ms = self._reported_ms or boot_time_ms()
             self._master.notify(StandbyReport(self._head()))
-            send_maintenance_report(self._master, master_upkeep(self._folder))
+            upkeep = master_upkeep(self._folder, has_backup_setting=self._has_backup_setting)
+            send_maintenance_report(self._master, upkeep)
 
 
 class SlaveProbe:

@@ -112,7 +112,7 @@ class Metric(Enum):
     # --- maintenance
     BACKUP_TIMESTAMP_SECONDS = "gauge", "", "When the last backup was made; 0 if none was."
     BACKUP_LAG_SECONDS = "gauge", "", "Age of the oldest block that a continuous backup lacks."
-    BACKUP_FAILING = "gauge", "", "1 if a continuous backup has failed last time, or has a gap."
+    BACKUP_FAILING = "gauge", "", "1 if a continuous backup has failed, stopped, or has a gap."
     CERTIFICATE_EXPIRY_SECONDS = "gauge", "process", "When its certificate expires; 0 without TLS."
     PRODUCER_KEY_MISSING = "gauge", "process", "1 if a master lacks the key of the producer."
 

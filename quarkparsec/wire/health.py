@@ -161,6 +161,8 @@ class Upkeep(Struct, frozen=True, tag=True):
     """For a gateway with TLS: the end and the subject of a certificate in its chain that expires before its own."""
     backup: BackupStatus | None = None
     """For the leading master, if the cluster has a continuous backup."""
+    has_backup_setting: bool | None = None
+    """For a master: whether its `cluster.json` has `backup`, so that it writes one while it leads."""
 
 
 class ReplicaView(Struct, frozen=True, array_like=True, rename={"reason": "words"}):
@@ -245,6 +247,15 @@ class ClusterHealth(BusMessage, frozen=True, tag="Attendance"):
             process for process in self.processes if process.kind == "master" and process.leads
         )
         return next((leader.upkeep.backup for leader in leaders), None)
+
+    @property
+    def masters_lacking_backup(self) -> list[ProcessView]:
+        """The masters that have no continuous backup in their settings, although another master has."""
+        if not any(process.upkeep.has_backup_setting for process in self.processes):
+            return []
+        return [
+            process for process in self.processes if process.upkeep.has_backup_setting is False
+        ]
 
     def free_bytes(self, process: ProcessView) -> int | None:
         """Return the free space of a process. For one that is disconnected, others on its host know better."""

@@ -116,6 +116,7 @@ def warnings(view: Findings, now_s: float) -> list[str]:
             f"The last backup is {format_age(backup, now_s)} old. Run quarkparsec backup."
         )
     found += backup_warnings(view.backup)
+    found += _missing_backup_settings(view)
     return [*_unsigned_blocks(view, is_awaited=False), *found, *_unwritten_logs(view)]
 
 
@@ -191,6 +192,20 @@ def _unwritten_logs(view: Findings) -> Iterator[str]:
             found.setdefault(process.log_fault, []).append(process.name)
     for fault, names in found.items():
         yield f"The log of {join_with_and(names)} isn't being written: {fault}. Check the log's disk."
+
+
+def _missing_backup_settings(view: Findings) -> Iterator[str]:
+    """Warn about masters that write no continuous backup while they lead, although others would."""
+    if masters := [process for process in view.processes if process.lacks_backup]:
+        effect = (
+            "has stopped"
+            if any(master.leads for master in masters)
+            else "may stop after a failover"
+        )
+        yield (
+            f"The continuous backup {effect}: the cluster.json of {join_with_and(master.name for master in masters)} "
+            'has no "backup". Copy that field from another host, and restart.'
+        )
 
 
 def _expiring_issuers(view: Findings, now_s: float) -> Iterator[str]:

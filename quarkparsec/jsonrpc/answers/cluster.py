@@ -88,6 +88,8 @@ class Process(Answer):
     fault: str | None = None
     """Why it makes no progress."""
     log_fault: str | None = None
+    lacks_backup: bool = False
+    """Whether it is a master without the setting for a continuous backup, which another master has."""
 
 
 class Survives(Answer):

@@ -107,6 +107,7 @@ def _processes(health: ClusterHealth, producer: bytes | None) -> list[answers.Pr
     connected_hosts = {
         process.host for process in health.processes if process.away_since_s is None
     }
+    lacking_backup = health.masters_lacking_backup
     return [
         answers.Process(
             kind=process.kind,
@@ -124,6 +125,7 @@ def _processes(health: ClusterHealth, producer: bytes | None) -> list[answers.Pr
             lacks_producer_key=process.lacks_key(producer),
             fault=process.fault or None,
             log_fault=process.upkeep.log_fault or None,
+            lacks_backup=process in lacking_backup,
         )
         for process in health.processes
     ]

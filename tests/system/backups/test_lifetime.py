@@ -5,10 +5,14 @@ import hashlib
 
 import psutil
 import pytest
+from msgspec import UNSET
+from msgspec.structs import replace
 
 from cluster.commands.backups.restore import main as restore
+from cluster.configuration.cluster_file import load_config, save_config
 from tests.cluster.commands.backups.restoring import run
 from tests.patience import wait_for
+from tests.pausing import paused
 from tests.system.backups.steps import (
     block_at,
     metric_of,
@@ -28,6 +32,7 @@ from tests.system.followers.clusters import (
     wait_for_more,
 )
 from tests.system.processes.failover import leader, replace_leader
+from tests.system.processes.operator import Operator
 from tests.system.processes.running_cluster import RunningCluster
 
 pytestmark = pytest.mark.processes
@@ -156,3 +161,29 @@ def test_the_writer_moves_with_the_leading_master(place, tmp_path):
         assert (backup["timeline"], backup["fullBlock"]) == (1, full_block)
     with restored(place, tmp_path / "restored")[0] as cluster:
         check_kept(receipts, cluster)
+
+
+def test_masters_that_lack_the_setting_are_named_before_and_after_a_failover(place, tmp_path):
+    def until_status_says(words):
+        wait_for(
+            lambda: words in " ".join(Operator(cluster).run_script("status")[1].split()),
+            f"status never says {words!r}",
+        )
+
+    flags = "--replicas", "3", "--backup-to", str(place)
+    with RunningCluster(tmp_path / "data", *devnet_with(tmp_path), *flags) as cluster:
+        until_stored(cluster)
+        assert not any(
+            process["lacksBackup"] for process in cluster.rpc("qp_getCluster")["processes"]
+        )
+        first, path = leader(cluster), cluster.data_dir / "cluster.json"
+        standbys = sorted({"master-0", "master-1", "master-2"} - {first})
+        save_config(path, replace(load_config(path), backup=UNSET))
+        for name in standbys:
+            cluster.kill(name)
+        until_status_says(
+            f"may stop after a failover: the cluster.json of {' and '.join(standbys)}"
+        )
+        with paused(cluster.pid(first)):
+            until_status_says("The continuous backup has stopped")
+            wait_for(lambda: metric_of(cluster, "backup_failing") == 1, "no alert would fire")
