@@ -26,7 +26,10 @@ def backup_rows(backup: Backup | None) -> Iterator[tuple[str, str]]:
         if backup.full_block is None
         else f"full backup of block {backup.full_block:,}"
     )
-    yield "backup", f"{progress}; {full}; {'encrypted' if backup.encrypted else 'not encrypted'}"
+    yield (
+        "backup",
+        f"{progress}; {full}; {'new files encrypted' if backup.encrypted else 'not encrypted'}",
+    )
 
 
 def backup_warnings(backup: Backup | None) -> Iterator[str]:

@@ -84,7 +84,7 @@ def _history(config: ClusterConfig) -> Iterator[str]:
     if config.retention is not None:
         yield f"history    {config.retention}; earlier blocks are pruned (--keep-blocks {config.keep_blocks})"
     if config.backup:
-        yield f"backup     {config.backup.to}{', encrypted' * bool(config.backup.recipients)}"
+        yield f"backup     {config.backup.to}, {'encrypted' if config.backup.recipients else 'not encrypted'}"
 
 
 def _shards_by_slave(cluster: ClusterState) -> str:

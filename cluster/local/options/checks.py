@@ -59,7 +59,12 @@ def proxies(names: tuple[str, ...]) -> tuple[str, ...]:
 @given
 def recipients(text: str) -> tuple[str, ...]:
     """Split a list of public keys at its commas. Trailing slashes stay, because an SSH key may end with one."""
-    return tuple(key.strip() for key in text.split(",") if key.strip())
+    keys = tuple(key.strip() for key in text.split(",") if key.strip())
+    if (
+        text and not keys
+    ):  # "$FIRST,$SECOND" with unset variables must not switch the encryption off
+        raise click.BadParameter(f"{text!r} has no key; only an empty text asks for no encryption")
+    return keys
 
 
 @given

@@ -22,7 +22,7 @@ WELL = {
         ({}, "block 1,234, 10 s behind, timeline 2; full backup of block 0; not encrypted"),
         (
             {"fullBlock": None, "encrypted": True},
-            "block 1,234, 10 s behind, timeline 2; no full backup yet; encrypted",
+            "block 1,234, 10 s behind, timeline 2; no full backup yet; new files encrypted",
         ),
         ({"timeline": None, "block": None}, "not writing to its folder or bucket yet"),
     ],

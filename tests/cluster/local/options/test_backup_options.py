@@ -44,6 +44,7 @@ def test_each_flag_changes_one_field_and_off_ends_the_backup(tmp_path, monkeypat
         ("--backup-to folder --backup-keep 0", "--backup-keep"),
         ("--backup-to folder --backup-recipients age1mistyped", "number 1 is mistyped"),
         ("--backup-to folder --backup-recipients AGE-SECRET-KEY-1hunter2", "age-keygen -y"),
+        ("--backup-to folder --backup-recipients ,", "has no key"),
         ("--backup-to folder --dev", "a development chain"),
     ],
 )
