@@ -169,4 +169,6 @@ def format_fee_rule(name: str, value: int) -> str:
     """Describe the `value` of the fee rule `name`, one of `FEE_RULES`."""
     if name == "baseFeeDoublingSeconds":
         return f"doubles in {value:,} s of full load" if value else "moves with every block"
+    if name == "minBaseFee" and not value:
+        return "the default"
     return f"{Decimal(value) / _WEI_PER_GWEI:,f} gwei" if value else "none"

@@ -307,5 +307,5 @@ async def _report_status(console: Console, host: Host, *, has_run: bool) -> None
         tasks.create_task(watch(console, directory, has_others=True))
         await readiness.wait(math.inf)
         status = readiness.cluster or await read_status(admin)
-        for line in banner(host.config, directory, status, {}):
+        for line in banner(host.config, directory, status, {}, own=own):
             console.print(line, soft_wrap=True, highlight=False, markup=False)

@@ -304,7 +304,10 @@ def _member_problems(view: Findings) -> Iterator[str]:
             effect = f"Blocks are still produced, but finality has stalled at block {certification.finalized:,}"
         else:
             effect = "The others still certify the blocks"
-        yield f"{who} sign. {effect}. Run quarkparsec status there; a cluster that lacks its key needs add-key."
+        advice = "Run quarkparsec status there; a cluster that lacks its key needs add-key."
+        if len(missing) == len(members) and certification.threshold > 1:
+            advice += " A member in the producer's cluster signs only after another one has."
+        yield f"{who} sign. {effect}. {advice}"
     if certification.trouble:
         yield f"This cluster's member doesn't sign: {certification.trouble}"
 

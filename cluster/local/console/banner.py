@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
 from cluster.bus.identity import load_identity
-from cluster.configuration.cluster_file import ClusterConfig
+from cluster.configuration.cluster_file import ClusterConfig, GatewayConfig
 from cluster.gateway.page.faucet_key import load_faucet_key
 from cluster.gateway.page.playground import page_link
 from cluster.local.directory.layout import DataDirectory
@@ -26,24 +26,26 @@ def banner(
     balances: Mapping[bytes, int | None],
     *,
     in_memory: bool = False,
+    own: GatewayConfig | None = None,
 ) -> Iterator[str]:
     """Yield the lines of the banner. Keys are never shortened or wrapped, so that they can be copied.
 
     `cluster` is the answer of `admin_status`. `balances` maps private keys to the wei of their accounts.
+    `own` is this host's gateway, if there are several hosts.
     """
-    shard_count = cluster.shard_count
+    shard_count, own = cluster.shard_count, own or config.gateways[0]
     for gateway in config.gateways:
         yield f"JSON-RPC   {config.url_of(gateway)}"
         if gateway.shares_port:
             yield f"gateways   {gateway.processes} processes behind that port"
     if config.authentication:
         yield f"users      each needs a TOKEN: quarkparsec new-token NAME --data-dir {directory.path}"
-    if config.gateways[0].has_page:
+    if own.has_page:
         identity = load_identity(directory.config)
-        yield f"live page  {page_link(identity, config.gateways[0])}"
-        if (key := load_faucet_key(identity, config.gateways[0])) is not None:
+        yield f"live page  {page_link(identity, own)}"
+        if (key := load_faucet_key(identity, own)) is not None:
             yield f"faucet     on the live page; it pays from 0x{recipient_of(key).hex()}"
-    yield f"admin RPC  {config.url_of(config.gateways[0].admin)} (token in {directory.token})"
+    yield f"admin RPC  {config.url_of(own.admin)} (token in {directory.token})"
     if len(config.masters) > 1:
         yield f"masters    {len(config.masters)}: {cluster.master} leads"
     yield f"chain id   {cluster.chain_id}"

@@ -366,3 +366,12 @@ def test_a_hash_in_a_row_stays_whole():
     for number, member in enumerate(view["processes"]):
         member["release"] = f"0.1{number % 2}.0"
     assert block_hash in drawn(view).split()
+
+
+@pytest.mark.parametrize("signing", [0, 1])
+def test_the_wait_of_a_producing_member_is_explained_if_no_member_signs(signing):
+    members = [{"label": f"bank-{number}", "missing": number >= signing} for number in range(3)]
+    network = {"certification": {"finalized": "0x3", "threshold": "0x2", "members": members}}
+    (problem,) = diagnose(cluster() | {"network": network}, NOW_S)
+    assert "finality has stalled at block 3" in problem
+    assert ("signs only after another one has" in problem) == (not signing)
