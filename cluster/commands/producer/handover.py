@@ -278,7 +278,7 @@ def _call_appoint(data_dir: Path, *params: object) -> Any:
                 raise
         if deadline_s is None:
             deadline_s = time.monotonic() + ROUTE_EXPIRY_MS / 1000
-            click.echo("Waiting for the sources to notice that the producer is lost.", err=True)
+            click.echo("Checking whether the sources still reach the producer.", err=True)
         time.sleep(_POLL_S)
 
 
