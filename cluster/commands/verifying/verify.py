@@ -26,6 +26,7 @@ from cluster.command_line.options import (
 )
 from cluster.command_line.progress import progress_bars
 from cluster.commands.backups.fetching import fetched
+from cluster.commands.url_options import url_of_cluster
 from cluster.commands.verifying.proofs import (
     LightClient,
     ProvenReceipt,
@@ -133,9 +134,9 @@ _MINTED: Final = keccak(b"NativeCoinMinted(address,address,uint256)")
 def main(evidence: Path | None, data_dir: Path, **options: Any) -> None:
     """Verify a node's answer without trusting it, a saved receipt, or evidence against a producer or a member.
 
-    With --account or --receipt, it needs nothing but the genesis file and the URL of any node. If EVIDENCE is a saved
-    receipt or against a member, the genesis file is enough. Evidence against a producer is checked against the chain
-    in the data directory, whose cluster may be running.
+    With --account or --receipt, it needs nothing but the genesis file and the URL of any node. Without --url,
+    --data-dir gives both. If EVIDENCE is a saved receipt or against a member, the genesis file is enough. Evidence
+    against a producer is checked against the chain in the data directory, whose cluster may be running.
 
     Exits with status 1 if the proof or the evidence is wrong, or if two nodes contradict each other.
     """
@@ -146,6 +147,8 @@ def main(evidence: Path | None, data_dir: Path, **options: Any) -> None:
     for url in options["url"]:
         check_url(url)
     slots = [_parse_option("--slot", read_number, slot) for slot in options["slot"]]
+    if evidence is None:
+        options |= _node_and_chain_of(data_dir)
     if evidence is not None:
         lines = _check_file(evidence, data_dir, options)
     elif options["receipt"] is not None:
@@ -166,6 +169,23 @@ def _check_options(evidence: Path | None, options: dict[str, Any]) -> None:
         raise InvalidInput(f"{options['save']} already exists; choose another file for --save")
     if None not in (options["members_from"], options["anchor"]):
         raise click.UsageError("use either --members-from or --anchor")
+
+
+def _node_and_chain_of(data_dir: Path) -> dict[str, Any]:
+    """Return the values for `--url` and `--genesis`, if only `--data-dir` names a node. Raises Unavailable."""
+    source_of, directory = (
+        click.get_current_context().get_parameter_source,
+        DataDirectory(data_dir),
+    )
+    named = {
+        name
+        for name in ("data_dir", "url", "genesis", "shards")
+        if source_of(name) is not ParameterSource.DEFAULT
+    }
+    if "data_dir" not in named or "url" in named or not directory.config.exists():
+        return {}
+    node = {"url": (url_of_cluster(data_dir),)}
+    return node if named & {"genesis", "shards"} else {**node, "genesis": directory.genesis}
 
 
 def _load_genesis(options: dict[str, Any]) -> Genesis:

@@ -148,6 +148,7 @@ def test_the_owner_appoints_a_follower_once_the_producer_is_lost(tmp_path):
         pay_at(other)
         catch_up(other, heir)
         assert network_of(other)["producer"] == network_of(heir)["candidate"]
+        assert network_of(heir)["candidate"] in succeeds(other, "verify", "--account", BOB)
 
 
 def chain_with_owner(folder):

@@ -189,6 +189,7 @@ def test_another_cluster_at_the_port_of_a_stopped_one_is_not_shown(stopped, monk
     [
         f"send --devnet-account 0 --to 0x{'11' * 20} --value 1",
         "loadtest",
+        f"verify --account 0x{'11' * 20}",
         "reshard --shards 8",
         "pause",
     ],
