@@ -19,6 +19,7 @@ from benchmarks.options import count_option
 from benchmarks.results import Results, benchmark
 from benchmarks.workloads.applications import APPLICATIONS
 from cluster.disk.leveldb import LevelDBStore
+from cluster.runtime.engine import start_engine
 from quarkparsec.errors import InvalidInput
 from quarkparsec.primitives.store import Reader, prefix_stop
 from quarkparsec.shard.blocks import rows
@@ -50,6 +51,8 @@ class Cost(NamedTuple):
 )
 def index(results: Results, transactions: int, only: tuple[str, ...]) -> None:
     """Measure the CPU time and the disk that the history index adds to a transaction. npm installs Uniswap."""
+    # Like a slave. Otherwise the indexer's kernel would run as Python, and take many times as long.
+    results.saved["engine"] = start_engine().name
     costs = {
         APPLICATIONS[name].title: _measure(results, name, transactions) for name in only or LOADS
     }
