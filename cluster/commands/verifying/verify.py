@@ -173,10 +173,8 @@ def _check_options(evidence: Path | None, options: dict[str, Any]) -> None:
 
 def _node_and_chain_of(data_dir: Path) -> dict[str, Any]:
     """Return the values for `--url` and `--genesis`, if only `--data-dir` names a node. Raises Unavailable."""
-    source_of, directory = (
-        click.get_current_context().get_parameter_source,
-        DataDirectory(data_dir),
-    )
+    source_of = click.get_current_context().get_parameter_source
+    directory = DataDirectory(data_dir)
     named = {
         name
         for name in ("data_dir", "url", "genesis", "shards")

@@ -60,9 +60,8 @@ def proxies(names: tuple[str, ...]) -> tuple[str, ...]:
 def recipients(text: str) -> tuple[str, ...]:
     """Split a list of public keys at its commas. Trailing slashes stay, because an SSH key may end with one."""
     keys = tuple(key.strip() for key in text.split(",") if key.strip())
-    if (
-        text and not keys
-    ):  # "$FIRST,$SECOND" with unset variables must not switch the encryption off
+    # "$FIRST,$SECOND" with unset variables must not switch the encryption off.
+    if text and not keys:
         raise click.BadParameter(f"{text!r} has no key; only an empty text asks for no encryption")
     return keys
 
