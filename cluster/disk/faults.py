@@ -95,6 +95,11 @@ def shortage(folder: Path) -> str:
     return f"the disk of {folder.name} is nearly full: new work needs {needed} MB of free space"
 
 
+def takes_writes(folder: Path) -> bool:
+    """Return whether the disk of `folder` has room for new work, and passes a probe. This may hang."""
+    return not shortage(folder) and probe(folder) is None
+
+
 def check_free_space(folder: Path) -> None:
     """Raise DiskFull if the disk of `folder` is too full for new work."""
     reason = shortage(folder)

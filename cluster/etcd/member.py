@@ -24,7 +24,7 @@ from cluster.configuration.cluster_file import ClusterConfig, Endpoint, EtcdConf
 from cluster.configuration.hosts_etcd import is_of_new_cluster
 from cluster.disk import bounded
 from cluster.disk.durable import put_aside, write_file
-from cluster.disk.faults import shortage
+from cluster.disk.faults import takes_writes
 from cluster.etcd.certificates import AUTHORITY, AUTHORITY_KEY, certify
 from cluster.limits import ETCD_TIMEOUT_MS, HOST_CHANGE_MS
 from cluster.local.directory.etcd_member import (
@@ -189,10 +189,10 @@ class EtcdMember:
 
     def _can_be_rebuilt(self) -> bool:
         """Return whether discarding the data is safe and useful: the others have a quorum, the ports are free, and
-        the disk isn't full."""
+        the disk takes writes."""
         host, port = self.endpoint.host, self.endpoint.port
-        is_blocked = answers(host, port) or answers(host, port + 1) or shortage(self.folder)
-        return not is_blocked and have_quorum(self._others)
+        is_blocked = answers(host, port) or answers(host, port + 1)
+        return not is_blocked and takes_writes(self.folder) and have_quorum(self._others)
 
     def _sources(self) -> list[str]:
         """Return the addresses, besides the member's own, from which this machine reaches the other members."""

@@ -36,10 +36,13 @@ class CrashLoop:
     def __init__(self) -> None:
         self._early_exits = 0
 
-    def is_found(self, lived_ms: float, *, was_killed: bool) -> bool:
-        """Record an exit after `lived_ms`, and return whether it completes a crash loop. The count then restarts."""
+    def is_found(self, lived_ms: float, *, has_outside_cause: bool) -> bool:
+        """Record an exit after `lived_ms`, and return whether it completes a crash loop. The count then restarts.
+
+        It also restarts after an exit that `has_outside_cause`, such as a kill or a failing disk.
+        """
         self._early_exits = (
-            0 if was_killed or lived_ms >= CRASH_LOOP_LIFE_MS else self._early_exits + 1
+            0 if has_outside_cause or lived_ms >= CRASH_LOOP_LIFE_MS else self._early_exits + 1
         )
         is_found = self._early_exits == CRASH_LOOP_EXITS
         self._early_exits %= CRASH_LOOP_EXITS

@@ -62,5 +62,7 @@ def test_only_early_ends_of_its_own_in_a_row_are_a_crash_loop():
         (CRASH_LOOP_LIFE_MS, False),
         *[(1, False)] * 6,
     ]
-    found = [loop.is_found(lived_ms, was_killed=was_killed) for lived_ms, was_killed in ends]
+    found = [
+        loop.is_found(lived_ms, has_outside_cause=was_killed) for lived_ms, was_killed in ends
+    ]
     assert [index for index, is_found in enumerate(found) if is_found] == [7, 10]

@@ -26,6 +26,7 @@ from rich.console import Console
 from cluster import ROOT
 from cluster.command_line.progress import PRINTED, REPORT_VARIABLE, parse_progress
 from cluster.configuration.cluster_file import GatewayConfig
+from cluster.disk.faults import takes_writes
 from cluster.gateway.port.shared_port import SharedPort
 from cluster.local.console.start_progress import StartProgress
 from cluster.local.directory.layout import DataDirectory
@@ -163,11 +164,22 @@ class Watchdog:
                 return
             lived_ms = (loop.time() - started) * 1000
             delay_ms = restarts.delay_ms(lived_ms, is_own_fault=ended.is_own_fault)
-            was_killed = ended.status < 0 and not ended.is_own_fault
-            repair = child.repair if crash_loop.is_found(lived_ms, was_killed=was_killed) else ()
+            if child.repair:
+                is_excused = await self._has_outside_cause(ended)
+                is_looping = crash_loop.is_found(lived_ms, has_outside_cause=is_excused)
+                repair = child.repair if is_looping else ()
             self._report_restart(child, ended, delay_ms)
             self.failures.take(child.name, ended)
             await asyncio.sleep(delay_ms / 1000)
+
+    async def _has_outside_cause(self, ended: ProcessExit) -> bool:
+        """Return whether a kill or the disk explains the exit `ended`, which then says nothing about the data."""
+        if ended.status < 0 and not ended.is_own_fault:
+            return True
+        try:
+            return not await _use_disk(lambda: takes_writes(self._directory.path))
+        except OSError:  # the disk hangs
+            return True
 
     def _report_restart(self, child: Child, ended: ProcessExit, delay_ms: int) -> None:
         when = f" in {delay_ms} ms" if delay_ms else ""

@@ -151,8 +151,11 @@ class Consortium:
         return {"launcher": self._launchers[host].pid} | processes_in(self._home(host) / "data")
 
     def logs_with_tracebacks(self) -> list[Path]:
-        """Return the logs that show a bug, even if the process has recovered from it."""
-        logs = sorted(self._folder.glob("*/data/logs/*"))
+        """Return the logs that show a bug, even if the process has recovered from it.
+
+        The commands' output counts, because a process logs there if its disk refuses the log file.
+        """
+        logs = sorted([*self._folder.glob("*/data/logs/*"), *self._folder.glob("*.output")])
         return [log.relative_to(self._folder) for log in logs if b"Traceback" in log.read_bytes()]
 
     async def run_command(self, host: int, words: str) -> None:

@@ -10,10 +10,11 @@ from pathlib import Path
 import pytest
 
 from cluster.configuration.cluster_file import Endpoint, EtcdConfig
+from cluster.disk import faults
 from cluster.etcd.member import EtcdMember
 from cluster.local.directory.etcd_member import mark_as_new
 from cluster.master.consensus.etcd_client import Access, Etcd, get, put
-from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.errors import DiskFault, Rejected, Unavailable
 from quarkparsec.replication.placement.control_plane import Learner
 from tests.cluster.one_loop import make_identity
 from tests.cluster.running_etcd import ANSWER_MS, running_etcd
@@ -64,6 +65,20 @@ def test_a_member_with_outdated_data_is_rebuilt_but_only_by_a_majority(tmp_path)
         etcd.start(2, "--rebuild")
         wait_for(lambda: has_key(last), "the member isn't rebuilt")
         assert (identity.folder / "etcd-2.damaged/member/wal").exists()
+
+
+def test_a_member_on_a_read_only_disk_keeps_its_data_and_its_vote(tmp_path, monkeypatch):
+    with running_etcd(make_identity(tmp_path)) as (identity, etcd):
+        etcd.wait_until_ready(2)
+        etcd.kill(2)
+        with closing(Etcd(etcd.access)) as client:
+            client.commit([], [put("key", b"value")], [], ANSWER_MS)
+        monkeypatch.setattr(faults, "probe", lambda _: DiskFault("the disk refuses writes"))
+        member = EtcdMember(identity.folder, identity.config.etcd, "etcd-2")
+        assert "--initial-cluster-state=existing" not in member.arguments(rebuilds=True)
+        assert not (identity.folder / "etcd-2.damaged").exists()
+        etcd.start(2)
+        wait_for(lambda: has_key(etcd.access.endpoints[2]), "the member doesn't come back")
 
 
 def test_a_member_does_not_rebuild_itself_while_another_one_moves(tmp_path):

@@ -8,15 +8,18 @@ import os
 import sys
 import threading
 import time
+from itertools import chain, repeat
 from pathlib import Path
 
 import pytest
 from rich.console import Console
 
+from cluster.disk import faults
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.supervisor import watchdog
 from cluster.local.supervisor.watchdog import Child, Watchdog
 from cluster.runtime.logs import LogOptions
+from quarkparsec.errors import DiskFault
 from quarkparsec.primitives import restarts
 from tests.cluster.alive import is_alive
 from tests.patience import PATIENCE_S
@@ -51,11 +54,13 @@ async def written(path: Path) -> str:
     return path.read_text()  # noqa: ASYNC240
 
 
-def endings(directory: DataDirectory, code: str, count: int, containing: str = "") -> list[str]:
+def endings(
+    directory: DataDirectory, code: str, count: int, containing: str = "", repair=()
+) -> list[str]:
     """The messages after a child with this code has ended `count` times."""
 
     async def scene() -> str:
-        one, said = stage(directory, Child("mayfly", (code,)))
+        one, said = stage(directory, Child("mayfly", (code,), repair=repair))
         async with one:
             async with asyncio.timeout(PATIENCE_S):
                 while said.getvalue().count("Restarting it") < count:  # noqa: ASYNC110 - a console tells nobody
@@ -63,6 +68,35 @@ def endings(directory: DataDirectory, code: str, count: int, containing: str = "
         return said.getvalue()
 
     return [line for line in asyncio.run(scene()).splitlines() if containing in line][:count]
+
+
+DISK_FAULTS = {
+    "full": ("shortage", "the disk is nearly full", ""),
+    "read-only": ("probe", DiskFault("the disk refuses writes"), None),
+    "hanging": ("probe", TimeoutError("its disk hangs"), None),
+}
+"""The check that finds a fault, and its outcome with the fault and without."""
+
+
+@pytest.mark.parametrize("fault", DISK_FAULTS)
+def test_only_crashes_on_a_sound_disk_lead_to_a_repair(directory, monkeypatch, fault):
+    monkeypatch.setattr(restarts, "RESTART_DELAY_MS_MIN", 1)
+    monkeypatch.setattr(restarts, "RESTART_DELAY_MS_MAX", 1)
+    monkeypatch.setattr(restarts, "CRASH_LOOP_LIFE_MS", PATIENCE_S * 1000)
+    check, failing, sound = DISK_FAULTS[fault]
+    outcomes = chain([sound] * 2, [failing] * 4, repeat(sound))
+
+    def next_outcome(_folder):
+        if isinstance(outcome := next(outcomes), OSError):
+            raise outcome
+        return outcome
+
+    monkeypatch.setattr(faults, "shortage", lambda _: "")
+    monkeypatch.setattr(faults, "probe", lambda _: None)
+    monkeypatch.setattr(faults, check, next_outcome)
+    repair = ("print('repairing'); raise SystemExit(1)",)
+    lines = endings(directory, "raise SystemExit(1)", 11, "Restarting it", repair)
+    assert [number for number, line in enumerate(lines) if "repairing" in line] == [2 + 4 + 3]
 
 
 def test_a_failing_child_is_restarted_with_growing_delays_and_its_reason(
