@@ -117,7 +117,7 @@ async def _run_masters(identity: Identity, name: str, begun: asyncio.Event) -> N
                     ]
                 await until_one_ends([*works, _prune(database), stamp.run()])
         except DiskFault as fault:
-            log.error("%s", _halt_message(fault))
+            log.error("%s", halt_message(fault, is_only_master=len(identity.config.masters) == 1))
             begun.set()
             await disk_monitor.until_usable(identity.folder / name)
         except Damaged as damage:
@@ -148,10 +148,14 @@ def checked_etcd_access(identity: Identity, name: str) -> Access | None:
     return etcd_access(identity)
 
 
-def _halt_message(fault: DiskFault) -> str:
-    """Return the message that says why `fault` has stopped the chain, and when it resumes."""
+def halt_message(fault: DiskFault, *, is_only_master: bool) -> str:
+    """Return the message that says what `fault` has stopped, and when that resumes.
+
+    Beside other masters, the chain doesn't wait for this one.
+    """
+    stopped = "the chain" if is_only_master else "this master"
     remedy = "there is enough free space" if isinstance(fault, DiskFull) else "the disk works"
-    return f"{fault}; the chain resumes once {remedy}"
+    return f"{fault}; {stopped} resumes once {remedy}"
 
 
 async def _alternate_roles(
@@ -222,7 +226,7 @@ async def _lead(
             end.result()
     except DiskFault as fault:
         if term is None:  # otherwise another master takes over
-            await master.pause(_halt_message(fault))
+            await master.pause(halt_message(fault, is_only_master=True))
         raise
     finally:
         if bus is not None:

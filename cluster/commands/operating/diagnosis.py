@@ -438,14 +438,18 @@ def _unreachable_processes(view: Findings, now_s: float) -> Iterator[str]:
         if process.name in full:
             yield f"{_describe_unreachable(view, process, now_s)} Its disk is full."
         elif process.name in faults:
-            yield _describe_unreachable(view, process, now_s)
+            yield (
+                f"{_describe_unreachable(view, process, now_s)} "
+                "If it stays away after its fault is fixed, check that it still runs."
+            )
     unreachable = [process for process in unreachable if process.name not in {*full, *faults}]
     for process in [process for process in unreachable if _is_only_etcd_down(view, process)]:
         unreachable.remove(process)
         yield (
             f"{_describe_unreachable(view, process, now_s)} Its host is reachable, "
-            f"so read logs/{process.name}.log there, and check that ports 2379 and 2380 are open. "
-            "If its data is outdated or damaged, run-host rebuilds it."
+            f"so read logs/{process.name}.log there, and check that its disk takes writes, "
+            "and that ports 2379 and 2380 are open. "
+            "If its data is outdated or damaged, run-host rebuilds it once the disk works."
         )
     for process in unreachable:
         remedy = "" if _is_multi_host(view) else " Start it again, unless the launcher does."

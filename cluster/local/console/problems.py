@@ -22,7 +22,7 @@ TROUBLE_POLL_MS: Final = 2_000
 """How often the launcher checks the cluster. It prints a problem that it sees twice in a row."""
 
 _SCRIPTS: Final = ROOT / "scripts"
-_UNRESPONSIVE: Final = "it doesn't answer; read its log and restart it"
+_UNRESPONSIVE: Final = "it doesn't answer; if that lasts, read its log and restart it"
 
 
 class ProblemReporter:

@@ -17,6 +17,7 @@ from cluster.bus.identity import Identity
 from cluster.disk import faults as disk_room
 from cluster.disk.leveldb import LevelDBStore
 from cluster.master.leading import UNKNOWN_SLAVES_MAX
+from cluster.master.process import halt_message
 from quarkparsec.errors import Corrupt, DiskFull, Rejected
 from quarkparsec.types import ShardId
 from quarkparsec.wire.copies import ReadRootHashes, RootHashes
@@ -178,3 +179,9 @@ def test_a_master_whose_folder_is_gone_stops_leading(tmp_path: Path) -> None:
                 cluster.master.driver.failed.result()
 
     run_steadily(scene())
+
+
+@pytest.mark.parametrize(("is_only", "stopped"), [(True, "the chain"), (False, "this master")])
+def test_a_full_disk_is_said_to_stop_the_chain_only_under_its_only_master(is_only, stopped):
+    said = halt_message(DiskFull("the disk is full"), is_only_master=is_only)
+    assert said == f"the disk is full; {stopped} resumes once there is enough free space"

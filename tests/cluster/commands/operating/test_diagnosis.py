@@ -277,8 +277,16 @@ def test_the_network_of_a_host_that_answers_is_not_blamed_for_its_etcd():
     view = on_hosts()
     view["processes"].append(process("etcd", "etcd-1", 5) | {"hostAnswers": True})
     (said,) = diagnose(view, NOW_S)
-    assert "read logs/etcd-1.log there" in said
+    assert "read logs/etcd-1.log there, and check that its disk takes writes" in said
     assert "network" not in said
+
+
+def test_a_process_that_stalled_and_then_left_is_not_only_said_to_resume_by_itself():
+    view = on_hosts()
+    view["processes"].append(process("master", "master-1", 5) | {"fault": "its disk is full"})
+    said = " ".join(diagnose(view, NOW_S))
+    assert "master-1 is stalled: its disk is full" in said
+    assert "check that it still runs" in said
 
 
 def test_bad_links_are_told_once_and_by_the_process_that_has_most():

@@ -35,6 +35,7 @@ def view(chain: str | None = None, away: str = "", **shards: str) -> ClusterStat
     return sample(ClusterState, fields)
 
 
+NO_ANSWER = "slave-0: it doesn't answer; if that lasts, read its log and restart it"
 HUNG = view(away="slave-0")
 FINE, FULL, DOWN = view(), view(chain="the disk is full"), view(shard_2="it is damaged")
 
@@ -48,11 +49,11 @@ FINE, FULL, DOWN = view(), view(chain="the disk is full"), view(shard_2="it is d
         ([DOWN, DOWN, FINE, FINE], ["shard 2: it is damaged", "shard 2: working again"]),
         (
             [HUNG, HUNG, FINE],
-            ["slave-0: it doesn't answer; read its log and restart it", "slave-0: working again"],
+            [NO_ANSWER, "slave-0: working again"],
         ),
         (
             [HUNG, HUNG, "no master", sample(ClusterState, {"trouble": "no master"})],
-            ["slave-0: it doesn't answer; read its log and restart it", "the chain: no master"],
+            [NO_ANSWER, "the chain: no master"],
         ),
         ([FULL, FULL, FINE], ["the chain: the disk is full", "the chain: working again"]),
     ],
